@@ -18,6 +18,16 @@ pub struct ConfigResource {
     pub name: Arc<str>,
 }
 
+impl ConfigResource {
+    /// Every kind of resource that has settings.
+    pub(crate) const KINDS: [ConfigKind; 4] = [
+        ConfigKind::TOPIC,
+        ConfigKind::BROKER,
+        ConfigKind::CLIENT_METRICS,
+        ConfigKind::GROUP,
+    ];
+}
+
 /// What happened to a topic as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TopicFate {
@@ -100,12 +110,7 @@ impl Delta {
             change.partitions.extend(topic.partitions.keys().copied());
             delta.topics.insert(topic.id, change);
         }
-        for kind in [
-            ConfigKind::TOPIC,
-            ConfigKind::BROKER,
-            ConfigKind::CLIENT_METRICS,
-            ConfigKind::GROUP,
-        ] {
+        for kind in ConfigResource::KINDS {
             let named = image.configs.resources(kind).map(|(name, _)| ConfigResource {
                 kind,
                 name: name.clone(),

@@ -4,6 +4,7 @@
 //! Nothing here decides: what may be written is the business of `controller`. Nothing here does I/O.
 
 pub mod batch;
+mod between;
 mod delta;
 pub mod image;
 mod log;

@@ -68,6 +68,11 @@ pub fn names_collide(a: &str, b: &str) -> bool {
             .all(|(x, y)| x == y || (matches!(x, b'.' | b'_') && matches!(y, b'.' | b'_')))
 }
 
+/// What metrics call a topic: names that collide have the same.
+pub fn metric_name(topic: &str) -> String {
+    topic.replace('.', "_")
+}
+
 /// A partition of a topic. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {

@@ -48,6 +48,16 @@ pub(crate) fn message(input: &DeriveInput) -> Result<TokenStream> {
         },
         (None, None) => TokenStream::new(),
     };
+    let throttled = WireField::all(input)?
+        .iter()
+        .any(|field| field.tag.is_none() && field.name() == "throttle_time_ms");
+    let throttle = throttled.then(|| {
+        quote! {
+            fn set_throttle_time_ms(&mut self, ms: i32) {
+                self.throttle_time_ms = ms;
+            }
+        }
+    });
     Ok(quote! {
         #fields
 
@@ -56,6 +66,8 @@ pub(crate) fn message(input: &DeriveInput) -> Result<TokenStream> {
             const MIN_VERSION: i16 = #min;
             const MAX_VERSION: i16 = #max;
             const FLEXIBLE_FROM: ::core::option::Option<i16> = #flexible_from;
+
+            #throttle
         }
 
         #kind

@@ -40,6 +40,9 @@ pub enum DecodeReason {
         /// The most there may be.
         limit: usize,
     },
+    /// A string of a request that is longer than Kafka allows.
+    #[error("a string of {0} bytes, a request may have 32767")]
+    StringTooLong(usize),
     /// The elements of the frame would take more memory than a request may.
     #[error("the elements take more than {limit} bytes of memory")]
     BudgetExceeded {

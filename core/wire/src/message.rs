@@ -62,6 +62,9 @@ pub trait Message: Field + Default {
         self.write(writer, form)
     }
 
+    /// Says how long the client has to wait, in an answer that has a place for it.
+    fn set_throttle_time_ms(&mut self, _ms: i32) {}
+
     /// This message's bytes, in one piece.
     fn to_bytes(&self, version: i16) -> Result<Bytes, EncodeError> {
         let mut writer = Writer::new();

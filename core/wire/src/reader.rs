@@ -19,6 +19,13 @@ const REQUEST_ARRAY_LIMIT: usize = 1_000_000;
 /// The most tagged fields of one struct of a request that are not known here, as in Apache Kafka since 4.4.
 const REQUEST_UNKNOWN_TAGS_LIMIT: usize = 10_000;
 
+/// The longest string of a request, as in Apache Kafka: what is kept has to fit into the answers of older versions too.
+const REQUEST_STRING_LIMIT: usize = i16::MAX as usize;
+
+/// The least that an element of a request costs. An index of four bytes becomes a row of the answer, so that all arrays together
+/// may have about as many as the longest.
+const REQUEST_ELEMENT_COST: usize = 64;
+
 /// What an array costs beside its elements.
 const ARRAY_OVERHEAD: usize = 16;
 
@@ -31,6 +38,8 @@ pub struct Reader {
     budget_left: usize,
     longest_array: usize,
     most_unknown_tags: usize,
+    longest_string: usize,
+    least_cost: usize,
 }
 
 /// The progress through a section of tagged fields.
@@ -56,6 +65,8 @@ impl Reader {
             budget_left: budget,
             longest_array: usize::MAX,
             most_unknown_tags: usize::MAX,
+            longest_string: usize::MAX,
+            least_cost: 0,
         }
     }
 
@@ -65,6 +76,8 @@ impl Reader {
         Reader {
             longest_array: REQUEST_ARRAY_LIMIT,
             most_unknown_tags: REQUEST_UNKNOWN_TAGS_LIMIT,
+            longest_string: REQUEST_STRING_LIMIT,
+            least_cost: REQUEST_ELEMENT_COST,
             ..Reader::new(frame)
         }
     }
@@ -122,6 +135,9 @@ impl Reader {
     /// The next `length` bytes, as text.
     pub fn string(&mut self, length: usize) -> Result<ByteString, DecodeError> {
         let bytes = self.slice(length)?;
+        if length > self.longest_string {
+            return Err(self.error(DecodeReason::StringTooLong(length)));
+        }
         ByteString::try_from(bytes).map_err(|_| self.error(DecodeReason::InvalidUtf8))
     }
 
@@ -222,7 +238,9 @@ impl Reader {
         if count > left / min_size.max(1) {
             return Err(self.error(DecodeReason::CountTooLarge { count, left }));
         }
-        let memory = count.saturating_mul(size).saturating_add(ARRAY_OVERHEAD);
+        let memory = count
+            .saturating_mul(size.max(self.least_cost))
+            .saturating_add(ARRAY_OVERHEAD);
         match self.budget_left.checked_sub(memory) {
             Some(left) => self.budget_left = left,
             None => return Err(self.error(DecodeReason::BudgetExceeded { limit: self.budget })),
@@ -295,5 +313,21 @@ impl Reader {
             needed,
             left: self.remaining(),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_has_no_longer_strings_than_old_answers_and_a_million_elements_in_all() {
+        let mut reader = Reader::of_request(Bytes::from(vec![b'x'; 2_000_000]));
+        assert!(reader.string(32_767).is_ok());
+        assert_eq!(
+            reader.string(32_768).unwrap_err().reason,
+            DecodeReason::StringTooLong(32_768)
+        );
+        assert!(reader.claim(1_000_000, 1, 4).is_ok() && reader.claim(100_000, 1, 4).is_err());
     }
 }

@@ -249,6 +249,17 @@ impl ClientQuotas {
         self.by_entity.iter()
     }
 
+    /// Whether nobody has one.
+    pub fn is_empty(&self) -> bool {
+        self.by_entity.is_empty()
+    }
+
+    /// The quotas of one entity.
+    pub fn of(&self, entity: &QuotaEntity) -> &BTreeMap<Arc<str>, f64> {
+        static NONE: BTreeMap<Arc<str>, f64> = BTreeMap::new();
+        self.by_entity.get(entity).unwrap_or(&NONE)
+    }
+
     pub(super) fn set(&mut self, record: &ClientQuotaRecord, delta: &mut Delta) {
         let entity: QuotaEntity = record
             .entity

@@ -11,6 +11,7 @@ use wire::internal::metadata_log::{
 };
 
 use super::ApplyError;
+use super::features::REPLICATION;
 use crate::delta::Delta;
 use crate::record::MetadataRecord;
 
@@ -76,6 +77,13 @@ impl Broker {
     /// Whether it may lead and be in sync.
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
+    }
+
+    /// Whether it tells, and understands, how much of a log is durable; a broker of Apache Kafka does not.
+    pub fn tells_durable_end(&self) -> bool {
+        self.features
+            .get(REPLICATION)
+            .is_some_and(|levels| levels.max >= 1)
     }
 
     /// The endpoint of a listener.

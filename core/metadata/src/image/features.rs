@@ -15,6 +15,12 @@ pub const METADATA_VERSION: &str = "metadata.version";
 pub const KRAFT_VERSION: &str = "kraft.version";
 /// The feature of eligible leader replicas (KIP-966).
 pub const ELR_VERSION: &str = "eligible.leader.replicas.version";
+/// The level of `metadata.version` that eligible leader replicas need.
+pub const ELR_NEEDS: i16 = 23;
+/// What brokers of ours register with, beside Kafka's features, so that others know whom they replicate with: level 1
+/// tells the end of what is durable apart from the end of the log. No cluster ever finalises it, so that brokers of
+/// Apache Kafka can join.
+pub const REPLICATION: &str = "gracchus.replication";
 
 /// A feature and the levels this version works with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,6 +147,11 @@ impl Features {
     /// The level of `metadata.version`, once the log has one.
     pub fn metadata_version(&self) -> Option<i16> {
         self.levels.get(METADATA_VERSION).copied()
+    }
+
+    /// Whether directories can be cordoned (KIP-1066): from `metadata.version` 4.3-IV0 on.
+    pub fn has_cordons(&self) -> bool {
+        self.metadata_version().is_none_or(|level| level >= 30)
     }
 
     /// Whether replicas that leave the in-sync set may stay eligible (KIP-966).

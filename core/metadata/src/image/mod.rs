@@ -22,8 +22,8 @@ pub use access::{
 pub use cluster::{Broker, Cluster, Controller, Endpoint, LevelRange, SupportedFeatures};
 pub use configs::{ConfigKind, Configs, Settings};
 pub use features::{
-    ELR_VERSION, FEATURES, Feature, Features, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX,
-    METADATA_VERSION_MIN, METADATA_VERSIONS, supported_features,
+    ELR_NEEDS, ELR_VERSION, FEATURES, Feature, Features, KRAFT_VERSION, METADATA_VERSION,
+    METADATA_VERSION_MAX, METADATA_VERSION_MIN, METADATA_VERSIONS, REPLICATION, supported_features,
 };
 pub use partition::{
     DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, LeaderRecovery, NO_LEADER_CHANGE, Partition,

@@ -29,7 +29,8 @@ impl LeaderRecovery {
         self as i8
     }
 
-    fn from_code(code: i8) -> Option<LeaderRecovery> {
+    /// The state of a number in a record or request.
+    pub fn from_code(code: i8) -> Option<LeaderRecovery> {
         match code {
             0 => Some(LeaderRecovery::Recovered),
             1 => Some(LeaderRecovery::Recovering),
@@ -199,6 +200,11 @@ impl Partition {
             partition_epoch: self.partition_epoch.saturating_add(1),
             ..self.clone()
         })
+    }
+
+    /// How many replicas it is meant to have: those that a reassignment still adds do not count.
+    pub fn replication_factor(&self) -> usize {
+        self.replicas.len().saturating_sub(self.adding_replicas.len())
     }
 
     /// The directory of one broker's replica.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use metadata::image::{Image, LogPosition};
 use metadata::snapshot::{self, SnapshotId};
-use metadata::{Delta, MetadataRecord, RecordError, RecordVersions};
+use metadata::{Delta, MetadataRecord, RecordError, RecordVersions, TopicFate};
 use model::{LeaderEpoch, Offset, Uuid};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -261,6 +261,49 @@ proptest! {
         }
         let counted: usize = new.topics.iter().map(|topic| topic.partition_count()).sum();
         prop_assert_eq!(new.topics.partition_count(), counted);
+    }
+
+    #[test]
+    fn between_two_images_is_what_differs_and_nothing_else(
+        before in vec(prop_oneof![topic_records(), other_records()], 0..40),
+        after in vec(prop_oneof![topic_records(), other_records()], 0..40),
+    ) {
+        let old = image_of(&before);
+        let mut new = old.clone();
+        let mut replayed = Delta::default();
+        for record in &after {
+            let mut next = new.clone();
+            let mut next_delta = replayed.clone();
+            if next.apply(record, &mut next_delta).is_ok() {
+                (new, replayed) = (next, next_delta);
+            }
+        }
+        let between = Delta::between(&old, &new);
+        prop_assert_eq!(between.is_empty(), old == new);
+        // Whoever followed the log knows of more: of what changed and changed back.
+        prop_assert!(between.configs.is_subset(&replayed.configs));
+        prop_assert!(between.brokers.is_subset(&replayed.brokers));
+        prop_assert!(between.features.is_subset(&replayed.features));
+        prop_assert!(between.quotas.is_subset(&replayed.quotas));
+        prop_assert!(between.acls.is_subset(&replayed.acls));
+        prop_assert!(between.scram_users.is_subset(&replayed.scram_users));
+        prop_assert!(between.delegation_tokens.is_subset(&replayed.delegation_tokens));
+        for (id, change) in &between.topics {
+            let (was, is) = (old.topics.by_id(*id), new.topics.by_id(*id));
+            let fate = match (was, is) {
+                (None, _) => TopicFate::Created,
+                (_, None) => TopicFate::Deleted,
+                _ => TopicFate::Kept,
+            };
+            prop_assert_eq!(change.fate, fate);
+            let partitions = is.iter().flat_map(|topic| &topic.partitions);
+            let differ = partitions.filter(|(index, now)| was.and_then(|topic| topic.partition(**index)) != Some(*now));
+            prop_assert_eq!(&change.partitions, &differ.map(|(index, _)| *index).collect());
+        }
+        // Back again, what came is gone.
+        let back = Delta::between(&new, &old);
+        prop_assert_eq!(back.brokers, between.brokers);
+        prop_assert!(back.topics.keys().eq(between.topics.keys()));
     }
 
     #[test]

@@ -1,12 +1,18 @@
 //! The keys of a group.
 
+use std::collections::BTreeMap;
+
 use super::row::*;
+use super::{ConfigError, Value};
 
 resource_keys! {
     Group;
-    "consumer.assignment.interval.ms" Int "1000", at_least(0), same("group.consumer.assignment.interval.ms"), LATER;
-    "consumer.heartbeat.interval.ms" Int "5000", at_least(1), same("group.consumer.heartbeat.interval.ms"), LATER;
-    "consumer.session.timeout.ms" Int "45000", at_least(1), same("group.consumer.session.timeout.ms"), LATER;
+    "consumer.assignment.interval.ms" Int "1000", at_least(0), same("group.consumer.assignment.interval.ms"),
+        "The least time between two assignments of a consumer group: who joins or leaves meanwhile is taken together.";
+    "consumer.heartbeat.interval.ms" Int "5000", at_least(1), same("group.consumer.heartbeat.interval.ms"),
+        "How often members of a consumer group send a heartbeat. Those that wait for partitions are told to come sooner.";
+    "consumer.session.timeout.ms" Int "45000", at_least(1), same("group.consumer.session.timeout.ms"),
+        "How long a member of a consumer group may be silent.";
     "errors.deadletterqueue.copy.record.enable" Boolean "false", ANY, ALONE, LATER;
     "errors.deadletterqueue.topic.name" String "", ANY, ALONE, LATER;
     "share.assignment.interval.ms" Int "1000", at_least(0), same("group.share.assignment.interval.ms"), LATER;
@@ -35,4 +41,151 @@ pub fn group_keys() -> &'static [ConfigKey] {
 /// The key of that name.
 pub fn group_key(name: &str) -> Option<&'static ConfigKey> {
     KEYS.iter().find(|key| key.name == name)
+}
+
+/// Checks the settings somebody wants to give a group, all that it has together. `limit` says what holds for a broker's key,
+/// as text: brokers set the bounds within which a group may choose.
+///
+/// # Errors
+/// The first setting that is unknown, wrong by itself, out of bounds, or contradicts another.
+pub fn validate_group_configs<'a>(
+    settings: impl IntoIterator<Item = (&'a str, &'a str)>,
+    limit: &dyn Fn(&str) -> Option<String>,
+) -> Result<(), ConfigError> {
+    let mut times = BTreeMap::new();
+    for (name, text) in settings {
+        let key = group_key(name).ok_or_else(|| ConfigError::Unknown {
+            what: "group",
+            name: name.to_owned(),
+        })?;
+        let value = key.parse(text)?;
+        let refused = |expected: String| ConfigError::Invalid {
+            key: name.to_owned(),
+            value: text.to_owned(),
+            expected,
+        };
+        match value {
+            Value::Integer(number) => {
+                let (least, most) = bounds(name, limit);
+                if least.is_some_and(|least| number < least) || most.is_some_and(|most| number > most) {
+                    let from = least.map(|least| format!("from {least} ")).unwrap_or_default();
+                    let most = most.unwrap_or(i64::MAX);
+                    return Err(refused(format!("brokers here let groups choose {from}to {most}")));
+                }
+                times.insert(name, number);
+            }
+            Value::Text(text) if name == "streams.assignor.name" => {
+                let known = limit("group.streams.assignors").unwrap_or_default();
+                if !known.split(',').any(|known| known.trim() == text) {
+                    return Err(refused(format!("brokers here have {known}")));
+                }
+            }
+            Value::Text(text) if name == "errors.deadletterqueue.topic.name" && text.starts_with("__") => {
+                return Err(refused("it must not be an internal topic".to_owned()));
+            }
+            _ => {}
+        }
+    }
+    check_heartbeats(&times)
+}
+
+/// What brokers let groups choose for a number, by their keys of like names.
+fn bounds(name: &str, limit: &dyn Fn(&str) -> Option<String>) -> (Option<i64>, Option<i64>) {
+    let Some((protocol, rest)) = name.split_once('.') else {
+        return (None, None);
+    };
+    let rest = rest.strip_prefix("num.").unwrap_or(rest);
+    let bound = |end: &str| {
+        limit(&format!("group.{protocol}.{end}.{rest}"))?
+            .trim()
+            .parse()
+            .ok()
+    };
+    (bound("min"), bound("max"))
+}
+
+/// Who is silent between two heartbeats must not lose its place by that.
+fn check_heartbeats(times: &BTreeMap<&str, i64>) -> Result<(), ConfigError> {
+    for protocol in ["consumer", "share", "streams"] {
+        let (interval, timeout) = (
+            format!("{protocol}.heartbeat.interval.ms"),
+            format!("{protocol}.session.timeout.ms"),
+        );
+        if let (Some(each), Some(all)) = (times.get(&*interval), times.get(&*timeout))
+            && each >= all
+        {
+            return Err(ConfigError::Invalid {
+                value: each.to_string(),
+                expected: format!("it must be less than {timeout}={all}"),
+                key: interval,
+            });
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::broker_key;
+
+    fn check(settings: &[(&str, &str)]) -> String {
+        let limit = |name: &str| broker_key(name)?.default.map(str::to_owned);
+        let checked = validate_group_configs(settings.iter().copied(), &limit);
+        checked.map_or_else(|error| error.told(), |()| "taken".to_owned())
+    }
+
+    #[test]
+    fn a_group_chooses_within_what_brokers_allow() {
+        let taken = "taken";
+        let between = |key: &str, value: &str, least: i64, most: i64| {
+            format!(
+                "Invalid value {value} for configuration {key}: brokers here let groups choose from {least} to {most}"
+            )
+        };
+        for (key, value, expected) in [
+            ("consumer.session.timeout.ms", "50000", None),
+            ("consumer.session.timeout.ms", "44999", Some((45_000, 60_000))),
+            ("consumer.assignment.interval.ms", "99999", Some((0, 15_000))),
+            ("share.partition.max.record.locks", "5000", Some((100, 4_000))),
+            ("share.delivery.count.limit", "11", Some((2, 10))),
+            ("share.record.lock.duration.ms", "1000", Some((15_000, 60_000))),
+            ("streams.heartbeat.interval.ms", "20000", Some((5_000, 15_000))),
+            ("streams.initial.rebalance.delay.ms", "99999", None),
+            ("streams.num.standby.replicas", "2", None),
+        ] {
+            let expected = expected.map_or_else(
+                || taken.to_owned(),
+                |(least, most)| between(key, value, least, most),
+            );
+            assert_eq!(check(&[(key, value)]), expected);
+        }
+        assert!(check(&[("streams.num.standby.replicas", "3")]).ends_with(" to 2"));
+    }
+
+    #[test]
+    fn what_a_group_cannot_have_is_named() {
+        for (key, value, words) in [
+            ("no.such", "1", "Unknown group config name: no.such"),
+            ("streams.assignor.name", "other", "brokers here have sticky"),
+            ("errors.deadletterqueue.topic.name", "__x", "internal topic"),
+            ("share.auto.offset.reset", "never", "latest, earliest"),
+            ("consumer.session.timeout.ms", "x", "whole number"),
+        ] {
+            assert!(
+                check(&[(key, value)]).contains(words),
+                "{key}: {}",
+                check(&[(key, value)])
+            );
+        }
+        let contradict = [
+            ("consumer.heartbeat.interval.ms", "9"),
+            ("consumer.session.timeout.ms", "9"),
+        ];
+        let free = validate_group_configs(contradict, &|_| None).unwrap_err().told();
+        assert!(
+            free.ends_with("it must be less than consumer.session.timeout.ms=9"),
+            "{free}"
+        );
+    }
 }

@@ -64,7 +64,7 @@ pub enum Valid {
     OneOf(&'static [&'static str]),
     /// One of these texts, upper or lower case.
     OneOfAnyCase(&'static [&'static str]),
-    /// A list of these texts, each at most once; possibly none.
+    /// A list of these texts; possibly none. What is there twice counts once.
     ListOf(&'static [&'static str]),
     /// `*`, or a list of `partition:broker`.
     ThrottledReplicas,
@@ -90,6 +90,8 @@ pub enum Scope {
 pub enum Update {
     /// Only by a restart.
     ReadOnly,
+    /// For one listener of a broker, as `listener.name.NAME.KEY`.
+    PerListener,
     /// For one broker.
     PerBroker,
     /// For one broker or for all of them.

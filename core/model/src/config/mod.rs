@@ -5,18 +5,27 @@
 
 mod broker;
 mod client_metrics;
+mod effect;
 mod group;
 mod key;
 mod row;
+mod running;
 mod topic;
 mod value;
 
 #[cfg(test)]
 mod tests;
 
-pub use broker::{Chapter, broker_chapters, broker_key, broker_keys};
-pub use client_metrics::client_metrics_keys;
-pub use group::{group_key, group_keys};
+pub use broker::{Chapter, broker_chapters, broker_key, broker_keys, hidden_broker_keys};
+pub use client_metrics::{
+    ClientMetricsError, client_metrics_key, client_metrics_keys, validate_client_metrics,
+};
+pub use effect::{Effect, NOT_ENFORCED};
+pub use group::{group_key, group_keys, validate_group_configs};
 pub use key::{ConfigKey, Kind, Scope, Synonyms, Update, Valid};
-pub use topic::{topic_key, topic_keys, validate_topic_configs};
+pub use running::{
+    Reach, RunningError, check_running_broker, is_secret, listener_setting, named_broker_key,
+    running_broker_keys,
+};
+pub use topic::{check_together, topic_key, topic_keys, validate_topic_configs};
 pub use value::{ConfigError, Value};

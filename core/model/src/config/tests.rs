@@ -86,7 +86,6 @@ fn values_outside_their_range_are_refused() {
         ("log.cleaner.min.cleanable.ratio", "NaN"),
         ("offsets.topic.replication.factor", "32768"),
         ("auto.create.topics.enable", "yes"),
-        ("log.cleanup.policy", "compact,delete,compact"),
         ("log.cleanup.policy", "shred"),
         ("log.message.timestamp.type", "createtime"),
         ("num.io.threads", ""),
@@ -108,7 +107,7 @@ fn values_are_read_in_their_types() {
         Ok(Value::Boolean(true))
     );
     assert_eq!(
-        broker("log.cleanup.policy").parse("compact , delete"),
+        broker("log.cleanup.policy").parse("compact , delete,compact"),
         Ok(Value::List(vec!["compact".to_owned(), "delete".to_owned()]))
     );
     assert_eq!(
@@ -144,6 +143,21 @@ fn an_error_names_the_key_the_value_and_what_is_allowed() {
         error.to_string(),
         "log.durability=\"maybe\" is not allowed: it must be one of fsync, pagecache"
     );
+}
+
+#[test]
+fn values_of_any_size_are_refused_in_no_time() {
+    let words: Vec<String> = (0..200_000).map(|number| number.to_string()).collect();
+    let many = words.join(",");
+    for key in ["log.cleanup.policy", "follower.replication.throttled.replicas"] {
+        let Some(key) = broker_key(key) else { continue };
+        assert!(key.parse(&many).is_err());
+    }
+    let error = broker("broker.rack")
+        .parse(&many)
+        .expect_err("too long")
+        .to_string();
+    assert!(error.contains(&format!("of {} bytes", many.len())), "{error}");
 }
 
 #[test]

@@ -24,17 +24,18 @@ const FLUSH: Synonyms = Synonyms::Units(&[
 resource_keys! {
     Topic;
     "cleanup.policy" List "delete", LIST_OF(&["compact", "delete"]), same("log.cleanup.policy"),
-        "What happens to old records: delete removes segments past their retention. compact keeps the newest record of each key; this version refuses records without a key in such a topic, and does not compact yet. Empty keeps everything.";
+        "What happens to old records: delete removes segments past their retention. compact keeps the newest record of each key, and refuses records without one. Empty keeps everything.";
     "compressed.batch.check" String "records", ONE_OF(&["records", "header"]), same("log.compressed.batch.check"),
         "How much of a compressed batch is checked before it is stored as it came: records decompresses it and looks at every record, as is always done with uncompressed ones; header trusts the producer for what the checksum covers, and costs no decompression. What needs the records, a compacted topic or another codec, reads them all the same. Gracchus's own.";
     "compression.gzip.level" Int "-1", between_or(1, 9, -1), same("compression.gzip.level"),
         "The level when the broker compresses with gzip.";
     "compression.lz4.level" Int "9", between(1, 17), same("compression.lz4.level"), LATER;
     "compression.type" String "producer", ONE_OF(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), same("compression.type"),
-        "The codec batches are stored with: producer keeps what was sent.";
+        "The codec batches are stored with: producer keeps what was sent. Where the broker compresses with lz4 it uses the fast compressor, as Apache Kafka does at the default of compression.lz4.level; other levels are accepted and change nothing.";
     "compression.zstd.level" Int "3", between(-131_072, 22), same("compression.zstd.level"),
         "The level when the broker compresses with zstd.";
-    "delete.retention.ms" Long "86400000", at_least(0), same("log.cleaner.delete.retention.ms"), LATER;
+    "delete.retention.ms" Long "86400000", at_least(0), same("log.cleaner.delete.retention.ms"),
+        "In a compacted topic, how long a record without a value stays once what it deletes is gone: a consumer that reads from the start within this time hears of the deletion.";
     "durability" String "fsync", ONE_OF(&["fsync", "pagecache"]), same("log.durability"),
         "What acks=all waits for: fsync means on stable storage, pagecache means handed to the operating system, as in Apache Kafka. Gracchus's own.";
     "errors.deadletterqueue.group.enable" Boolean "false", ANY, ALONE, LATER;
@@ -52,7 +53,8 @@ resource_keys! {
     "leader.replication.throttled.replicas" List "", THROTTLED, ALONE, LATER;
     "local.retention.bytes" Long "-2", at_least(-2), same("log.local.retention.bytes"), LATER;
     "local.retention.ms" Long "-2", at_least(-2), same("log.local.retention.ms"), LATER;
-    "max.compaction.lag.ms" Long "9223372036854775807", at_least(1), same("log.cleaner.max.compaction.lag.ms"), LATER;
+    "max.compaction.lag.ms" Long "9223372036854775807", at_least(1), same("log.cleaner.max.compaction.lag.ms"),
+        "The longest that a record waits to be compacted: after that its log is compacted whatever its dirty ratio.";
     "max.decompressed.message.bytes" Int "104857600", between(1, 2_147_483_639), same("max.decompressed.message.bytes"),
         "The most bytes that a record in a compressed batch may have, or say it has. What one batch unpacks to has a bound of its own.";
     "max.message.bytes" Int "1048588", at_least(0), same("message.max.bytes"),
@@ -63,11 +65,14 @@ resource_keys! {
         "How far a record's time may lie before the broker's.";
     "message.timestamp.type" String "CreateTime", ONE_OF(&["CreateTime", "LogAppendTime"]), same("log.message.timestamp.type"),
         "Whether records keep the producer's time (CreateTime) or get the broker's (LogAppendTime).";
-    "min.cleanable.dirty.ratio" Double "0.5", fraction(0.0, 1.0), same("log.cleaner.min.cleanable.ratio"), LATER;
-    "min.compaction.lag.ms" Long "0", at_least(0), same("log.cleaner.min.compaction.lag.ms"), LATER;
+    "min.cleanable.dirty.ratio" Double "0.5", fraction(0.0, 1.0), same("log.cleaner.min.cleanable.ratio"),
+        "A compacted topic is compacted once this part of its bytes is new.";
+    "min.compaction.lag.ms" Long "0", at_least(0), same("log.cleaner.min.compaction.lag.ms"),
+        "Records of a compacted topic that are younger than this are not compacted.";
     "min.insync.replicas" Int "1", at_least(1), same("min.insync.replicas"),
         "The in-sync replicas that acks=all needs.";
-    "preallocate" Boolean "false", ANY, same("log.preallocate"), LATER;
+    "preallocate" Boolean "false", ANY, same("log.preallocate"),
+        "Whether room for a whole segment is reserved on the disk when it is first appended to, as long as a tenth of the disk stays free. The file keeps the length of its records; what is not used is given back when it is closed.";
     "remote.copy.lag.bytes" Long "-1", at_least(-1), same("log.remote.copy.lag.bytes"), LATER;
     "remote.copy.lag.ms" Long "0", at_least(-1), same("log.remote.copy.lag.ms"), LATER;
     "remote.log.copy.disable" Boolean "false", ANY, ALONE, LATER;
@@ -105,30 +110,39 @@ pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
 pub fn validate_topic_configs<'a>(
     settings: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
 ) -> Result<(), ConfigError> {
-    let mut lag = (0, i64::MAX);
+    let mut all = Vec::new();
     for (name, text) in settings {
         let key = topic_key(name).ok_or_else(|| ConfigError::Unknown {
             what: "topic",
             name: name.to_owned(),
         })?;
         let text = text.ok_or_else(|| invalid(name, "null", "a topic's config needs a value"))?;
-        match (name, key.parse(text)?) {
-            ("min.compaction.lag.ms", Value::Integer(least)) => lag.0 = least,
-            ("max.compaction.lag.ms", Value::Integer(most)) => lag.1 = most,
-            ("remote.storage.enable", Value::Boolean(true)) => {
-                return Err(invalid(name, text, "this broker has no tiered storage"));
-            }
+        if (name, key.parse(text)?) == ("remote.storage.enable", Value::Boolean(true)) {
+            return Err(invalid(name, text, "this broker has no tiered storage"));
+        }
+        all.push((name, text));
+    }
+    check_together(all)
+}
+
+/// Checks all settings of a topic against each other; each by itself was looked at before.
+///
+/// # Errors
+/// Two that contradict each other.
+pub fn check_together<'a>(settings: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<(), ConfigError> {
+    let mut lag = (0, i64::MAX);
+    for (name, text) in settings {
+        match (name, text.trim().parse()) {
+            ("min.compaction.lag.ms", Ok(least)) => lag.0 = least,
+            ("max.compaction.lag.ms", Ok(most)) => lag.1 = most,
             _ => {}
         }
     }
-    if lag.0 > lag.1 {
-        return Err(invalid(
-            "min.compaction.lag.ms",
-            &lag.0.to_string(),
-            &format!("it must not exceed max.compaction.lag.ms={}", lag.1),
-        ));
+    if lag.0 <= lag.1 {
+        return Ok(());
     }
-    Ok(())
+    let expected = format!("it must not exceed max.compaction.lag.ms={}", lag.1);
+    Err(invalid("min.compaction.lag.ms", &lag.0.to_string(), &expected))
 }
 
 fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {

@@ -1,7 +1,9 @@
 //! From a text to a typed value, and what is wrong with a text that cannot be one.
 
-use super::key::{ConfigKey, Kind, Valid};
+use std::collections::BTreeSet;
 use std::fmt;
+
+use super::key::{ConfigKey, Kind, Valid};
 
 /// A value of the type its key declares.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,6 +52,19 @@ pub enum ConfigError {
 }
 
 impl ConfigError {
+    /// The same for who asked a broker: it begins as Apache Kafka's answers do, which people's scripts look for.
+    pub fn told(&self) -> String {
+        match self {
+            ConfigError::Invalid { key, value, expected } => {
+                format!("Invalid value {value} for configuration {key}: {expected}")
+            }
+            ConfigError::Missing { key, expected } => {
+                format!("Missing value for configuration {key}: {expected}")
+            }
+            ConfigError::Unknown { what, name } => format!("Unknown {what} config name: {name}"),
+        }
+    }
+
     /// The key it is about; `None` where there is no such key.
     pub fn key(&self) -> Option<&str> {
         match self {
@@ -60,6 +75,9 @@ impl ConfigError {
     }
 }
 
+/// Values are kept in memory by every node, and have to fit into a record of the metadata log.
+const BYTES_MAX: usize = 1 << 20;
+
 impl ConfigKey {
     /// The typed value of a text, spaces around it removed.
     ///
@@ -67,9 +85,25 @@ impl ConfigKey {
     /// When the text is not of the key's type, or not among what is valid for it.
     pub fn parse(&self, text: &str) -> Result<Value, ConfigError> {
         let text = text.trim();
+        if text.len() > BYTES_MAX {
+            return Err(self.invalid(&format!("of {} bytes", text.len())));
+        }
         self.typed(text)
             .filter(|value| self.accepts(value))
             .ok_or_else(|| self.invalid(text))
+    }
+
+    /// A text as it is kept: written like the value that it stands for, so that whoever reads it later needs no rules.
+    ///
+    /// # Errors
+    /// As [`ConfigKey::parse`].
+    pub fn canonical(&self, text: &str) -> Result<String, ConfigError> {
+        let value = self.parse(text)?;
+        Ok(match self.kind {
+            // Each of its characters counts.
+            Kind::Password => text.to_owned(),
+            _ => value.to_string(),
+        })
     }
 
     fn typed(&self, text: &str) -> Option<Value> {
@@ -83,7 +117,15 @@ impl ConfigKey {
             Kind::Double => Value::Double(text.parse().ok().filter(|number: &f64| !number.is_nan())?),
             Kind::String | Kind::Class | Kind::Password => Value::Text(text.to_owned()),
             Kind::List if text.is_empty() => Value::List(Vec::new()),
-            Kind::List => Value::List(text.split(',').map(|item| item.trim().to_owned()).collect()),
+            Kind::List => {
+                let mut items: Vec<String> = text.split(',').map(|item| item.trim().to_owned()).collect();
+                if let Valid::ListOf(_) = self.valid {
+                    // Who says it twice means it once.
+                    let mut seen = BTreeSet::new();
+                    items.retain(|item| seen.insert(item.clone()));
+                }
+                Value::List(items)
+            }
         })
     }
 
@@ -100,7 +142,7 @@ impl ConfigKey {
             }
             (Valid::NotEmpty, Value::Text(text)) => !text.is_empty(),
             (Valid::ListOf(texts), Value::List(items)) => {
-                all_differ(items) && items.iter().all(|item| texts.contains(&item.as_str()))
+                items.iter().all(|item| texts.contains(&item.as_str()))
             }
             (Valid::ThrottledReplicas, Value::List(items)) => are_throttled_replicas(items),
             (Valid::OffsetReset, Value::Text(text)) => {
@@ -133,7 +175,7 @@ impl ConfigKey {
             (Kind::Double, Valid::Fraction(least, most)) => format!("a number from {least} to {most}"),
             (Kind::Double, _) => "a number".to_owned(),
             (_, Valid::OneOf(texts) | Valid::OneOfAnyCase(texts)) => format!("one of {}", texts.join(", ")),
-            (_, Valid::ListOf(texts)) => format!("a list, without repetition, of {}", texts.join(", ")),
+            (_, Valid::ListOf(texts)) => format!("a list of {}", texts.join(", ")),
             (_, Valid::ThrottledReplicas) => "* or a list of partition:broker".to_owned(),
             (_, Valid::OffsetReset) => {
                 "latest, earliest, or by_duration: and an ISO 8601 duration".to_owned()
@@ -159,13 +201,6 @@ fn whole_number(valid: &Valid, least: i64, most: i64) -> String {
         }
         _ => format!("a whole number from {least} to {most}"),
     }
-}
-
-fn all_differ(items: &[String]) -> bool {
-    items
-        .iter()
-        .enumerate()
-        .all(|(at, item)| !items.iter().take(at).any(|earlier| earlier == item))
 }
 
 fn are_throttled_replicas(items: &[String]) -> bool {

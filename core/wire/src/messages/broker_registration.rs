@@ -22,6 +22,19 @@ pub struct BrokerRegistrationRequest {
     pub log_dirs: Vec<Uuid>,
     #[wire(versions = "3+", default = -1)]
     pub previous_broker_epoch: i64,
+    /// Ours alone: the registration since which all logs but the doubtful ones kept everything that ever counted.
+    #[wire(tag = 1000, default = -1)]
+    pub kept_broker_epoch: i64,
+    /// Ours alone: the logs that may lack something.
+    #[wire(tag = 1001)]
+    pub doubtful: Vec<DoubtfulTopic>,
+}
+
+/// An element of [`BrokerRegistrationRequest::doubtful`].
+#[derive(Fields, Clone, Debug, PartialEq)]
+pub struct DoubtfulTopic {
+    pub topic_id: Uuid,
+    pub partitions: Vec<i32>,
 }
 
 /// An element of [`BrokerRegistrationRequest::listeners`].

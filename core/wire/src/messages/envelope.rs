@@ -19,4 +19,7 @@ pub struct EnvelopeRequest {
 pub struct EnvelopeResponse {
     pub response_data: Option<Bytes>,
     pub error_code: i16,
+    /// Ours alone: everything before this offset of the metadata log was committed when the answer was given.
+    #[wire(tag = 1000)]
+    pub committed_end: i64,
 }

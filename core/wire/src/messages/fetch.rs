@@ -66,6 +66,9 @@ pub struct FetchPartition {
     pub replica_directory_id: Uuid,
     #[wire(versions = "18+", tag = 1, default = i64::MAX)]
     pub high_watermark: i64,
+    /// Ours, which Apache Kafka skips: up to where the log of a follower that tells this apart from its end is durable.
+    #[wire(versions = "12+", tag = 1000, default = -1)]
+    pub durable_end_offset: i64,
 }
 
 /// An element of [`FetchRequest::forgotten_topics_data`].

@@ -137,6 +137,12 @@ impl Attributes {
     pub fn delete_horizon(self) -> Attributes {
         Attributes(self.0 | DELETE_HORIZON_BIT)
     }
+
+    /// The same of a batch without records: nothing is compressed, and nothing waits to be deleted.
+    #[must_use]
+    pub fn without_records(self) -> Attributes {
+        Attributes(self.0 & !(CODEC_MASK | DELETE_HORIZON_BIT))
+    }
 }
 
 /// What an entry of a log begins with, whatever its magic: enough to step over it.

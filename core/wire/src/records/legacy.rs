@@ -6,7 +6,9 @@
 use bytes::Bytes;
 use model::Offset;
 
-use super::codec::{Codec, CodecError, DecompressionLimit, decompress_legacy};
+use super::batch::Batch;
+use super::builder::BatchBuilder;
+use super::codec::{Codec, CodecError, Compression, DecompressionLimit, decompress_legacy};
 use super::cursor::{Cursor, CursorError};
 use super::header::{BatchError, EntryPrefix, LOG_OVERHEAD, TimestampType};
 use super::headers::RecordHeaders;
@@ -128,6 +130,28 @@ impl Message {
             Codec::None => Ok(vec![self.as_record()]),
             codec => self.unwrap_set(codec, limit),
         }
+    }
+
+    /// The same records in a batch, the format of today.
+    pub fn to_batch(&self, limit: DecompressionLimit) -> Result<Batch, RecordError> {
+        let records = self.records(limit)?;
+        let first = records.first().map_or(self.offset, |record| record.offset);
+        let mut builder = BatchBuilder::new()
+            .with_base_offset(first)
+            .with_compression(Compression::of(self.codec()?));
+        if self.timestamp_type() == Some(TimestampType::LogAppendTime) {
+            builder = builder.with_log_append_time(self.timestamp);
+        }
+        let mut build = || {
+            for record in &records {
+                let (key, value) = (record.key.as_deref(), record.value.as_deref());
+                builder.append_at(record.offset, record.timestamp, key, value, &[])?;
+            }
+            std::mem::take(&mut builder).build()
+        };
+        let unfit = RecordError::Legacy("records that no batch can hold");
+        let bytes = build().map_err(|_| unfit.clone())?;
+        Batch::parse(&bytes).map_err(|_| unfit)
     }
 
     fn unwrap_set(&self, codec: Codec, limit: DecompressionLimit) -> Result<Vec<Record>, RecordError> {

@@ -15,6 +15,7 @@ mod headers;
 pub mod legacy;
 mod prefix;
 mod record;
+mod retained;
 mod unpacked;
 
 pub use batch::{Batch, Batches, Entries, Entry, EntryRecords, batches, entries};
@@ -28,7 +29,9 @@ pub use headers::{RecordHeader, RecordHeaders};
 pub use prefix::{BatchPrefix, NewTimestamps};
 pub use record::{
     HeaderRef, HeaderRefs, RECORD_MIN_SIZE, Record, RecordError, RecordIter, RecordRef, RecordRefs,
+    StoredRecord,
 };
+pub use retained::Rewrite;
 pub use unpacked::{RecordOutline, Unpacked};
 
 #[cfg(test)]

@@ -233,9 +233,10 @@ impl<'a> RecordRefs<'a> {
         self.cursor.remaining()
     }
 
-    /// The next record where it is like most, of at most `most` bytes: lengths and deltas of three bytes at most, no headers. An append walks
-    /// over every record, and this costs a fifth of [`RecordRefs::read`], which knows the rest and says what is wrong.
-    #[inline]
+    /// The next record where it is like most, of at most `most` bytes: lengths and deltas of three bytes at most, no
+    /// headers. An append walks over every record, and this costs a fifth of [`RecordRefs::read`], which knows the rest and
+    /// says what is wrong. In line at both its callers: handing a record over costs as much again as reading it.
+    #[inline(always)]
     pub(super) fn read_plain(&mut self, most: usize) -> Option<RecordRef<'a>> {
         let mut after = self.cursor;
         let body = after.short_nullable_bytes()??;
@@ -371,6 +372,19 @@ pub struct Record {
     pub headers: RecordHeaders,
 }
 
+/// A record as it lies in its batch, with its absolute offset and time.
+#[derive(Clone, Copy, Debug)]
+pub struct StoredRecord<'a> {
+    /// The place in the partition.
+    pub offset: Offset,
+    /// Milliseconds since 1970.
+    pub timestamp: i64,
+    /// The record.
+    pub record: RecordRef<'a>,
+    /// All its bytes, its length included.
+    pub(super) encoded: &'a [u8],
+}
+
 /// The records of a batch, with absolute offsets and times. Ends after the first error. A large batch is unpacked on the
 /// way, so that no more is in memory than the records at hand.
 #[derive(Debug)]
@@ -404,31 +418,33 @@ impl RecordIter {
         }
     }
 
-    fn read(&mut self) -> Option<Result<Record, RecordError>> {
-        if self.source.is_some()
-            && let Err(error) = self.gather()
-        {
+    /// The next record, borrowed: for who looks at many and keeps few.
+    pub fn next_stored(&mut self) -> Option<Result<StoredRecord<'_>, RecordError>> {
+        if self.ended {
+            return None;
+        }
+        if let Err(error) = self.gather() {
+            self.ended = true;
             return Some(Err(error));
         }
-        let rest = self.part.get(self.position..)?;
-        let mut walk = RecordRefs {
-            cursor: Cursor::new(rest),
-            index: self.index,
-            count: self.header.record_count,
-            ended: false,
-        };
-        let record = match walk.next()? {
-            Ok(record) => record,
-            Err(error) => return Some(Err(error)),
-        };
-        let index = self.index;
-        self.position = self.part.len() - walk.cursor.remaining();
-        self.index = walk.index;
-        Some(self.absolute(&record, index))
+        let stored = step_over(&self.part, &mut self.position, &mut self.index, &self.header);
+        self.ended = !matches!(stored, Some(Ok(_)));
+        stored
+    }
+
+    fn read(&mut self) -> Option<Result<Record, RecordError>> {
+        if let Err(error) = self.gather() {
+            return Some(Err(error));
+        }
+        let stored = step_over(&self.part, &mut self.position, &mut self.index, &self.header)?;
+        Some(stored.map(|stored| self.owned(&stored)))
     }
 
     /// Unpacks until the next record is whole, or there is nothing more.
     fn gather(&mut self) -> Result<(), RecordError> {
+        if self.source.is_none() {
+            return Ok(());
+        }
         let at_hand = self.part.get(self.position..).unwrap_or_default();
         if self.is_whole(at_hand)? {
             return Ok(());
@@ -459,19 +475,48 @@ impl RecordIter {
         }
     }
 
-    fn absolute(&self, record: &RecordRef<'_>, index: i32) -> Result<Record, RecordError> {
-        let header = &self.header;
-        let (offset, timestamp) = header.place_of(index, record.offset_delta, record.timestamp_delta)?;
+    fn owned(&self, stored: &StoredRecord<'_>) -> Record {
         let slice = |part: &[u8]| self.part.slice_ref(part);
-        Ok(Record {
-            offset,
-            timestamp,
-            sequence: sequence_after(header.base_sequence, record.offset_delta),
+        let record = &stored.record;
+        Record {
+            offset: stored.offset,
+            timestamp: stored.timestamp,
+            sequence: sequence_after(self.header.base_sequence, record.offset_delta),
             key: record.key.map(slice),
             value: record.value.map(slice),
             headers: RecordHeaders::new(&record.headers, &self.part),
-        })
+        }
     }
+}
+
+/// Reads the record at `position`, and moves behind it.
+fn step_over<'p>(
+    part: &'p [u8],
+    position: &mut usize,
+    index: &mut i32,
+    header: &BatchHeader,
+) -> Option<Result<StoredRecord<'p>, RecordError>> {
+    let rest = part.get(*position..)?;
+    let mut walk = RecordRefs {
+        cursor: Cursor::new(rest),
+        index: *index,
+        count: header.record_count,
+        ended: false,
+    };
+    let record = match walk.next()? {
+        Ok(record) => record,
+        Err(error) => return Some(Err(error)),
+    };
+    let size = rest.len() - walk.cursor.remaining();
+    let place = header.place_of(*index, record.offset_delta, record.timestamp_delta);
+    *position += size;
+    *index = walk.index;
+    Some(place.map(|(offset, timestamp)| StoredRecord {
+        offset,
+        timestamp,
+        record,
+        encoded: rest.get(..size).unwrap_or_default(),
+    }))
 }
 
 impl Iterator for RecordIter {

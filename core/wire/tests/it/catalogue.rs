@@ -104,7 +104,15 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
         .collect()
 }
 
-/// A value in the vectors' form: bytes and ids in hexadecimal.
+/// Fields that Kafka's schema does not have, with tags from 1000 on, which only our own nodes send.
+const OURS: [&str; 4] = [
+    "committed_end",
+    "durable_end_offset",
+    "kept_broker_epoch",
+    "doubtful",
+];
+
+/// A value in the vectors' form: bytes and ids in hexadecimal, without the fields that are ours.
 pub(crate) fn json(value: &Value) -> Json {
     match value {
         Value::Null => Json::Null,
@@ -118,6 +126,7 @@ pub(crate) fn json(value: &Value) -> Json {
         Value::Struct(members) => {
             let members = members
                 .iter()
+                .filter(|member| !OURS.contains(&member.name))
                 .map(|member| (member.name.to_owned(), json(&member.value)));
             Json::Object(members.collect())
         }

@@ -317,3 +317,17 @@ fn put_varint(out: &mut Vec<u8>, mut value: usize) {
     }
     out.push(value as u8);
 }
+
+// A field of Kafka's with such a tag would be read as one of ours.
+#[test]
+fn no_field_of_kafka_has_a_tag_that_is_ours() {
+    fn highest(fields: &[Field]) -> u32 {
+        let tags = fields
+            .iter()
+            .map(|field| field.tag.unwrap_or(0).max(highest(&field.fields)));
+        tags.max().unwrap_or(0)
+    }
+    for schema in schemas() {
+        assert!(highest(&schema.fields) < 1000, "{}", schema.name);
+    }
+}

@@ -3,22 +3,35 @@
 use super::super::row::*;
 
 broker_keys! {
-    "group.consumer.assignment.interval.ms" Int "1000", at_least(0), ClusterWide, LATER;
-    "group.consumer.assignors" List "uniform,range", ANY, ReadOnly, LATER;
-    "group.consumer.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly, LATER;
-    "group.consumer.max.assignment.interval.ms" Int "15000", at_least(0), ReadOnly, LATER;
-    "group.consumer.max.heartbeat.interval.ms" Int "15000", at_least(1), ReadOnly, LATER;
-    "group.consumer.max.session.timeout.ms" Int "60000", at_least(1), ReadOnly, LATER;
-    "group.consumer.max.size" Int "2147483647", at_least(1), ReadOnly, LATER;
-    "group.consumer.migration.policy" String "bidirectional", ONE_OF_ANY_CASE(&["disabled", "downgrade", "upgrade", "bidirectional"]), ReadOnly, LATER;
-    "group.consumer.min.assignment.interval.ms" Int "0", at_least(0), ReadOnly, LATER;
-    "group.consumer.min.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly, LATER;
-    "group.consumer.min.session.timeout.ms" Int "45000", at_least(1), ReadOnly, LATER;
-    "group.consumer.session.timeout.ms" Int "45000", at_least(1), ReadOnly, LATER;
+    "group.consumer.assignment.interval.ms" Int "1000", at_least(0), ClusterWide,
+        "The least time between two assignments of a consumer group: who joins or leaves meanwhile is taken together.";
+    "group.consumer.assignors" List "uniform,range", ANY, ReadOnly,
+        "What members of consumer groups may choose from, of `uniform` and `range`; the first is for those who do not.";
+    "group.consumer.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly,
+        "How often members of a consumer group send a heartbeat. Those that wait for partitions are told to come sooner.";
+    "group.consumer.max.assignment.interval.ms" Int "15000", at_least(0), ReadOnly,
+        "The highest `consumer.assignment.interval.ms` that a group may be given.";
+    "group.consumer.max.heartbeat.interval.ms" Int "15000", at_least(1), ReadOnly,
+        "The highest `consumer.heartbeat.interval.ms` that a group may be given.";
+    "group.consumer.max.session.timeout.ms" Int "60000", at_least(1), ReadOnly,
+        "The highest `consumer.session.timeout.ms` that a group may be given.";
+    "group.consumer.max.size" Int "2147483647", at_least(1), ReadOnly,
+        "The most members of a consumer group; 20,000 where it is not set. Besides, a member may say 2 MiB, a group holds 64 MiB of subscriptions and assignments and 256 different patterns at most, and all groups of a node 512 MiB.";
+    "group.consumer.migration.policy" String "bidirectional", ONE_OF_ANY_CASE(&["disabled", "downgrade", "upgrade", "bidirectional"]), ReadOnly,
+        "Which way a group with members may change between the classic and the consumer protocol.";
+    "group.consumer.min.assignment.interval.ms" Int "0", at_least(0), ReadOnly,
+        "The lowest `consumer.assignment.interval.ms` that a group may be given.";
+    "group.consumer.min.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly,
+        "The lowest `consumer.heartbeat.interval.ms` that a group may be given.";
+    "group.consumer.min.session.timeout.ms" Int "45000", at_least(1), ReadOnly,
+        "The lowest `consumer.session.timeout.ms` that a group may be given.";
+    "group.consumer.session.timeout.ms" Int "45000", at_least(1), ReadOnly,
+        "How long a member of a consumer group may be silent.";
     "group.coordinator.append.linger.ms" Int "-1", at_least(-1), ReadOnly, LATER;
     "group.coordinator.background.threads" Int "2", at_least(1), ReadOnly, LATER;
     "group.coordinator.cached.buffer.max.bytes" Int "1048588", at_least(524_288), ClusterWide, LATER;
-    "group.coordinator.rebalance.protocols" List "classic,consumer,streams", LIST_OF(&["consumer", "classic", "share", "streams"]), ReadOnly, LATER;
+    "group.coordinator.rebalance.protocols" List "classic,consumer,streams", LIST_OF(&["consumer", "classic", "share", "streams"]), ReadOnly,
+        "Without `consumer`, groups of that protocol are refused. Classic groups are always served.";
     "group.coordinator.threads" Int "4", at_least(1), ReadOnly, LATER;
     "group.initial.rebalance.delay.ms" Int "3000", ANY, ReadOnly,
         "How long a new classic group waits for more members before its first rebalance.";

@@ -1,10 +1,11 @@
-//! Keys that DescribeConfigs does not show.
+//! Keys that DescribeConfigs does not show, unless somebody has set them while brokers ran.
 
 use super::super::row::*;
 
 broker_keys! {
     "controller.performance.always.log.threshold.ms" Long "2000", at_least(0), ReadOnly, LATER;
     "controller.performance.sample.period.ms" Long "60000", at_least(100), ReadOnly, LATER;
+    "follower.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide, LATER;
     "group.consumer.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
     "group.consumer.regex.refresh.interval.ms" Int "600000", at_least(10_000), ReadOnly, LATER;
     "group.share.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
@@ -20,6 +21,7 @@ broker_keys! {
     "internal.metadata.delete.delay.millis" Long "60000", ANY, ReadOnly, LATER;
     "internal.metadata.log.segment.bytes" Int NONE, ANY, ReadOnly, LATER;
     "internal.metadata.max.batch.size.in.bytes" Int "8388608", ANY, ReadOnly, LATER;
+    "leader.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide, LATER;
     "log.initial.task.delay.ms" Long "30000", at_least(0), ReadOnly,
         "How long after the start the first look for segments past their retention comes.";
     "producer.id.expiration.check.interval.ms" Int "600000", at_least(1), ReadOnly,
@@ -28,10 +30,12 @@ broker_keys! {
     "remote.log.manager.task.retry.backoff.max.ms" Long "30000", at_least(1), ReadOnly, LATER;
     "remote.log.manager.task.retry.backoff.ms" Long "500", at_least(1), ReadOnly, LATER;
     "remote.log.manager.task.retry.jitter" Double "0.2", fraction(0.0, 0.5), ReadOnly, LATER;
+    "replica.alter.log.dirs.io.max.bytes.per.second" Long "9223372036854775807", at_least(0), ClusterWide, LATER;
     "server.max.startup.time.ms" Long "9223372036854775807", at_least(0), ReadOnly, LATER;
     "share.coordinator.cold.partition.snapshot.interval.ms" Int "300000", at_least(1), ReadOnly, LATER;
     "share.coordinator.state.topic.prune.interval.ms" Int "300000", at_least(1), ReadOnly, LATER;
-    "unclean.leader.election.interval.ms" Long "300000", at_least(1), ReadOnly, LATER;
+    "unclean.leader.election.interval.ms" Long "300000", at_least(1), ReadOnly,
+        "How often partitions without a leader are looked for that a replica out of sync may lead.";
     "unstable.api.versions.enable" Boolean "false", ANY, ReadOnly, LATER;
     "unstable.feature.versions.enable" Boolean "false", ANY, ReadOnly, LATER;
 }

@@ -50,6 +50,11 @@ pub fn broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
     CHAPTERS.iter().flat_map(|chapter| chapter.keys)
 }
 
+/// The keys that DescribeConfigs does not show.
+pub fn hidden_broker_keys() -> &'static [ConfigKey] {
+    hidden::KEYS
+}
+
 /// The key of that name, shown or not.
 pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
     broker_keys().chain(hidden::KEYS).find(|key| key.name == name)

@@ -17,16 +17,18 @@ broker_keys! {
     "fetch.max.bytes" Int "57671680", at_least(1_024), ReadOnly,
         "The most bytes a fetch is answered with, whatever the client asks for.";
     "fetch.purgatory.purge.interval.requests" Int "1000", ANY, ReadOnly, LATER;
+    "http.listener" String "", ANY, ReadOnly,
+        "Where HTTP is answered, as host:port: /livez says whether the node lives, /readyz whether clients may be sent to it, or what it waits for, /metrics is for Prometheus. Nowhere when empty. Gracchus's own.";
     "inter.broker.listener.name" String NONE, ANY, ReadOnly,
-        "The listener that brokers use among themselves; the one of security.inter.broker.protocol when unset. This version is one broker: the name is checked and kept.";
+        "The listener that brokers use among themselves; the one of security.inter.broker.protocol when unset.";
     "listener.security.protocol.map" String "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", ANY, PerBroker,
         "Which protocol each listener's name stands for.";
     "listeners" List "PLAINTEXT://:9092", ANY, PerBroker,
-        "The addresses to listen on, NAME://host:port separated by commas; an empty host means every interface.";
+        "The addresses to listen on, NAME://host:port separated by commas; an empty host means every interface. While a broker runs, listeners that are not advertised can be added, moved and removed; a change to any other is refused.";
     "max.connection.creation.rate" Int "2147483647", at_least(0), ClusterWide,
         "Connections taken a second, on the average of ten; past that they wait to be accepted, and none is refused.";
     "max.connections" Int "2147483647", at_least(0), ClusterWide,
-        "Connections this broker takes at one time.";
+        "Connections this broker takes at one time. Of several advertised listeners the one between brokers is exempt from this and from max.connection.creation.rate.";
     "max.connections.per.ip" Int "2147483647", at_least(0), ClusterWide, "Connections one address may hold.";
     "max.connections.per.ip.overrides" String "", ANY, ClusterWide,
         "Exceptions to max.connections.per.ip, as address:number separated by commas.";
@@ -36,7 +38,7 @@ broker_keys! {
         "The most partitions one answer of DescribeTopicPartitions lists.";
     "num.io.threads" Int "8", at_least(1), ClusterWide, "Threads for requests that may wait for a disk.";
     "num.network.threads" Int "3", at_least(1), ClusterWide,
-        "Threads that serve connections. Each owns its share of them.";
+        "Threads that serve connections. Each owns its share of them. Listeners share these threads, except those that have a number of their own or are not advertised.";
     "producer.purgatory.purge.interval.requests" Int "1000", ANY, ReadOnly, LATER;
     "queued.max.request.bytes" Long "-1", ANY, ReadOnly,
         "Bytes of requests being read or waiting, and of answers not sent yet, over all connections; past that, connections are not read. -1 means a quarter of the memory.";
