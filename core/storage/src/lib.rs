@@ -1,6 +1,7 @@
 //! The log of one partition: segments, indexes, producer state, leader epochs, retention and recovery, over a [`Disk`].
 
 mod checkpoint;
+mod cleaner;
 mod disk;
 mod epochs;
 mod journal;
@@ -8,9 +9,11 @@ mod log;
 mod log_dir;
 mod offline;
 mod producers;
+mod scrub;
 mod segment;
 
 pub use checkpoint::{CheckpointError, OffsetMap, parse_offsets, render_offsets};
+pub use cleaner::{CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt};
 pub use disk::{DirEntry, DirLock, Disk, DiskFile, Random, RealDisk, Shortage, SimDisk, SimFaults};
 pub use epochs::{EpochStart, parse_epochs};
 pub use journal::{
@@ -20,15 +23,19 @@ pub use journal::{
 pub use log::{
     AbortedTransaction, ActiveProducer, AnnouncedCut, AppendError, Appended, CleanupPolicy, ClosingLog,
     CompressedCheck, CutTicket, DeletedSegments, EpochEnd, FirstBatch, JudgedBatches, Known, Log,
-    LogCheckpoint, LogConfig, LogPlace, LogReader, OpenError, Origin, Piece, PlantedBugs, Read, ReadError,
-    RecordFault, RecoveryReport, Shutdown, Tail, TimestampOffset, Unsynced, full_disk_remedy,
+    LogCheckpoint, LogConfig, LogPlace, LogReader, LogToClean, OpenError, Origin, Piece, PlantedBugs, Read,
+    ReadError, RecordFault, RecoveryReport, Shutdown, StagedResumePoint, Tail, TimestampOffset, Unsynced,
+    full_disk_remedy,
 };
 pub use log_dir::{
-    Checkpoints, FolderKind, LastShutdown, LogDir, MetaProperties, MetaPropertiesError, PartitionFolder,
-    PartitionMetadata, is_left_in_order,
+    Checkpoints, DirLives, FolderKind, LastShutdown, LogDir, MetaProperties, MetaPropertiesError,
+    PartitionFolder, PartitionMetadata, is_left_in_order,
 };
 pub use offline::{
     SegmentFault, SegmentReader, StoredEntry, base_offset_of, decode_offset_index, decode_time_index,
 };
 pub use producers::{ProducedBatch, ProducerSnapshotEntry, SnapshotError, decode_snapshot};
+pub use scrub::{
+    Check, Filling, Findings, Hole, Likeness, Repair, RepairError, RepairProgress, SealedSegment, Unfit,
+};
 pub use segment::{OffsetEntry, TimeEntry, TransactionIndexError, decode_transactions};

@@ -25,6 +25,17 @@ pub use real::RealDisk;
 pub use shortage::Shortage;
 pub use sim::{SimDisk, SimFaults};
 
+/// What positions, lengths and addresses are multiples of in reads of a file from [`Disk::open_uncached`].
+pub(crate) const UNCACHED_ALIGNMENT: usize = 4096;
+
+/// A buffer for such reads, and the place in it from which on it is aligned and has `size` bytes.
+pub(crate) fn aligned_buffer(size: usize) -> (Vec<u8>, usize) {
+    let mut buffer = vec![0; size + UNCACHED_ALIGNMENT];
+    let skipped = buffer.as_ptr().addr().wrapping_neg() % UNCACHED_ALIGNMENT;
+    buffer.truncate(skipped + size);
+    (buffer, skipped)
+}
+
 /// A file opened for reading and, unless opened by [`Disk::open_read`], writing.
 ///
 /// Calls take `&self`: positions are explicit, and the one writer of a partition orders its own writes.
@@ -38,6 +49,12 @@ pub trait DiskFile: FileSource {
 
     /// Cuts the file, or extends it with zeros that take no space.
     fn set_len(&self, length: u64) -> io::Result<()>;
+
+    /// Sets room aside for the file to grow to `length`, where the disk has such a thing and room to spare. The length stays;
+    /// [`DiskFile::set_len`] gives back what lies behind it.
+    fn reserve(&self, _length: u64) -> io::Result<()> {
+        Ok(())
+    }
 
     /// The length in bytes.
     fn len(&self) -> io::Result<u64>;
@@ -93,6 +110,12 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// Takes the exclusive lock of a folder (`.lock` in it), held until the guard is dropped; `None` when another
     /// process, Apache Kafka included, or another holder in this one has it (rule 104).
     fn lock_dir(&self, dir: &Path) -> io::Result<Option<Box<dyn DirLock>>>;
+
+    /// Opens a file for reads that ask the device and leave the page cache as it is, where the file system can do that. They
+    /// have to be aligned to 4096 bytes.
+    fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        self.open_read(path)
+    }
 
     /// Writes a small file whole, replacing what it held. Neither durable nor atomic: the caller syncs the file that
     /// is returned, and its folder.

@@ -13,10 +13,12 @@ use rustix::io::Errno;
 use wire::FileSource;
 
 use super::write_back::write_back;
-use super::{DirEntry, DirLock, Disk, DiskFile};
+use super::{DirEntry, DirLock, Disk, DiskFile, UNCACHED_ALIGNMENT, aligned_buffer};
 
 /// The most slices one `pwritev` takes (`IOV_MAX`).
 const SLICES_AT_ONCE: usize = 1024;
+/// The last tenth of a disk is not reserved for anybody.
+const UNRESERVED_FRACTION: u64 = 10;
 
 /// The file system of this machine.
 #[derive(Clone, Copy, Debug, Default)]
@@ -126,6 +128,23 @@ impl DiskFile for RealFile {
         self.0.set_len(length)
     }
 
+    fn reserve(&self, length: u64) -> io::Result<()> {
+        let space = rustix::fs::fstatvfs(&self.0)?;
+        // Room that one partition may never use must not have the records of others refused.
+        let spare = space
+            .f_bavail
+            .saturating_sub(space.f_blocks / UNRESERVED_FRACTION);
+        if spare.saturating_mul(space.f_frsize) < length {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        Ok(rustix::fs::fallocate(
+            &self.0,
+            rustix::fs::FallocateFlags::KEEP_SIZE,
+            0,
+            length,
+        )?)
+    }
+
     fn len(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
     }
@@ -166,6 +185,21 @@ impl Disk for RealDisk {
             OpenOptions::new().read(true),
             path,
         )?)))
+    }
+
+    fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        let file = open_file(OpenOptions::new().read(true), path)?;
+        let (mut buffer, skipped) = aligned_buffer(UNCACHED_ALIGNMENT);
+        let page = buffer.get_mut(skipped..).unwrap_or_default();
+        // Some file systems refuse the flag, others the first read.
+        let direct =
+            rustix::fs::fcntl_setfl(&file, OFlags::DIRECT).and_then(|()| rustix::io::pread(&file, page, 0));
+        if direct == Err(Errno::INVAL) {
+            rustix::fs::fcntl_setfl(&file, OFlags::empty())?;
+            // Only a hint.
+            let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::NoReuse);
+        }
+        Ok(Arc::new(RealFile(file)))
     }
 
     fn open_or_create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {

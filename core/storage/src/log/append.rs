@@ -84,8 +84,9 @@ impl JudgedBatches {
             unpacked_max,
         };
         match JudgedBatches::by(&rules, records) {
-            Err(AppendError::CorruptRecords(CodecError::TooLarge { limit }))
-                if limit == unpacked_max && limit < config.decompression_limit.batch =>
+            // Bytes may exceed the bound, or records by their weight: no refusal of records under it is the last word.
+            Err(AppendError::CorruptRecords(CodecError::TooLarge { .. }) | AppendError::Records { .. })
+                if unpacked_max < config.decompression_limit.batch =>
             {
                 Ok(None)
             }
@@ -304,6 +305,7 @@ impl Log {
         let (first_offset, last_offset) = (first.base_offset, last.last_offset);
         let max_timestamp = placed.iter().map(|batch| batch.max_timestamp).max().unwrap_or(-1);
         let active = self.segment_for(first_offset, last_offset, (size, max_timestamp), now_ms)?;
+        self.reserve_room(&active);
         self.note_epochs(&epochs);
         let start = active.size();
         for batch in &mut placed {
@@ -341,7 +343,7 @@ impl Log {
             last_offset,
             now_ms,
             segment_bytes: u64::from(self.config.segment_bytes),
-            segment_ms: self.config.segment_ms.saturating_sub(self.jitter_ms(&active)),
+            segment_ms: self.config.roll_ms().saturating_sub(self.jitter_ms(&active)),
             limits: self.index_limits(),
         };
         if !active.should_roll(&question) {

@@ -1,4 +1,4 @@
-//! The small files beside the segments: the leader epochs, and the producers at each roll.
+//! The small files beside the segments: the leader epochs, the producers at each roll, and the resume point.
 //!
 //! Who begins an epoch or rolls a segment changes memory only; who syncs the log writes what that means for these files.
 //! So no append waits for them, however many producers there are, and a broker that comes to lead thousands of partitions
@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use model::{LeaderEpoch, Offset};
 
 use super::Log;
+use super::resume::PointTaken;
 use crate::disk::{Disk, DiskFile, Shortage};
 use crate::epochs::LeaderEpochs;
 use crate::producers::{KnownProducers, encode_snapshot};
@@ -44,6 +45,7 @@ pub(super) struct Aside {
     pub(super) change: u64,
     pub(super) epochs: Option<Arc<LeaderEpochs>>,
     pub(super) snapshots: Vec<ProducersTaken>,
+    pub(super) resume_point: Option<Arc<PointTaken>>,
     pub(super) is_done: AtomicBool,
 }
 
@@ -91,6 +93,11 @@ impl Aside {
         if let Some(epochs) = &self.epochs {
             epochs.replace(&*self.disk, then)?;
         }
+        if let Some(point) = &self.resume_point {
+            for file in point.stage(&*self.disk, &self.dir)? {
+                then(&*file)?;
+            }
+        }
         *written = self.change;
         self.is_done.store(true, Ordering::Release);
         Ok(())
@@ -133,6 +140,7 @@ impl Log {
     /// What is not written yet, if anything is.
     pub(super) fn aside(&self) -> Option<Arc<Aside>> {
         let (epochs, snapshots) = self.durability.not_written()?;
+        let epochs = epochs && !self.config.planted.epochs_are_late;
         Some(Arc::new(Aside {
             disk: Arc::clone(&self.place.disk),
             dir: Arc::clone(&self.dir),
@@ -140,6 +148,7 @@ impl Log {
             change: self.durability.newest_change(),
             epochs: epochs.then(|| Arc::clone(&self.view.epochs)),
             snapshots,
+            resume_point: self.durability.unwritten_resume_point().cloned(),
             is_done: AtomicBool::new(false),
         }))
     }

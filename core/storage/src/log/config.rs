@@ -4,7 +4,7 @@ use crate::producers::DEDUPE_WINDOW;
 use wire::records::{Compression, DecompressionLimit, TimestampType};
 
 /// The configuration of a log. The key names are Kafka's, with `_` for `.`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct LogConfig {
     /// `segment.bytes` (or `internal.segment.bytes`): the largest size of a segment.
     pub segment_bytes: u32,
@@ -16,6 +16,8 @@ pub struct LogConfig {
     pub segment_index_bytes: u32,
     /// `index.interval.bytes`: about one index entry for this many bytes of records.
     pub index_interval_bytes: u32,
+    /// `preallocate`: whether room for a whole segment is reserved when it is first appended to.
+    pub preallocate: bool,
     /// `retention.ms`; `None` keeps records for ever.
     pub retention_ms: Option<i64>,
     /// `retention.bytes`; `None` sets no limit.
@@ -32,6 +34,14 @@ pub struct LogConfig {
     pub timestamp_after_max_ms: i64,
     /// `cleanup.policy`.
     pub cleanup: CleanupPolicy,
+    /// `delete.retention.ms`: how long compaction leaves what says that records are deleted.
+    pub delete_retention_ms: i64,
+    /// `min.compaction.lag.ms`: records stay at least this long, whatever follows them.
+    pub min_compaction_lag_ms: i64,
+    /// `max.compaction.lag.ms`: after this time they are compacted, however little that is worth.
+    pub max_compaction_lag_ms: i64,
+    /// `min.cleanable.dirty.ratio`: the part of the log that has to be new before it is compacted.
+    pub min_cleanable_dirty_ratio: f64,
     /// `compression.type` with its level; `None` is `producer`, which keeps what was sent.
     pub compression: Option<Compression>,
     /// How much of a compressed batch an append checks.
@@ -40,6 +50,8 @@ pub struct LogConfig {
     pub decompression_limit: DecompressionLimit,
     /// `producer.id.expiration.ms`: when an idle producer is forgotten.
     pub producer_id_expiration_ms: i64,
+    /// A segment gets a resume point from this size on, and another when it has grown by as much; no key sets it.
+    pub resume_bytes: u64,
     /// Faults that the simulator must find; no key sets them.
     pub planted: PlantedBugs,
 }
@@ -54,6 +66,7 @@ impl Default for LogConfig {
             segment_jitter_ms: 0,
             segment_index_bytes: 10 << 20,
             index_interval_bytes: 4096,
+            preallocate: false,
             retention_ms: Some(7 * DAY_MS),
             retention_bytes: None,
             file_delete_delay_ms: 60_000,
@@ -65,11 +78,26 @@ impl Default for LogConfig {
                 delete: true,
                 compact: false,
             },
+            delete_retention_ms: DAY_MS,
+            min_compaction_lag_ms: 0,
+            max_compaction_lag_ms: i64::MAX,
+            min_cleanable_dirty_ratio: 0.5,
             compression: None,
             compressed_check: CompressedCheck::Records,
             decompression_limit: DecompressionLimit::default(),
             producer_id_expiration_ms: DAY_MS,
+            resume_bytes: 256 << 10,
             planted: PlantedBugs::default(),
+        }
+    }
+}
+
+impl LogConfig {
+    /// The age at which a segment is closed: what has to be compacted by a time must not be in the active one then.
+    pub(crate) fn roll_ms(&self) -> i64 {
+        match self.cleanup.compact && self.max_compaction_lag_ms > 0 {
+            true => self.segment_ms.min(self.max_compaction_lag_ms),
+            false => self.segment_ms,
         }
     }
 }
@@ -101,6 +129,12 @@ pub struct PlantedBugs {
     pub recovery_skips_checksums: bool,
     /// Of each producer four batches are remembered instead of five.
     pub dedupe_window_of_four: bool,
+    /// A sync writes no leader epochs.
+    pub epochs_are_late: bool,
+    /// The file of the leader epochs stays as it was when the log is cut.
+    pub epochs_stay: bool,
+    /// A leader lets followers join who lack what was there when its epoch began.
+    pub joins_before_epoch: bool,
 }
 
 impl PlantedBugs {

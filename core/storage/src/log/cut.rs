@@ -36,12 +36,21 @@ pub struct CutTicket<'j> {
     pub(crate) _journal: Option<&'j mut Journal>,
 }
 
+impl CutTicket<'_> {
+    /// Where the log is to be cut.
+    pub fn offset(&self) -> Offset {
+        *self.cut.offset
+    }
+}
+
 impl Log {
     /// Says that everything from `offset` on will go. From now on the log names no recovery point above it, and no start.
     pub fn announce_cut(&mut self, offset: Offset) -> io::Result<AnnouncedCut> {
         if self.is_offline() {
             return Err(io::Error::other("the log is offline since a failure of its disk"));
         }
+        // What a cleaner would note of the log from here on may be above its new end.
+        self.end_cleaning()?;
         self.clear_leftovers()?;
         let offset = self.durability.announce_cut(offset);
         let topic_partition = self.topic_partition().clone();
@@ -60,19 +69,35 @@ impl Log {
     /// Removes everything from the offset on that the ticket is for, durably. Where that is inside a batch, the whole batch
     /// goes: the end is then where it began.
     pub fn truncate(&mut self, ticket: CutTicket<'_>, now_ms: i64) -> Result<(), ReadError> {
-        let AnnouncedCut {
-            topic_partition,
-            offset,
-            unsynced,
-            ..
-        } = &ticket.cut;
-        if let Some(unsynced) = unsynced {
+        self.take_ticket(&ticket)?;
+        self.truncate_to(ticket.offset(), now_ms)
+    }
+
+    /// Removes everything, durably; the log begins again at `offset`, behind its end: what lies between is gone from the
+    /// leader's log. The ticket is for a cut at the start of this one.
+    pub fn restart_at(
+        &mut self,
+        ticket: CutTicket<'_>,
+        offset: Offset,
+        now_ms: i64,
+    ) -> Result<(), ReadError> {
+        self.take_ticket(&ticket)?;
+        if ticket.offset() > self.log_start_offset() {
+            return Err(io::Error::other("the ticket leaves records in the log").into());
+        }
+        self.clear_leftovers()?;
+        Ok(self.truncate_fully_and_start_at(offset, now_ms)?)
+    }
+
+    /// Takes note of what was done for a ticket, if it is one for this log.
+    fn take_ticket(&mut self, ticket: &CutTicket<'_>) -> io::Result<()> {
+        if let Some(unsynced) = &ticket.cut.unsynced {
             self.mark_synced(unsynced);
         }
-        if topic_partition != self.topic_partition() || self.durability.needs_journal() {
-            return Err(io::Error::other("the ticket is not for this log as it is now").into());
+        match ticket.cut.topic_partition != *self.topic_partition() || self.durability.needs_journal() {
+            true => Err(io::Error::other("the ticket is not for this log as it is now")),
+            false => Ok(()),
         }
-        self.truncate_to(**offset, now_ms)
     }
 
     /// Removes what was appended last and was never synced, so that no other place knows of it: for the one owner of a log

@@ -16,6 +16,7 @@ use model::Offset;
 
 use super::Log;
 use super::aside::{Aside, ProducersTaken, WrittenChange, supersede};
+use super::resume::{PointTaken, ResumePoints};
 use crate::disk::{Disk, DiskFile};
 
 /// Files that hold what is not durable yet. Synced without any lock held, then given back to [`Log::mark_synced`].
@@ -51,7 +52,7 @@ struct Reach {
 }
 
 /// A segment, by its base offset, and a position in its file.
-type Place = (Offset, u64);
+pub(super) type Place = (Offset, u64);
 
 /// A range of a segment's file.
 #[derive(Clone, Debug)]
@@ -156,6 +157,7 @@ pub(super) struct Durability {
     snapshot: Option<(u64, Offset)>,
     /// What was written of those two.
     written: WrittenChange,
+    pub(super) resume: ResumePoints,
     change: u64,
     /// The last change that is durable.
     synced_change: u64,
@@ -183,6 +185,7 @@ impl Durability {
             snapshots: Vec::new(),
             snapshot: None,
             written: WrittenChange::default(),
+            resume: ResumePoints::default(),
             change: 0,
             synced_change: 0,
             generation: 0,
@@ -210,6 +213,11 @@ impl Durability {
         cut
     }
 
+    /// Whether somebody means to cut the log.
+    pub(super) fn is_to_be_cut(&self) -> bool {
+        self.cut_at.strong_count() > 0
+    }
+
     /// Whether something is durable in a journal only.
     pub(super) fn needs_journal(&self) -> bool {
         self.flushed_offset < self.synced_offset
@@ -229,6 +237,12 @@ impl Durability {
     pub(super) fn has_snapshot_from(&self, offset: Offset) -> bool {
         self.snapshot
             .is_some_and(|(change, taken)| self.is_durable(change) && taken >= offset)
+    }
+
+    /// The newest snapshot of producers that is durable.
+    pub(super) fn durable_snapshot(&self) -> Option<Offset> {
+        let durable = self.snapshot.filter(|(change, _)| self.is_durable(*change));
+        durable.map(|(_, taken)| taken)
     }
 
     /// A snapshot was found when the log was opened, or written then.
@@ -255,10 +269,22 @@ impl Durability {
         self.snapshots.push((self.change, taken));
     }
 
+    pub(super) fn add_resume_point(&mut self, point: PointTaken) {
+        self.change += 1;
+        self.resume.pending = Some((self.change, Arc::new(point)));
+    }
+
+    /// The resume point that is to be written.
+    pub(super) fn unwritten_resume_point(&self) -> Option<&Arc<PointTaken>> {
+        let (change, point) = self.resume.pending.as_ref()?;
+        (!self.is_durable(*change)).then_some(point)
+    }
+
     /// Whether the epochs are to be written, and which snapshots are; `None` when nothing is.
     pub(super) fn not_written(&self) -> Option<(bool, Vec<ProducersTaken>)> {
         let epochs = self.epochs_changed.is_some();
-        (epochs || !self.snapshots.is_empty()).then(|| (epochs, self.snapshots()))
+        let is_due = epochs || !self.snapshots.is_empty() || self.unwritten_resume_point().is_some();
+        is_due.then(|| (epochs, self.snapshots()))
     }
 
     /// The snapshots that are to be written, oldest first.
@@ -300,6 +326,7 @@ impl Durability {
             *change = self.change;
         }
         self.epochs_changed = self.epochs_changed.map(|_| self.change);
+        self.resume = ResumePoints::default();
         self.synced_place = None;
         self.flushed_place = None;
     }
@@ -309,6 +336,7 @@ impl Durability {
             && self.names_changed.is_none()
             && self.epochs_changed.is_none()
             && self.snapshots.is_empty()
+            && self.unwritten_resume_point().is_none()
     }
 
     /// It is in a journal, and no more durable in the files than before. Whether it counts.
@@ -324,8 +352,13 @@ impl Durability {
     }
 
     fn take_back(&mut self, synced: &Unsynced) {
+        if !self.take_journaled(synced.reach) {
+            return;
+        }
+        // These are durable in any case, and their descriptors may be what the rest has lacked.
+        self.files.retain(|(change, _)| *change > synced.change);
         // Without the files beside the segments, recovery needs the batches that say the same.
-        if !self.take_journaled(synced.reach) || !synced.is_whole() {
+        if !synced.is_whole() {
             return;
         }
         if synced.reach.upto >= self.flushed_offset {
@@ -333,7 +366,6 @@ impl Durability {
             self.flushed_place = Some(synced.reach.end);
         }
         self.synced_change = self.synced_change.max(synced.change);
-        self.files.retain(|(change, _)| *change > synced.change);
         self.names_changed = self.names_changed.filter(|change| *change > synced.change);
         self.forget_written(synced.change);
     }
@@ -348,6 +380,11 @@ impl Log {
         }
         let clean = self.durability.is_clean() && self.durability.flushed_offset >= self.view.log_end_offset;
         (!clean).then(|| self.unsynced())
+    }
+
+    /// Whether files beside the active segment's are kept open until they are synced, as after a roll.
+    pub fn holds_files(&self) -> bool {
+        !self.durability.files.is_empty()
     }
 
     pub(super) fn unsynced(&self) -> Unsynced {
@@ -366,10 +403,15 @@ impl Log {
             generation: durability.generation,
         };
         // What will be cut is given to no journal: it would come back from there.
-        let synced_place = durability
-            .synced_place
-            .filter(|_| durability.cut_at.strong_count() == 0);
-        let tail = self.pieces_behind(synced_place).map(|pieces| Tail {
+        let synced_place = durability.synced_place.filter(|_| !durability.is_to_be_cut());
+        // Nor is what retention has taken the beginning of: that may come back in part, and the rest would follow a gap.
+        let is_whole = self
+            .view
+            .segments
+            .first()
+            .is_some_and(|first| first.base_offset() <= durability.synced_offset);
+        let tail = self.pieces_behind(synced_place.filter(|_| is_whole), durability.synced_offset);
+        let tail = tail.map(|pieces| Tail {
             from: durability.synced_offset,
             pieces,
             reach,
@@ -387,15 +429,20 @@ impl Log {
 
     /// What the files hold that is not durable in them, as far as that is known.
     pub fn unflushed(&self) -> Vec<Piece> {
-        self.pieces_behind(self.durability.flushed_place)
-            .unwrap_or_default()
+        let (place, offset) = (self.durability.flushed_place, self.durability.flushed_offset);
+        self.pieces_behind(place, offset).unwrap_or_default()
     }
 
-    /// The bytes behind a place. Their files are open: sealed ones that are not durable are kept so.
-    fn pieces_behind(&self, place: Option<Place>) -> Option<Vec<Piece>> {
+    /// The bytes behind a place, which is where `offset` lies. Their files are open: sealed ones that are not durable are kept
+    /// so. A segment that ends before the offset has nothing behind it, even where compaction has written it anew since and
+    /// the place says something else there.
+    fn pieces_behind(&self, place: Option<Place>, offset: Offset) -> Option<Vec<Piece>> {
         let (base_offset, position) = place?;
         let segments = &self.view.segments;
-        let first = segments.partition_point(|segment| segment.base_offset() < base_offset);
+        let holder = segments.partition_point(|segment| segment.base_offset() <= offset);
+        let first = segments
+            .partition_point(|segment| segment.base_offset() < base_offset)
+            .max(holder.saturating_sub(1));
         let mut pieces = Vec::new();
         for segment in segments.get(first..)? {
             let start = if segment.base_offset() == base_offset {

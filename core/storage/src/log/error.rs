@@ -133,10 +133,11 @@ impl AppendError {
             AppendError::Disk(_) | AppendError::Offline => ErrorCode::KafkaStorageError,
             AppendError::Batch(_) | AppendError::Records { .. } => ErrorCode::InvalidRecord,
             AppendError::Corrupt(error) => match error {
-                BatchError::Magic(_) | BatchError::Count { .. } => ErrorCode::InvalidRecord,
-                BatchError::Truncated { .. }
-                | BatchError::LengthTooSmall(_)
-                | BatchError::Checksum { .. } => ErrorCode::CorruptMessage,
+                // A batch that is cut short counts as none at all.
+                BatchError::Magic(_) | BatchError::Count { .. } | BatchError::Truncated { .. } => {
+                    ErrorCode::InvalidRecord
+                }
+                BatchError::LengthTooSmall(_) | BatchError::Checksum { .. } => ErrorCode::CorruptMessage,
             },
             AppendError::CorruptRecords(error) => match error {
                 CodecError::UnknownCodec(_) => ErrorCode::UnsupportedCompressionType,
@@ -226,7 +227,7 @@ pub enum ReadError {
 
 impl ReadError {
     /// The same where only failures of a disk can be told of.
-    pub(super) fn into_io(self) -> io::Error {
+    pub(crate) fn into_io(self) -> io::Error {
         match self {
             ReadError::Disk(error) => error,
             other => io::Error::other(other),

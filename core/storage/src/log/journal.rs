@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use model::Offset;
-use wire::records::{Batch, batches};
+use wire::records::{Batch, BatchHeader, batches};
 
 use super::open::RecoveryReport;
 use super::{AppendError, FirstBatch, Log, ReadError};
@@ -67,20 +67,24 @@ impl Log {
         Ok(appended)
     }
 
-    /// What the log has of the journal is the same there: nobody has written to it without knowing of the journal.
+    /// What the log has of the journal is the same there, or what compaction has left of it: nobody has written to the log
+    /// without knowing of the journal.
     fn check_known(&self, batch: &Batch) -> Result<(), AppendError> {
         let base_offset = batch.header().base_offset;
         if base_offset < self.log_start_offset() {
             // It has left the log since.
             return Ok(());
         }
-        let read = self.read(
-            base_offset,
-            batch.bytes().len(),
-            self.log_end_offset(),
-            FirstBatch::Limited,
-        )?;
-        if read.records.to_bytes()? == *batch.bytes() {
+        let next = self.reader().first_batch_from(base_offset)?;
+        if next.is_none_or(|next| next > batch.header().last_offset()) {
+            // Nobody has written anything there, and compaction has left nothing.
+            return Ok(());
+        }
+        // What compaction leaves of a batch is rarely larger, and never by much.
+        let most = batch.bytes().len().saturating_mul(4);
+        let read = self.read(base_offset, most, self.log_end_offset(), FirstBatch::Limited)?;
+        let found = batches(&read.records.to_bytes()?).next();
+        if found.is_some_and(|found| found.is_ok_and(|found| is_left_of(&found, batch))) {
             return Ok(());
         }
         Err(AppendError::OffsetOrder {
@@ -106,4 +110,24 @@ impl Log {
         self.set_log_start_offset(offset);
         Ok(())
     }
+}
+
+/// Whether a batch is another one, or what compaction leaves of it: that has fewer records than its offsets span, or a delete
+/// horizon, which nothing else has, and begins and ends where the other one does.
+fn is_left_of(found: &Batch, batch: &Batch) -> bool {
+    if found.bytes() == batch.bytes() {
+        return true;
+    }
+    let (found, header) = (found.header(), batch.header());
+    let is_compacted = found.attributes.has_delete_horizon() || found.check_count().is_err();
+    let identity = |header: &BatchHeader| {
+        let producer = (header.producer_id, header.producer_epoch, header.base_sequence);
+        (
+            header.base_offset,
+            header.last_offset_delta,
+            header.leader_epoch,
+            producer,
+        )
+    };
+    is_compacted && identity(found) == identity(header)
 }

@@ -6,6 +6,7 @@
 
 mod append;
 mod aside;
+mod cleaned;
 mod config;
 mod cut;
 mod durability;
@@ -15,12 +16,14 @@ mod open;
 mod reader;
 mod recovery;
 mod replay;
+mod resume;
 mod retention;
+mod scrubbed;
 mod truncate;
 mod validate;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::io;
 use std::path::Path;
@@ -32,6 +35,9 @@ use crate::disk::Disk;
 use crate::producers::Producers;
 use crate::segment::{IndexLimits, Segment};
 pub use append::{Appended, JudgedBatches, Origin};
+use cleaned::Gate;
+pub use cleaned::LogToClean;
+pub(crate) use cleaned::{Exchange, Replaced};
 pub use config::{CleanupPolicy, CompressedCheck, LogConfig, PlantedBugs};
 pub use cut::{AnnouncedCut, CutTicket};
 use durability::Durability;
@@ -39,6 +45,7 @@ pub use durability::{Piece, Tail, Unsynced};
 pub use error::{AppendError, OpenError, ReadError, RecordFault, full_disk_remedy};
 pub use open::{Known, LogCheckpoint, LogPlace, RecoveryReport, Shutdown};
 pub use reader::{FirstBatch, LogReader, Read, TimestampOffset};
+pub use resume::StagedResumePoint;
 pub use retention::DeletedSegments;
 use retention::Retired;
 use truncate::Unfinished;
@@ -100,6 +107,9 @@ pub struct Log {
     orphan: Option<Offset>,
     /// A cut that lacked something on the way.
     unfinished: Option<Unfinished>,
+    /// The segment for which room was reserved, or that was tried.
+    reserved: Option<Offset>,
+    gate: Gate,
     state: WriteState,
 }
 
@@ -255,6 +265,16 @@ impl Log {
         self.producers.active()
     }
 
+    /// Whether a producer has a transaction open here, in this epoch.
+    pub fn is_in_transaction(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
+        self.producers.is_in_transaction(producer_id, epoch)
+    }
+
+    /// The newest epoch of a producer; `None` where nothing is known of it.
+    pub fn producer_epoch(&self, producer_id: ProducerId) -> Option<ProducerEpoch> {
+        self.producers.epoch(producer_id)
+    }
+
     /// Forgets producers that were idle too long (rule 31).
     pub fn expire_producers(&mut self, now_ms: i64) {
         self.producers
@@ -283,7 +303,11 @@ impl Log {
         if self.state == WriteState::Offline {
             return Err(io::Error::other("the log is offline since a failure of its disk"));
         }
+        self.end_cleaning()?;
+        self.gate.shut_for_good();
         self.clear_leftovers()?;
+        self.release_room()?;
+        self.take_resume_point_now();
         let files = self.active().seal()?;
         self.durability.add(files);
         self.take_snapshot();
@@ -341,6 +365,9 @@ impl ClosingLog {
         if self.log.dirty().is_some() {
             let what = "no room for the files beside the segments";
             return Err(io::Error::new(io::ErrorKind::StorageFull, what));
+        }
+        if let Some(point) = self.log.staged_resume_point() {
+            point.put_in_place()?;
         }
         self.log
             .take_deleted(i64::MAX)

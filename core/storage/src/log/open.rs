@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use model::{Offset, TopicPartition, Uuid};
 
+use super::cleaned::Gate;
 use super::durability::Durability;
 use super::recovery::Opening;
 use super::{Log, LogConfig, LogReader, OpenError, WriteState};
@@ -48,6 +49,8 @@ pub struct Known<'a> {
     /// Up to where clients were told that records are there; 0 when not known. What is damaged below is cut off like all
     /// else, but kept under another name.
     pub committed: Offset,
+    /// Up to this size a segment is recovered whole though it has a resume point: that finds damage too.
+    pub whole_bytes: u64,
 }
 
 /// How a log directory was left.
@@ -62,7 +65,7 @@ pub enum Shutdown {
 /// What opening a log had to repair.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveryReport {
-    /// Segments that were read whole.
+    /// Segments that were read to their end: whole, or from a resume point on.
     pub recovered_segments: usize,
     /// Bytes cut off behind the last sound batch, those of removed segments included.
     pub truncated_bytes: u64,
@@ -133,6 +136,8 @@ impl Log {
             retired: Vec::new(),
             orphan: None,
             unfinished: None,
+            reserved: None,
+            gate: Gate::default(),
             state: WriteState::Sound,
             config,
             place,
@@ -159,7 +164,17 @@ impl Log {
         now_ms: i64,
     ) -> Result<(Log, RecoveryReport), OpenError> {
         let committed = Offset::ZERO;
-        Log::open_known(place, checkpoint, config, Known { journal, committed }, now_ms)
+        Log::open_known(
+            place,
+            checkpoint,
+            config,
+            Known {
+                journal,
+                committed,
+                whole_bytes: 0,
+            },
+            now_ms,
+        )
     }
 
     /// Opens the folder of a partition of which others know more than its files may say.
@@ -167,16 +182,20 @@ impl Log {
         place: LogPlace,
         checkpoint: LogCheckpoint,
         config: Arc<LogConfig>,
-        Known { journal, committed }: Known<'_>,
+        Known {
+            journal,
+            committed,
+            whole_bytes,
+        }: Known<'_>,
         now_ms: i64,
     ) -> Result<(Log, RecoveryReport), OpenError> {
         let topic_id = PartitionMetadata::read(&*place.disk, &place.dir)?.map(|metadata| metadata.topic_id);
         let path = place.dir.clone();
         let failed = |error| OpenError::from_read(&path, error);
         let mut opening = Opening::new(place, config, now_ms);
-        opening.journal_from = journal.first_base();
+        let journal_from = journal.first_base();
         opening.compacted_upto = checkpoint.compacted_upto;
-        let checkpoint = match opening.journal_from {
+        let checkpoint = match journal_from {
             None => checkpoint,
             Some(_) => LogCheckpoint {
                 shutdown: Shutdown::Unclean,
@@ -184,7 +203,8 @@ impl Log {
             },
         };
         // What the journal has comes back from there.
-        opening.committed = journal.first_base().map_or(committed, |base| committed.min(base));
+        opening.committed = journal_from.map_or(committed, |base| committed.min(base));
+        opening.whole_bytes = whole_bytes;
         opening.tidy_folder().map_err(failed)?;
         opening.load_epochs().map_err(failed)?;
         match checkpoint.shutdown {
@@ -194,10 +214,11 @@ impl Log {
             }
             Shutdown::Unclean => opening.recover(checkpoint.recovery_point).map_err(failed)?,
         }
-        if opening.journal_from.is_none() {
+        let start = checkpoint.log_start_offset;
+        opening.find_first_epochs(start).map_err(failed)?;
+        if journal_from.is_none() {
             return opening.finish(checkpoint, topic_id).map_err(failed);
         }
-        let start = checkpoint.log_start_offset;
         let checkpoint = LogCheckpoint {
             log_start_offset: Offset::ZERO,
             ..checkpoint

@@ -131,6 +131,16 @@ impl LogReader {
         Ok(nothing)
     }
 
+    /// The base offset of the first batch that holds `offset` or lies behind it.
+    pub(super) fn first_batch_from(&self, offset: Offset) -> Result<Option<Offset>, ReadError> {
+        for (_, segment) in self.segments_from(offset) {
+            if let (Some(located), _) = segment.locate(offset)? {
+                return Ok(Some(located.base_offset));
+            }
+        }
+        Ok(None)
+    }
+
     /// Where the segment behind the one of that base offset begins: reading can go on there when that one is damaged.
     pub fn segment_after(&self, base_offset: Offset) -> Option<Offset> {
         let after = self

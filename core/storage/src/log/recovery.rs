@@ -1,7 +1,8 @@
 //! From what lies in a folder to a log: leftovers removed, the end found, the producers' state rebuilt.
 //!
 //! After a clean end the newest segment is picked up where its index ends. After any other, every segment from the
-//! recovery point on is read whole: the first batch that is not sound ends the log, whatever lies behind it.
+//! recovery point on is read, the first one from its resume point if it has one: the first batch that is not sound ends
+//! the log, whatever lies behind it.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -10,14 +11,18 @@ use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset, Uuid};
 
+use super::cleaned::Gate;
 use super::durability::Durability;
 use super::open::{LogCheckpoint, LogPlace, RecoveryReport, Shutdown};
 use super::replay::{ProducersAt, Rebuild, Replay, drop_snapshots, drop_snapshots_above};
+use super::resume::{RESUME_FILE, decode_point};
 use super::{Log, LogConfig, LogReader, ReadError, WriteState};
 use crate::disk::DiskFile;
 use crate::epochs::{EPOCH_FILE, LeaderEpochs};
+use crate::producers::Producers;
 use crate::segment::{
-    Checksums, FileKind, IndexLimits, RecoverHow, Scanner, Segment, SegmentFiles, Step, parse_name,
+    CLEANED, Checksums, FileKind, IndexLimits, Progress, RecoverHow, SWAP, Scanner, Segment, SegmentFiles,
+    Step, Swap, parse_name,
 };
 
 /// Removes segments from the end of a log, newest first, each durably before the next.
@@ -40,13 +45,15 @@ pub(super) struct Opening {
     /// Whether their file says something else.
     epochs_changed: bool,
     log_end_offset: Offset,
+    /// Whether the folder has the file of a resume point.
+    has_resume_point: bool,
     producers: ProducersAt,
-    /// Where the log ended before what the journal has of it: nothing above was compacted.
-    pub(super) journal_from: Option<Offset>,
     /// Up to where compaction has been, whatever the policy of now.
     pub(super) compacted_upto: Offset,
     /// Up to where clients were told that records are there.
     pub(super) committed: Offset,
+    /// Up to which size a segment is read whole in any case.
+    pub(super) whole_bytes: u64,
     /// Files that were written here and are not durable.
     files: Vec<Arc<dyn DiskFile>>,
 }
@@ -64,10 +71,11 @@ impl Opening {
             report: RecoveryReport::default(),
             segments: Vec::new(),
             log_end_offset: Offset::ZERO,
+            has_resume_point: false,
             producers: ProducersAt::default(),
-            journal_from: None,
             compacted_upto: Offset::ZERO,
             committed: Offset::ZERO,
+            whole_bytes: 0,
             files: Vec::new(),
         }
     }
@@ -108,31 +116,22 @@ impl Opening {
         }
     }
 
-    /// Removes what crashes have left behind, completes what compaction had decided, and lists the segments (rule 99).
+    /// Removes what crashes have left behind, completes what compaction had decided, and lists the segments (rules 99 and 120).
     pub(super) fn tidy_folder(&mut self) -> Result<(), ReadError> {
         let disk = Arc::clone(&self.place.disk);
-        let mut names: Vec<String> = disk
-            .list(&self.dir)?
-            .into_iter()
-            .filter(|entry| !entry.is_dir)
-            .map(|entry| entry.name)
-            .collect();
-        let rolled_back = names
-            .iter()
-            .filter_map(|name| parse_name(name.strip_suffix(".cleaned")?))
-            .min();
-        let rolled_back = rolled_back.map_or(Offset(i64::MAX), |(base, _)| base);
+        let mut names = self.names()?;
+        self.undo_swaps(&mut names)?;
         names.retain(|name| {
-            let swapped = name.strip_suffix(".swap").and_then(parse_name);
-            let undone = swapped.is_some_and(|(base, _)| base >= rolled_back);
-            let leftover = [".deleted", ".cleaned", ".tmp"]
+            let leftover = [".deleted", CLEANED, ".tmp"]
                 .iter()
-                .any(|suffix| name.ends_with(suffix));
-            !(undone || leftover) || disk.remove_file(&self.dir.join(name)).is_err()
+                .any(|ending| name.ends_with(ending));
+            !leftover || disk.remove_file(&self.dir.join(name)).is_err()
         });
-        if names.iter().any(|name| name.ends_with(".swap")) {
-            names = self.complete_swaps(names)?;
+        if let Some(mut swap) = Swap::interrupted(&disk, &self.dir, &names)? {
+            swap.finish()?;
+            names = self.names()?;
         }
+        self.has_resume_point = names.iter().any(|name| name == RESUME_FILE);
         let found: BTreeSet<(Offset, FileKind)> = names.iter().filter_map(|name| parse_name(name)).collect();
         for &(base, kind) in &found {
             let has_log = found.contains(&(base, FileKind::Log));
@@ -150,42 +149,35 @@ impl Opening {
         Ok(())
     }
 
-    /// Segments that compaction had written and was about to put in place: those they replace go, and they get their
-    /// names.
-    fn complete_swaps(&mut self, names: Vec<String>) -> Result<Vec<String>, ReadError> {
+    /// The files in the folder.
+    fn names(&self) -> io::Result<Vec<String>> {
+        let entries = self.place.disk.list(&self.dir)?;
+        let files = entries.into_iter().filter(|entry| !entry.is_dir);
+        Ok(files.map(|entry| entry.name).collect())
+    }
+
+    /// Segments that compaction was about to put in place, and of which others were not ready yet, go. Durably before those
+    /// do: without them these would look complete.
+    fn undo_swaps(&self, names: &mut Vec<String>) -> io::Result<()> {
         let disk = &self.place.disk;
-        let mut replaced: Option<(Offset, Offset)> = None;
-        for name in names.iter().filter_map(|name| name.strip_suffix(".swap")) {
-            let Some((base, FileKind::Log)) = parse_name(name) else {
-                continue;
-            };
-            let file = disk.open_read(&self.dir.join(format!("{name}.swap")))?;
-            let mut end = base;
-            let mut scanner = Scanner::new(&*file, 0, file.len()?);
-            while let Step::Entry(entry) = scanner.step()? {
-                end = entry.next_offset();
-            }
-            let (low, high) = replaced.unwrap_or((base, end));
-            replaced = Some((low.min(base), high.max(end)));
+        let cleaned = names
+            .iter()
+            .filter_map(|name| parse_name(name.strip_suffix(CLEANED)?));
+        let Some(first) = cleaned.map(|(base_offset, _)| base_offset).min() else {
+            return Ok(());
+        };
+        let is_undone = |name: &mut String| {
+            let swapped = name.strip_suffix(SWAP).and_then(parse_name);
+            swapped.is_some_and(|(base_offset, _)| base_offset >= first)
+        };
+        let undone: Vec<String> = names.extract_if(.., is_undone).collect();
+        if undone.is_empty() {
+            return Ok(());
         }
-        let mut kept = Vec::new();
-        for name in names.iter().filter(|name| !name.ends_with(".swap")) {
-            let gone = parse_name(name).is_some_and(|(base, kind)| {
-                kind != FileKind::Snapshot && replaced.is_some_and(|(low, high)| low <= base && base < high)
-            });
-            if gone {
-                disk.remove_file(&self.dir.join(name))?;
-            } else {
-                kept.push(name.clone());
-            }
-        }
-        for name in names.iter().filter_map(|name| name.strip_suffix(".swap")) {
-            disk.rename(&self.dir.join(format!("{name}.swap")), &self.dir.join(name))?;
-            kept.push(name.to_owned());
-        }
-        disk.sync_dir(&self.dir)?;
-        kept.sort();
-        Ok(kept)
+        undone
+            .iter()
+            .try_for_each(|name| disk.remove_file(&self.dir.join(name)))?;
+        disk.sync_dir(&self.dir)
     }
 
     /// Reads the epochs; where their file says nothing but the log has batches, those say it.
@@ -197,6 +189,27 @@ impl Opening {
         for (leader_epoch, start_offset) in self.epochs_of_batches()? {
             self.epochs_changed |= self.epochs.note(leader_epoch, start_offset);
         }
+        Ok(())
+    }
+
+    /// The epochs in their file may begin behind the log: a start that moved up is in that file with the next sync, and in the
+    /// checkpoint of starts later. A log that cannot say which epoch its records are of would have to be cut as a whole.
+    pub(super) fn find_first_epochs(&mut self, log_start_offset: Offset) -> Result<(), ReadError> {
+        let base = self.segments.first().map(|segment| segment.base_offset());
+        let start = log_start_offset.max(base.unwrap_or(Offset::ZERO));
+        let known = self.epochs.entries();
+        if known.first().is_none_or(|first| first.start_offset <= start) {
+            return Ok(());
+        }
+        let mut whole = LeaderEpochs::empty(self.dir.join(EPOCH_FILE));
+        for (leader_epoch, start_offset) in self.epochs_of_batches()? {
+            whole.note(leader_epoch, start_offset);
+        }
+        for entry in known {
+            whole.note(entry.leader_epoch, entry.start_offset);
+        }
+        self.epochs_changed |= whole.entries() != known;
+        self.epochs = whole;
         Ok(())
     }
 
@@ -262,13 +275,7 @@ impl Opening {
 
     fn rebuild_aborted(&self, segment: &Segment) -> Result<Option<Arc<dyn DiskFile>>, ReadError> {
         let replay = self.replay(&self.segments);
-        let mut producers = replay.producers_at(segment.base_offset())?.state;
-        let mut aborted = Vec::new();
-        let file = segment.log_file()?;
-        let mut scanner = Scanner::new(&*file, 0, segment.size());
-        while let Step::Entry(entry) = scanner.step()? {
-            aborted.extend(replay.take(&mut producers, &entry, &*file)?);
-        }
+        let aborted = replay.aborted_in(segment.base_offset(), &*segment.log_file()?)?;
         Ok(segment.replace_aborted(aborted)?)
     }
 
@@ -360,18 +367,27 @@ impl Opening {
         };
         self.check_indexes(first)?;
         self.check_joins(first)?;
+        let point = self.resume_point(first, recovery_point)?;
         self.place.disk.sync_dir(&self.dir)?;
         let sound_upto = recovery_point.max(base);
         drop_snapshots_above(&*self.place.disk, &self.dir, sound_upto)?;
         let before = self.segments.get(..first).unwrap_or_default();
-        let mut rebuild = Rebuild::new(self.replay(before), base, sound_upto)?;
+        let replay = self.replay(before);
+        let (mut rebuild, mut resumed) = match point {
+            Some((progress, state)) => (
+                Rebuild::resumed(replay, state, progress.next_offset, sound_upto)?,
+                Some(progress),
+            ),
+            None => (Rebuild::new(replay, base, sound_upto)?, None),
+        };
         for index in first..self.segments.len() {
             let Some(segment) = self.segments.get(index).cloned() else {
                 break;
             };
-            self.log_end_offset = self.recover_segment(&segment, recovery_point, &mut rebuild)?;
+            let known = resumed.take().unwrap_or_else(|| segment.beginning());
+            self.log_end_offset = self.recover_segment(&segment, known, recovery_point, &mut rebuild)?;
             let next = self.segments.get(index + 1).map(|next| next.base_offset());
-            if self.ends_here(self.log_end_offset, next) {
+            if self.ends_here(self.log_end_offset, next, recovery_point) {
                 let gone = self.segments.split_off(index + 1);
                 self.report.removed_segments = gone.len();
                 self.report.truncated_bytes += gone.iter().map(|segment| segment.size()).sum::<u64>();
@@ -393,13 +409,40 @@ impl Opening {
         Ok(())
     }
 
+    /// What need not be read of a segment. A point that is of no use is removed: what it speaks of may be written anew.
+    fn resume_point(
+        &self,
+        index: usize,
+        recovery_point: Offset,
+    ) -> io::Result<Option<(Progress, Producers)>> {
+        let Some(segment) = self.segments.get(index).filter(|_| self.has_resume_point) else {
+            return Ok(None);
+        };
+        let path = self.dir.join(RESUME_FILE);
+        let content = self.place.disk.read(&path).unwrap_or_default();
+        let point = decode_point(
+            &content,
+            segment,
+            self.now_ms,
+            self.config.producer_id_expiration_ms,
+        );
+        let latest_epoch = self.epochs.latest().unwrap_or(LeaderEpoch::NONE);
+        let point = point
+            .filter(|_| segment.size() > self.whole_bytes)
+            .filter(|(known, _)| known.next_offset <= recovery_point && known.leader_epoch <= latest_epoch);
+        if point.is_none() {
+            self.place.disk.remove_file(&path)?;
+        }
+        Ok(point)
+    }
+
     /// Whether the log ends behind a recovered segment although another one follows: it was cut, or what would join
-    /// them was lost. Compaction leaves gaps that are none.
-    fn ends_here(&mut self, end: Offset, next: Option<Offset>) -> bool {
+    /// them was lost. Compaction leaves gaps that are none, if not ours: but only where everything was durable, or clients
+    /// had been told of it. Above that a gap is what a crash has taken, and a follower would never ask for it again.
+    fn ends_here(&mut self, end: Offset, next: Option<Offset>, recovery_point: Offset) -> bool {
         let Some(next) = next else { return false };
-        // By the policy alone, what the journal has may be missing here for other reasons.
-        let may_have = self.journal_from.is_none_or(|journaled| next <= journaled);
-        let has_gaps = next <= self.compacted_upto || self.config.cleanup.compact && may_have;
+        let known = self.committed.max(recovery_point);
+        let has_gaps = next <= self.compacted_upto || self.config.cleanup.compact && next <= known;
         let joined = if has_gaps { next >= end } else { next == end };
         if !joined {
             self.report.fault(|| {
@@ -412,6 +455,7 @@ impl Opening {
     fn recover_segment(
         &mut self,
         segment: &Segment,
+        known: Progress,
         recovery_point: Offset,
         rebuild: &mut Rebuild,
     ) -> Result<Offset, ReadError> {
@@ -420,7 +464,7 @@ impl Opening {
             ..self.how(self.checksums())
         };
         let (epochs, epochs_changed) = (&mut self.epochs, &mut self.epochs_changed);
-        let recovered = segment.recover(&how, |entry, file| {
+        let recovered = segment.recover(known, &how, |entry, file| {
             *epochs_changed |= epochs.note(entry.leader_epoch, entry.base_offset);
             rebuild.take(entry, file)
         })?;
@@ -518,6 +562,8 @@ impl Opening {
             retired: Vec::new(),
             orphan: None,
             unfinished: None,
+            reserved: None,
+            gate: Gate::default(),
             state: WriteState::Sound,
         };
         Ok((log, self.report))

@@ -43,11 +43,10 @@ impl Replay {
     pub(super) fn producers_at(&self, offset: Offset) -> Result<ProducersAt, ReadError> {
         let mut found = self.newest_snapshot(offset)?;
         let from = found.snapshot_offset.unwrap_or(Offset::ZERO);
-        for segment in self
-            .segments
-            .iter()
-            .filter(|segment| segment.base_offset() < offset)
-        {
+        // What the snapshot covers is not read: damage there must not keep the log from opening.
+        let after = self.segments.partition_point(|it| it.base_offset() <= from);
+        let segments = self.segments.iter().skip(after.saturating_sub(1));
+        for segment in segments.filter(|segment| segment.base_offset().max(from) < offset) {
             let (located, size) = segment.locate(from)?;
             let Some(located) = located else { continue };
             let file = segment.log_file()?;
@@ -66,6 +65,21 @@ impl Replay {
             }
         }
         Ok(found)
+    }
+
+    /// What the markers abort in the file of the segment at `base_offset`.
+    pub(super) fn aborted_in(
+        &self,
+        base_offset: Offset,
+        file: &dyn DiskFile,
+    ) -> Result<Vec<AbortedTransaction>, ReadError> {
+        let mut producers = self.producers_at(base_offset)?.state;
+        let mut aborted = Vec::new();
+        let mut scanner = Scanner::new(file, 0, file.len()?);
+        while let Step::Entry(entry) = scanner.step()? {
+            aborted.extend(self.take(&mut producers, &entry, file)?);
+        }
+        Ok(aborted)
     }
 
     fn newest_snapshot(&self, offset: Offset) -> io::Result<ProducersAt> {
@@ -112,7 +126,7 @@ impl Replay {
     }
 }
 
-/// The state while segments are read from their start on.
+/// The state while segments are read from their start on, or from a resume point.
 ///
 /// It is built from the batches, for the index of aborted transactions needs it at each of them. But batches whose
 /// producers nothing else mentions may have left the log: a snapshot that was durable knows more than what is left.
@@ -132,6 +146,26 @@ impl Rebuild {
             replay,
             from_batches,
             from_snapshot,
+        })
+    }
+
+    /// The same from an offset on at which the state is known.
+    pub(super) fn resumed(
+        replay: Replay,
+        state: Producers,
+        at: Offset,
+        sound_upto: Offset,
+    ) -> io::Result<Rebuild> {
+        let newest = replay.newest_snapshot(sound_upto)?;
+        let snapshot_offset = newest.snapshot_offset.filter(|taken| *taken <= at);
+        Ok(Rebuild {
+            replay,
+            from_batches: ProducersAt {
+                state,
+                snapshot_offset,
+                fault: None,
+            },
+            from_snapshot: (newest.snapshot_offset > Some(at)).then_some(newest),
         })
     }
 

@@ -71,7 +71,7 @@ impl DeletedSegments {
 impl Log {
     /// Seals the active segment and begins another at `base_offset`. On an error the active segment stays, and what may
     /// be there of the other has to go before anything is appended: [`Log::remove_orphan`].
-    pub(super) fn roll_to(&mut self, base_offset: Offset, now_ms: i64) -> io::Result<()> {
+    pub(crate) fn roll_to(&mut self, base_offset: Offset, now_ms: i64) -> io::Result<()> {
         let active = self.active();
         let empty = active.size() == 0;
         if empty && active.base_offset() == base_offset {
@@ -88,6 +88,7 @@ impl Log {
         )?);
         let mut files = vec![next.log_file()?];
         if !empty {
+            self.release_room()?;
             files.extend(active.seal()?);
         }
         self.durability.add(files);
@@ -98,6 +99,26 @@ impl Log {
         segments.retain(|segment| !empty || segment.base_offset() != active.base_offset());
         segments.push(next);
         self.remove_orphan()
+    }
+
+    /// `preallocate`: reserves room for all of the active segment, once.
+    pub(super) fn reserve_room(&mut self, active: &Segment) {
+        let base_offset = active.base_offset();
+        if self.config.preallocate && self.reserved.replace(base_offset) != Some(base_offset) {
+            // Without it the file grows as any other does.
+            let _ = active
+                .log_file()
+                .and_then(|file| file.reserve(self.config.segment_bytes.into()));
+        }
+    }
+
+    /// Gives back what the active segment has not used, also of what was reserved before a crash.
+    pub(super) fn release_room(&mut self) -> io::Result<()> {
+        if self.reserved.take().is_none() && !self.config.preallocate {
+            return Ok(());
+        }
+        let active = self.active();
+        active.log_file()?.set_len(active.size())
     }
 
     /// Removes a segment that does not belong to the log: appending goes on only when it is gone, for recovery would
@@ -139,14 +160,11 @@ impl Log {
     /// Nothing is read: a segment whose age is not known stays. [`LogReader::learn_ages`](super::LogReader::learn_ages) comes
     /// first, without the log's lock.
     pub fn delete_old_segments(&mut self, now_ms: i64, high_watermark: Offset) -> io::Result<usize> {
-        let mut count = self.count_below_start();
-        if self.config.cleanup.delete {
-            count = count.max(self.count_expired(now_ms, high_watermark));
-            count = count.max(self.count_beyond_size(high_watermark));
-        }
-        if count == 0 {
+        // A cleaner that is at it is not waited for: there is a next time.
+        if self.count_old(now_ms, high_watermark) == 0 || !self.try_end_cleaning() {
             return Ok(0);
         }
+        let count = self.count_old(now_ms, high_watermark);
         if count == self.view.segments.len() {
             match self.roll_to(self.view.log_end_offset, now_ms) {
                 // The last one stays until the others have made room for another.
@@ -171,6 +189,16 @@ impl Log {
         Ok(count)
     }
 
+    /// How many of the oldest segments may go.
+    fn count_old(&self, now_ms: i64, high_watermark: Offset) -> usize {
+        let below = self.count_below_start();
+        if !self.config.cleanup.delete {
+            return below;
+        }
+        let expired = self.count_expired(now_ms, high_watermark);
+        below.max(expired).max(self.count_beyond_size(high_watermark))
+    }
+
     /// The offset after a segment.
     fn end_of(&self, index: usize) -> Offset {
         let next = self.view.segments.get(index.saturating_add(1));
@@ -190,7 +218,8 @@ impl Log {
             .unwrap_or(segments.len())
     }
 
-    fn count_below_start(&self) -> usize {
+    /// How many segments have nothing from the start of the log on.
+    pub fn count_below_start(&self) -> usize {
         let below = |index: &usize| self.end_of(*index) <= self.view.log_start_offset;
         (0..self.view.segments.len().saturating_sub(1))
             .take_while(below)

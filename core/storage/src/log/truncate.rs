@@ -34,6 +34,7 @@ enum Rest {
 impl Log {
     /// Removes everything from `offset` on, durably; see [`Log::truncate`] for who may.
     pub(crate) fn truncate_to(&mut self, offset: Offset, now_ms: i64) -> Result<(), ReadError> {
+        self.end_cleaning()?;
         self.clear_leftovers()?;
         let first = self
             .view
@@ -52,6 +53,7 @@ impl Log {
 
     /// Removes everything; the log starts again at `offset`.
     pub(super) fn truncate_fully_and_start_at(&mut self, offset: Offset, now_ms: i64) -> io::Result<()> {
+        self.end_cleaning()?;
         let rest = Rest::Everything(offset);
         self.unfinished = Some(Unfinished { rest, now_ms });
         self.finish_cut()
@@ -96,6 +98,7 @@ impl Log {
     }
 
     fn remove_end(&mut self, newer: &[Arc<Segment>], position: u64, now_ms: i64) -> io::Result<()> {
+        self.remove_resume_points()?;
         remove_segments(newer)?;
         let segment = self.active();
         segment.cut(position)?;
@@ -114,7 +117,9 @@ impl Log {
         if epochs.truncate_end(self.view.log_end_offset) {
             // Nobody writes those that are gone over these.
             self.durability.truncated(self.view.log_end_offset);
-            epochs.store(&*self.place.disk)?;
+            if !self.config.planted.epochs_stay {
+                epochs.store(&*self.place.disk)?;
+            }
             self.view.epochs = Arc::new(epochs);
         }
         Ok(())
@@ -127,7 +132,7 @@ impl Log {
             limits: self.index_limits(),
             now_ms,
             checksums: Checksums::Skipped,
-            committed: Offset::ZERO,
+            committed: self.view.log_end_offset,
             doubted_from: None,
         };
         let replay = Replay {
@@ -141,7 +146,17 @@ impl Log {
         };
         let end = self.view.log_end_offset;
         let mut rebuild = Rebuild::new(replay, segment.base_offset(), end)?;
-        segment.recover(&how, |entry, file| rebuild.take(entry, file))?;
+        let recovered =
+            segment.recover(segment.beginning(), &how, |entry, file| rebuild.take(entry, file))?;
+        if let Some((_, fault)) = recovered.cut {
+            // Going on would leave a gap that nobody knows of. A start sees what the log lacks, and tells the controller.
+            let (file, offset) = (segment.files().log(), recovered.next_offset);
+            let what = format!(
+                "{} is damaged at offset {offset}: {fault}; check the disk, and restart",
+                file.display()
+            );
+            return Err(io::Error::new(io::ErrorKind::InvalidData, what).into());
+        }
         let producers = rebuild.finish(end);
         self.snapshot_offset = producers.snapshot_offset;
         self.producers = producers.state;
@@ -151,6 +166,7 @@ impl Log {
     fn remove_everything(&mut self, offset: Offset, now_ms: i64) -> io::Result<()> {
         let disk = Arc::clone(&self.place.disk);
         self.durability.truncated(offset);
+        self.remove_resume_points()?;
         // Those too that left the log and still have their files: the new segment may take their names.
         let mut gone: Vec<_> = self
             .retired

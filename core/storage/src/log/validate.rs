@@ -5,7 +5,7 @@
 
 use wire::records::{
     BATCH_HEADER_SIZE, Batch, BatchError, BatchHeader, Codec, CodecError, Compression, NewTimestamps,
-    RECORD_MIN_SIZE, TimestampType, Unpacked,
+    RECORD_MIN_SIZE, RecordOutline, TimestampType, Unpacked,
 };
 
 use super::{AppendError, CompressedCheck, LogConfig, Origin, RecordFault};
@@ -198,31 +198,17 @@ impl Rules<'_> {
         let mut max_timestamp = -1;
         let mut refused = Refused::default();
         let walked = records.find(|index, record| {
-            let mut enough = None;
-            if record.offset_delta != index {
-                enough = refused.record(index, || {
-                    format!("offset delta {} of record {index}", record.offset_delta)
-                });
-            } else if record.attributes != 0 {
-                enough = refused.record(index, || "attribute bits that have no meaning are set".to_owned());
-            } else if keys && !record.has_key {
-                enough = refused.record(index, || {
-                    "a compacted topic takes no record without a key".to_owned()
-                });
+            // Little enough for the compiler to put it into the walk itself: a call a record costs as much again.
+            if record.offset_delta == index
+                && record.attributes == 0
+                && (record.has_key || !keys)
+                && let Some(timestamp) = header.base_timestamp.checked_add(record.timestamp_delta)
+                && (oldest..=newest).contains(&timestamp)
+            {
+                max_timestamp = max_timestamp.max(timestamp);
+                return None;
             }
-            let Some(timestamp) = header.base_timestamp.checked_add(record.timestamp_delta) else {
-                return refused.timestamp(index, || {
-                    format!("timestamp delta {} is out of range", record.timestamp_delta)
-                });
-            };
-            // -1 is "no timestamp", which is always allowed.
-            if (timestamp < oldest || timestamp > newest) && timestamp != -1 {
-                enough = refused.timestamp(index, || {
-                    format!("timestamp {timestamp} is not within {oldest} and {newest}, as the topic demands")
-                });
-            }
-            max_timestamp = max_timestamp.max(timestamp);
-            enough
+            self.look_closer(header, index, record, &mut refused)
         });
         walked?;
         refused.verdict()?;
@@ -230,6 +216,42 @@ impl Rules<'_> {
             max_timestamp,
             unpacked: records.unpacked_bytes(),
         })
+    }
+
+    /// Says what is wrong with a record that is not as most are, which may be nothing: -1 is "no timestamp", and always
+    /// allowed. Something once enough is wrong.
+    #[cold]
+    fn look_closer(
+        &self,
+        header: &BatchHeader,
+        index: i32,
+        record: &RecordOutline,
+        refused: &mut Refused,
+    ) -> Option<()> {
+        let mut enough = None;
+        if record.offset_delta != index {
+            let message = format!("offset delta {} of record {index}", record.offset_delta);
+            enough = refused.record(index, message);
+        } else if record.attributes != 0 {
+            enough = refused.record(index, "attribute bits that have no meaning are set".to_owned());
+        } else if self.config.cleanup.compact && !record.has_key {
+            enough = refused.record(
+                index,
+                "a compacted topic takes no record without a key".to_owned(),
+            );
+        }
+        let (oldest, newest) = self.allowed_times();
+        match header.base_timestamp.checked_add(record.timestamp_delta) {
+            Some(timestamp) if timestamp == -1 || (oldest..=newest).contains(&timestamp) => enough,
+            Some(timestamp) => refused.timestamp(
+                index,
+                format!("timestamp {timestamp} is not within {oldest} and {newest}, as the topic demands"),
+            ),
+            None => refused.timestamp(
+                index,
+                format!("timestamp delta {} is out of range", record.timestamp_delta),
+            ),
+        }
     }
 
     /// The times that a record may have (rule 10).
@@ -282,14 +304,12 @@ struct Refused {
 }
 
 impl Refused {
-    #[cold]
-    fn record(&mut self, index: i32, message: impl FnOnce() -> String) -> Option<()> {
-        self.add(index, message(), false)
+    fn record(&mut self, index: i32, message: String) -> Option<()> {
+        self.add(index, message, false)
     }
 
-    #[cold]
-    fn timestamp(&mut self, index: i32, message: impl FnOnce() -> String) -> Option<()> {
-        self.add(index, message(), true)
+    fn timestamp(&mut self, index: i32, message: String) -> Option<()> {
+        self.add(index, message, true)
     }
 
     /// Something once there are as many as are named: the others need no look.

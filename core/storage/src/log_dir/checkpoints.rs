@@ -255,6 +255,22 @@ impl LogDir {
         files.into_iter().any(|file| file.names(partition))
     }
 
+    /// Up to where a log was compacted, if that is known.
+    pub fn compacted_upto(&self, partition: &TopicPartition) -> Option<Offset> {
+        let said = self.checkpoint_files.compacted.said();
+        said.offsets.as_ref()?.get(partition).copied()
+    }
+
+    /// Notes up to where a log was compacted.
+    pub fn note_compacted(&self, partition: &TopicPartition, upto: Offset) -> io::Result<()> {
+        let file = &self.checkpoint_files.compacted;
+        file.write(&*self.disk, &self.path, |said| {
+            let mut offsets = said.cloned().unwrap_or_default();
+            offsets.insert(partition.clone(), upto);
+            offsets
+        })
+    }
+
     /// Forgets of partitions that are gone how far they were compacted.
     pub fn forget_compacted(&self, is_here: impl Fn(&TopicPartition) -> bool) -> io::Result<()> {
         let file = &self.checkpoint_files.compacted;

@@ -6,6 +6,7 @@
 
 mod checkpoints;
 mod folder;
+mod lives;
 mod meta_properties;
 mod partition_metadata;
 
@@ -21,6 +22,7 @@ use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
 pub use checkpoints::Checkpoints;
 pub use folder::{FolderKind, PartitionFolder};
+pub use lives::DirLives;
 use meta_properties::META_PROPERTIES;
 pub use meta_properties::{MetaProperties, MetaPropertiesError};
 pub use partition_metadata::PartitionMetadata;

@@ -8,7 +8,7 @@ mod snapshot;
 
 use std::collections::BTreeMap;
 
-use model::{Offset, ProducerId, SharedMap};
+use model::{Offset, ProducerEpoch, ProducerId, SharedMap};
 use wire::records::{Batch, BatchHeader, ControlRecordType, DecompressionLimit, EndTransactionMarker};
 
 use crate::log::{AbortedTransaction, ActiveProducer, AppendError};
@@ -78,7 +78,7 @@ pub(crate) fn producer_batch<E>(
 }
 
 /// The marker in a control batch; `None` when there is none.
-fn marker_of(batch: &Batch) -> Option<EndTransactionMarker> {
+pub(crate) fn marker_of(batch: &Batch) -> Option<EndTransactionMarker> {
     let record = batch.records(DecompressionLimit::FORMAT).ok()?.next()?.ok()?;
     EndTransactionMarker::parse(record.key.as_deref()?, record.value.as_deref()?)
 }
@@ -87,6 +87,15 @@ impl Producers {
     /// What is remembered now.
     pub(crate) fn known(&self) -> KnownProducers {
         self.entries.clone()
+    }
+
+    pub(crate) fn epoch(&self, producer_id: ProducerId) -> Option<ProducerEpoch> {
+        self.entries.get(&producer_id).map(|entry| entry.epoch)
+    }
+
+    pub(crate) fn is_in_transaction(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
+        let entry = self.entries.get(&producer_id);
+        entry.is_some_and(|entry| entry.epoch == epoch && entry.transaction_start.is_some())
     }
 
     /// The remembered batch that this one repeats (rule 21).
@@ -187,6 +196,16 @@ impl Producers {
             (Some(open), Some(ended)) => Some(*open.min(ended)),
             (open, ended) => open.or(ended).copied(),
         }
+    }
+
+    /// The first offset and the marker of each ended transaction that is not known to be replicated; no snapshot has them.
+    pub(crate) fn ended(&self) -> &BTreeMap<Offset, Offset> {
+        &self.ended
+    }
+
+    /// Brings one of those back.
+    pub(crate) fn note_ended(&mut self, first_offset: Offset, marker: Offset) {
+        self.ended.insert(first_offset, marker);
     }
 
     /// Forgets ended transactions whose marker is replicated.

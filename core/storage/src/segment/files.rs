@@ -10,7 +10,14 @@ use model::Offset;
 pub(crate) struct SegmentFiles {
     dir: Arc<Path>,
     pub(crate) base_offset: Offset,
+    /// What the names end in; nothing for a part of the log.
+    ending: &'static str,
 }
+
+/// Written by the cleaner, and no part of the log yet: removed by a start.
+pub(crate) const CLEANED: &str = ".cleaned";
+/// About to take the place of others: a start completes that.
+pub(crate) const SWAP: &str = ".swap";
 
 /// What a file in the folder of a partition is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,16 +54,29 @@ impl SegmentFiles {
         SegmentFiles {
             dir: Arc::clone(dir),
             base_offset,
+            ending: "",
         }
     }
 
-    pub(crate) fn dir(&self) -> &Path {
+    /// The same under other names.
+    pub(crate) fn ending_in(&self, ending: &'static str) -> SegmentFiles {
+        SegmentFiles {
+            ending,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn dir(&self) -> &Arc<Path> {
         &self.dir
     }
 
     pub(crate) fn path(&self, kind: FileKind) -> PathBuf {
-        self.dir
-            .join(format!("{:020}{}", self.base_offset.0, kind.suffix()))
+        self.dir.join(format!(
+            "{:020}{}{}",
+            self.base_offset.0,
+            kind.suffix(),
+            self.ending
+        ))
     }
 
     pub(crate) fn log(&self) -> PathBuf {

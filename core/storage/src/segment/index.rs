@@ -6,11 +6,12 @@
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
-use std::path::Path;
 
+use bytes::{Buf, BufMut};
 use model::Offset;
 
-use crate::disk::{Disk, DiskFile};
+use super::progress::{holds, put_part, take_part};
+use crate::disk::DiskFile;
 
 /// How many entries are written to the file at once.
 const PORTION: usize = 512;
@@ -185,6 +186,31 @@ impl<E: IndexEntry> ActiveIndex<E> {
         })
     }
 
+    /// What is in memory: the newest entries of the file, and those that it lacks.
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        let mut entries = Vec::new();
+        self.entries.iter().for_each(|entry| entry.encode(&mut entries));
+        out.put_u64(self.dropped as u64);
+        out.put_u64(self.written as u64);
+        put_part(out, &entries);
+    }
+
+    /// Takes that off `input`; `None` unless the file still has those entries. What it has behind them counts for nothing.
+    pub(super) fn decode(input: &mut &[u8], file: &dyn DiskFile) -> Option<ActiveIndex<E>> {
+        let dropped = usize::try_from(input.try_get_u64().ok()?).ok()?;
+        let written = usize::try_from(input.try_get_u64().ok()?).ok()?;
+        let entries = take_part(input)?;
+        let (start, end) = (dropped.checked_mul(E::SIZE)?, written.checked_mul(E::SIZE)?);
+        let in_file = entries.get(..end.checked_sub(start)?)?;
+        let is_there = written == 0 || !in_file.is_empty() && holds(file, start as u64, in_file);
+        is_there.then(|| ActiveIndex {
+            dropped,
+            marks: Vec::new(),
+            entries: entries.chunks_exact(E::SIZE).map_while(E::decode).collect(),
+            written,
+        })
+    }
+
     pub(crate) fn last(&self) -> Option<&E> {
         self.entries.last()
     }
@@ -307,21 +333,19 @@ fn entry_at<E: IndexEntry>(file: &dyn DiskFile, number: u64) -> io::Result<Optio
 }
 
 /// The last entry of a sealed index file.
-pub(crate) fn last_in_file<E: IndexEntry>(disk: &dyn Disk, path: &Path) -> io::Result<Option<E>> {
-    let file = match disk.open_read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        file => file?,
-    };
+pub(crate) fn last_in_file<E: IndexEntry>(file: &dyn DiskFile) -> io::Result<Option<E>> {
     match (file.len()? / E::SIZE as u64).checked_sub(1) {
-        Some(number) => entry_at(&*file, number),
+        Some(number) => entry_at(file, number),
         None => Ok(None),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
-    use crate::disk::SimDisk;
+    use crate::disk::{Disk, SimDisk};
 
     /// An index of many portions, and the file that has the older ones.
     fn written() -> (ActiveIndex<OffsetEntry>, std::sync::Arc<dyn DiskFile>) {

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
+use bytes::{Buf, BufMut};
 use model::Offset;
 
 use super::files::SegmentFiles;
@@ -111,6 +112,36 @@ impl Indexes {
             )
         });
         Ok(Some(indexes))
+    }
+
+    /// What is needed beside the files to go on from here.
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        let (timestamp, offset) = self.largest.unwrap_or((-1, Offset::NONE));
+        out.put_i64(timestamp);
+        out.put_i64(offset.0);
+        out.put_u64(self.bytes_since_entry);
+        self.offsets.encode(&mut out);
+        self.times.encode(&mut out);
+        out
+    }
+
+    /// Takes that off `input`; `None` where the files do not fit it.
+    pub(super) fn decode(
+        input: &mut &[u8],
+        base_offset: Offset,
+        offsets: &dyn DiskFile,
+        times: &dyn DiskFile,
+    ) -> Option<Indexes> {
+        let (timestamp, offset) = (input.try_get_i64().ok()?, input.try_get_i64().ok()?);
+        Some(Indexes {
+            base_offset,
+            largest: (timestamp >= 0).then_some((timestamp, Offset(offset))),
+            bytes_since_entry: input.try_get_u64().ok()?,
+            offsets: ActiveIndex::decode(input, offsets)?,
+            times: ActiveIndex::decode(input, times)?,
+            recent: VecDeque::new(),
+        })
     }
 
     /// Whether nothing of it is in the files: what they hold is of no use.

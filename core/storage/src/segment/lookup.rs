@@ -6,11 +6,11 @@ use std::ops::Range;
 use model::Offset;
 use wire::records::BatchError;
 
-use super::Segment;
 use super::index::{
     Floor, IndexEntry, OffsetEntry, TimeEntry, absolute, floor_in_file, last_in_file, relative,
 };
 use super::scan::{Scanned, Scanner, Step};
+use super::{FileKind, Segment};
 use crate::disk::DiskFile;
 use crate::log::ReadError;
 
@@ -46,7 +46,10 @@ impl Segment {
                 None => (state.size, None),
             }
         };
-        let start = self.start_of_scan(offset, hint)?;
+        // An entry that points behind the end would have readers skip the rest of the segment.
+        let start = Some(self.start_of_scan(offset, hint)?)
+            .filter(|start| *start < size)
+            .unwrap_or(0);
         let file = self.log_file()?;
         let found = match self.scan_for(&*file, start, size, |entry| entry.last_offset >= offset) {
             // The index led astray: what it points to is no batch, or one behind the offset.
@@ -77,9 +80,8 @@ impl Segment {
         let Some(key) = relative(self.base_offset(), offset) else {
             return Ok(0);
         };
-        let index = match self.disk.open_read(&self.files.offset_index()) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
-            index => index?,
+        let Some(index) = self.open_index(FileKind::OffsetIndex)? else {
+            return Ok(0);
         };
         let numbers = numbers::<OffsetEntry>(&*index, portion)?;
         Ok(floor_in_file::<OffsetEntry>(&*index, numbers, key)?.map_or(0, |entry| u64::from(entry.position)))
@@ -128,7 +130,8 @@ impl Segment {
         if let Some(known) = self.read().largest {
             return Ok(known);
         }
-        let entry = last_in_file::<TimeEntry>(&*self.disk, &self.files.time_index())?;
+        let index = self.open_index(FileKind::TimeIndex)?;
+        let entry = index.map_or(Ok(None), |index| last_in_file::<TimeEntry>(&*index))?;
         let largest = match entry {
             Some(entry) => Some((
                 entry.timestamp,
@@ -143,6 +146,11 @@ impl Segment {
     /// The same as far as it is known without the disk.
     pub(crate) fn known_largest_timestamp(&self) -> Option<i64> {
         self.read().largest.flatten().map(|(timestamp, _)| timestamp)
+    }
+
+    /// Corrects what was learned from a damaged index.
+    pub(crate) fn set_largest_timestamp(&self, largest: Option<(i64, Offset)>) {
+        self.write().largest = Some(largest);
     }
 
     fn scan_largest(&self) -> Result<Option<(i64, Offset)>, ReadError> {
@@ -176,9 +184,8 @@ impl Segment {
             Some(Floor::InFile(portion)) => Some(portion),
             None => None,
         };
-        let index = match self.disk.open_read(&self.files.time_index()) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
-            index => index?,
+        let Some(index) = self.open_index(FileKind::TimeIndex)? else {
+            return Ok(0);
         };
         let numbers = numbers::<TimeEntry>(&*index, portion)?;
         match floor_in_file::<TimeEntry>(&*index, numbers, timestamp)? {

@@ -7,7 +7,9 @@ mod files;
 mod index;
 mod indexes;
 mod lookup;
+mod progress;
 mod scan;
+mod swap;
 mod transactions;
 
 use std::io::{self, IoSlice};
@@ -19,16 +21,18 @@ use model::Offset;
 
 use crate::disk::{Disk, DiskFile};
 use crate::journal::aside;
-use crate::log::AbortedTransaction;
-pub(crate) use files::{FileKind, SegmentFiles, parse_name};
-pub(crate) use index::can_hold;
-pub(crate) use index::decode_entries;
+use crate::log::{AbortedTransaction, ReadError};
+pub(crate) use files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
 use index::relative;
+pub(crate) use index::{IndexEntry, absolute, can_hold, decode_entries};
 pub use index::{OffsetEntry, TimeEntry};
 pub(crate) use indexes::{IndexLimits, Indexes, Placed};
 pub(crate) use lookup::Located;
-pub(crate) use scan::{Scanned, Scanner, Step, load, verify};
+pub(crate) use progress::{Progress, ProgressTaken, put_part, take_part};
+pub(crate) use scan::{CRC_START, LEGACY_MAX, Scanned, Scanner, Step, load, parse_entry, read_full, verify};
+pub(crate) use swap::{Swap, remove_unfinished};
 pub use transactions::{TransactionIndexError, decode_transactions};
+pub(crate) use transactions::{encode_transactions, replace as replace_transactions};
 
 /// So much of a damaged segment is copied at a time.
 const COPIED_AT_ONCE: usize = 1 << 20;
@@ -50,6 +54,19 @@ pub(crate) struct Segment {
 enum Handle {
     Kept(Arc<dyn DiskFile>),
     Loose(Option<Weak<dyn DiskFile>>),
+    /// Another segment has the names, or will have them: what is open goes on being read.
+    Detached {
+        log: Arc<dyn DiskFile>,
+        offsets: Option<Arc<dyn DiskFile>>,
+    },
+}
+
+/// What is known of a segment that was written elsewhere.
+#[derive(Debug)]
+pub(crate) struct Written {
+    pub(crate) size: u64,
+    pub(crate) largest: Option<(i64, Offset)>,
+    pub(crate) aborted: Vec<AbortedTransaction>,
 }
 
 #[derive(Debug)]
@@ -133,18 +150,33 @@ impl Segment {
         } else {
             Aborted::Known(Arc::default())
         };
-        Ok(Segment {
+        Ok(Segment::sealed(disk, files, (size, None), aborted))
+    }
+
+    /// A segment whose files are complete, and will have their names before anybody reads it.
+    pub(crate) fn written(disk: &Arc<dyn Disk>, files: SegmentFiles, written: Written) -> Segment {
+        let aborted = Aborted::Known(Arc::new(written.aborted));
+        Segment::sealed(disk, files, (written.size, Some(written.largest)), aborted)
+    }
+
+    fn sealed(
+        disk: &Arc<dyn Disk>,
+        files: SegmentFiles,
+        (size, largest): (u64, Option<Option<(i64, Offset)>>),
+        aborted: Aborted,
+    ) -> Segment {
+        Segment {
             disk: Arc::clone(disk),
             files,
             handle: Mutex::new(Handle::Loose(None)),
             state: RwLock::new(State {
                 size,
-                largest: None,
+                largest,
                 active: None,
             }),
             aborted: Mutex::new(aborted),
             removed: Mutex::new(false),
-        })
+        }
     }
 
     pub(crate) fn base_offset(&self) -> Offset {
@@ -163,7 +195,7 @@ impl Segment {
     pub(crate) fn log_file(&self) -> io::Result<Arc<dyn DiskFile>> {
         let mut handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
         let known = match &*handle {
-            Handle::Kept(file) => Some(Arc::clone(file)),
+            Handle::Kept(file) | Handle::Detached { log: file, .. } => Some(Arc::clone(file)),
             Handle::Loose(file) => file.as_ref().and_then(Weak::upgrade),
         };
         if let Some(file) = known {
@@ -178,6 +210,44 @@ impl Segment {
         Ok(file)
     }
 
+    /// Another segment takes the names of these files: whoever reads this one goes on with what is open. All else that may
+    /// be asked of it is read before.
+    pub(crate) fn detach(&self) -> Result<(), ReadError> {
+        self.aborted()?;
+        self.largest_timestamp()?;
+        let log = self.log_file()?;
+        let offsets = self.open_index(FileKind::OffsetIndex)?;
+        *self.handle.lock().unwrap_or_else(PoisonError::into_inner) = Handle::Detached { log, offsets };
+        Ok(())
+    }
+
+    /// Whether another segment has its names, or is about to.
+    pub(crate) fn is_detached(&self) -> bool {
+        let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        matches!(*handle, Handle::Detached { .. })
+    }
+
+    /// It keeps its names after all.
+    pub(crate) fn attach(&self) {
+        let mut handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Handle::Detached { log, .. } = &*handle {
+            *handle = Handle::Loose(Some(Arc::downgrade(log)));
+        }
+    }
+
+    /// An index of this segment, to look for a place to begin at; `None` where there is none, or another segment's has its
+    /// name: scanning from the start finds the same.
+    fn open_index(&self, kind: FileKind) -> io::Result<Option<Arc<dyn DiskFile>>> {
+        let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Handle::Detached { offsets, .. } = &*handle {
+            return Ok(offsets.clone().filter(|_| kind == FileKind::OffsetIndex));
+        }
+        match self.disk.open_read(&self.files.path(kind)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            file => file.map(Some),
+        }
+    }
+
     fn read(&self) -> RwLockReadGuard<'_, State> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -189,7 +259,7 @@ impl Segment {
     /// Makes the segment the active one, its index files as long as they may grow.
     fn activate(
         &self,
-        indexes: Indexes,
+        mut indexes: Indexes,
         next_offset: Offset,
         now_ms: i64,
         limits: IndexLimits,
@@ -205,6 +275,8 @@ impl Segment {
             }
             index.set_len(size.max(index.len()?))?;
         }
+        // What a scan has gathered would stay in memory, and be in each resume point. It can wait, as after an append.
+        let _ = indexes.write_portions(&*self.disk, &self.files);
         let first_timestamp = self.first_timestamp()?;
         *self.handle.lock().unwrap_or_else(PoisonError::into_inner) = Handle::Kept(file);
         let mut state = self.write();
@@ -218,7 +290,8 @@ impl Segment {
         Ok(())
     }
 
-    fn first_timestamp(&self) -> io::Result<Option<i64>> {
+    /// The largest timestamp of the first batch.
+    pub(crate) fn first_timestamp(&self) -> io::Result<Option<i64>> {
         let file = self.log_file()?;
         match Scanner::new(&*file, 0, self.size()).step()? {
             Step::Entry(first) => Ok(Some(first.max_timestamp)),
@@ -323,19 +396,18 @@ impl Segment {
         Ok(Some(next_offset))
     }
 
-    /// Reads the whole segment, keeping it up to the first batch that is not sound, and builds its indexes anew
+    /// Reads the segment behind what is known, keeping it up to the first batch that is not sound, and indexes that anew
     /// (rules 94, 95). `take` sees each batch that is kept, and yields what it aborts. The segment is active then.
     pub(crate) fn recover(
         &self,
+        known: Progress,
         how: &RecoverHow,
         mut take: impl FnMut(&Scanned, &dyn DiskFile) -> io::Result<Vec<AbortedTransaction>>,
     ) -> io::Result<Recovered> {
         let file = self.log_file()?;
         let mut length = file.len()?;
-        let mut scanner = Scanner::new(&*file, 0, length);
-        let mut indexes = Indexes::new(self.files.base_offset);
-        let mut aborted = Vec::new();
-        let mut next_offset = self.files.base_offset;
+        let mut scanner = Scanner::new(&*file, known.position, length);
+        let (mut indexes, mut aborted, mut next_offset) = (known.indexes, known.aborted, known.next_offset);
         let mut doubted_from = how.doubted_from;
         let fault = loop {
             let position = scanner.position();

@@ -14,9 +14,9 @@ const HOP_CHUNK: usize = 4 << 10;
 /// What a checksum reads at once.
 const SUM_CHUNK: usize = 256 << 10;
 /// Where the checksum's cover begins.
-const CRC_START: u64 = 21;
+pub(crate) const CRC_START: u64 = 21;
 /// The largest message of magic 0 or 1 that is loaded to be checked.
-const LEGACY_MAX: usize = 64 << 20;
+pub(crate) const LEGACY_MAX: usize = 64 << 20;
 
 /// An entry, as its first bytes describe it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,7 +99,7 @@ impl<'a> Scanner<'a> {
         let wanted = BATCH_HEADER_SIZE.min(usize::try_from(left).unwrap_or(usize::MAX));
         let position = self.position;
         let bytes = self.bytes_at(position, wanted)?;
-        let scanned = match parse(bytes, position, left) {
+        let scanned = match parse_entry(bytes, position, left) {
             Ok(scanned) => scanned,
             Err(error) => return Ok(Step::Broken(error)),
         };
@@ -129,7 +129,8 @@ impl<'a> Scanner<'a> {
     }
 }
 
-fn parse(bytes: &[u8], position: u64, left: u64) -> Result<Scanned, BatchError> {
+/// The entry whose first bytes these are; `left` bytes lie from `position` to the end.
+pub(crate) fn parse_entry(bytes: &[u8], position: u64, left: u64) -> Result<Scanned, BatchError> {
     let available = usize::try_from(left).unwrap_or(usize::MAX);
     if bytes.len() < ENTRY_PREFIX_SIZE {
         return Err(BatchError::Truncated {

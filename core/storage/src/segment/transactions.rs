@@ -89,9 +89,14 @@ pub(crate) fn replace(
         disk.remove_file_if_there(path)?;
         return Ok(None);
     }
+    disk.write(path, &encode_transactions(entries)).map(Some)
+}
+
+/// The content of a `.txnindex` file.
+pub(crate) fn encode_transactions(entries: &[AbortedTransaction]) -> Vec<u8> {
     let mut bytes = Vec::new();
     for entry in entries {
         encode(entry, &mut bytes);
     }
-    disk.write(path, &bytes).map(Some)
+    bytes
 }

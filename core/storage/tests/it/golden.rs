@@ -393,6 +393,7 @@ fn every_partition_opens_with_nothing_to_repair_and_all_records() {
                 (end, end),
                 "{partition}"
             );
+            crate::assert_scrubs_clean(&log);
             assert!(log.topic_id().is_some() && log.dirty().is_none(), "{partition}");
             let found = read_all(&log);
             assert_eq!(
@@ -481,6 +482,7 @@ fn snapshots(dir: &Path) -> BTreeMap<String, Vec<storage::ProducerSnapshotEntry>
 fn recovery_builds_the_files_that_kafka_had_written() {
     Golden::each(|golden| {
         let dir = LogDir::open(Arc::new(RealDisk), &golden.data()).unwrap();
+        let compacted = dir.checkpoints().unwrap().compacted;
         let mut compared = 0;
         for folder in golden.folders(&dir) {
             let names = fs::read_dir(&folder.path)
@@ -507,7 +509,10 @@ fn recovery_builds_the_files_that_kafka_had_written() {
             let checkpoint = LogCheckpoint {
                 recovery_point: Offset(0),
                 log_start_offset: start,
-                compacted_upto: Offset::ZERO,
+                compacted_upto: compacted
+                    .get(&folder.topic_partition)
+                    .copied()
+                    .unwrap_or(Offset::ZERO),
                 shutdown: Shutdown::Unclean,
             };
             let (log, report) = open(&folder, checkpoint);

@@ -111,6 +111,7 @@ impl World {
             segment_bytes,
             segment_index_bytes: 240,
             index_interval_bytes: 120,
+            resume_bytes: 100,
             retention_ms: None,
             file_delete_delay_ms: 0,
             ..LogConfig::default()
@@ -343,6 +344,16 @@ impl World {
         self.durable = self.end();
         assert_eq!(self.log().synced_offset(), Offset(self.durable));
         Ok(())
+    }
+
+    /// The recovery point, and the resume points with it.
+    fn note_points(&mut self) {
+        self.recovery_point = self.log().flushed_offset().0;
+        if let Some(point) = self.log().staged_resume_point() {
+            let done = point.put_in_place();
+            self.or_restart(done);
+        }
+        self.log().take_resume_point();
     }
 
     /// A checkpoint of the journal.
@@ -650,7 +661,7 @@ impl World {
                 self.or_restart(done);
             }
             Op::Recreate => self.recreate_somehow(),
-            Op::Checkpoint => self.recovery_point = self.log().flushed_offset().0,
+            Op::Checkpoint => self.note_points(),
             Op::Truncate(parts) => self.truncate(*parts),
             Op::MoveStart(parts) => self.move_start(*parts),
             Op::RemoveDeleted => {

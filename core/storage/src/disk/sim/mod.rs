@@ -61,9 +61,12 @@ struct State {
     random: Random,
     tree: Tree,
     faults: SimFaults,
+    /// So many calls that change or sync something are left before the power goes.
+    power: u64,
     /// Counts crashes: what was opened before one is of no use after it.
     life: u64,
     syncs: u64,
+    bytes_read: u64,
     trace: u64,
 }
 
@@ -109,8 +112,10 @@ impl SimDisk {
             random: Random::new(seed),
             tree: Tree::new(),
             faults: SimFaults::default(),
+            power: u64::MAX,
             life: 0,
             syncs: 0,
+            bytes_read: 0,
             trace: 0xcbf2_9ce4_8422_2325,
         };
         SimDisk {
@@ -123,11 +128,18 @@ impl SimDisk {
         self.lock().faults = faults;
     }
 
+    /// Has the power go after so many calls that change or sync something: the next ones fail and do nothing, until
+    /// [`SimDisk::crash`].
+    pub fn cut_power_after(&self, calls: u64) {
+        self.lock().power = calls;
+    }
+
     /// Power is lost and comes back: only what is durable, and an arbitrary part of the rest, is there. Files opened
     /// and locks taken before are void.
     pub fn crash(&self) {
         let state = &mut *self.lock();
         state.life += 1;
+        state.power = u64::MAX;
         let mut random = state.random.fork();
         state.tree.crash(&mut random);
         state.note(&[0xdead, state.life]);
@@ -156,6 +168,11 @@ impl SimDisk {
     /// The number of calls that made something durable so far.
     pub fn sync_count(&self) -> u64 {
         self.lock().syncs
+    }
+
+    /// The bytes that were read from files so far.
+    pub fn bytes_read(&self) -> u64 {
+        self.lock().bytes_read
     }
 
     /// A number that depends on every call so far: equal for equal runs.
@@ -209,6 +226,12 @@ impl State {
         }
     }
 
+    /// Takes power for a call that changes or syncs something.
+    fn spend(&mut self) -> io::Result<()> {
+        self.power = self.power.checked_sub(1).ok_or_else(input_output_error)?;
+        Ok(())
+    }
+
     fn free(&self) -> u64 {
         match self.faults.capacity {
             u64::MAX => u64::MAX,
@@ -250,6 +273,7 @@ impl DiskFile for SimFile {
         let state = &mut *self.disk.lock();
         let total: u64 = slices.iter().map(|slice| slice.len() as u64).sum();
         state.live(self.inode, self.life)?;
+        state.spend()?;
         let failed = state.enter(Call::Write, [position, total]);
         let wanted = if failed.is_err() {
             state.random.below(total)
@@ -280,12 +304,15 @@ impl DiskFile for SimFile {
         let state = &mut *self.disk.lock();
         state.live(self.inode, self.life)?;
         state.enter(Call::Read, [position, buffer.len() as u64])?;
-        Ok(state.tree.data(self.inode)?.read(position, buffer))
+        let read = state.tree.data(self.inode)?.read(position, buffer);
+        state.bytes_read += read as u64;
+        Ok(read)
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
         let state = &mut *self.disk.lock();
         state.live(self.inode, self.life)?;
+        state.spend()?;
         state.enter(Call::Write, [self.inode, length])?;
         state.tree.data(self.inode)?.set_len(length);
         Ok(())
@@ -298,6 +325,7 @@ impl DiskFile for SimFile {
     fn sync_data(&self) -> io::Result<()> {
         let state = &mut *self.disk.lock();
         state.live(self.inode, self.life)?;
+        state.spend()?;
         state.syncs += 1;
         let done = state.enter(Call::Sync, [self.inode, 0]);
         state.tree.data(self.inode)?.sync(done.is_ok());
@@ -308,6 +336,7 @@ impl DiskFile for SimFile {
     fn write_back(&self, range: Range<u64>) -> io::Result<()> {
         let state = &mut *self.disk.lock();
         state.live(self.inode, self.life)?;
+        state.spend()?;
         let done = state.enter(Call::Sync, [self.inode, range.end]);
         if done.is_err() {
             state.tree.data(self.inode)?.sync(false);
@@ -341,6 +370,7 @@ impl Disk for SimDisk {
 
     fn open_or_create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         let state = &mut *self.lock();
+        state.spend()?;
         state.take_descriptor()?;
         state.enter(Call::Names, [1, 0])?;
         let inode = match state.tree.file(path) {
@@ -381,18 +411,21 @@ impl Disk for SimDisk {
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         let state = &mut *self.lock();
+        state.spend()?;
         state.enter(Call::Names, [2, 0])?;
         state.tree.create_dir_all(path)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let state = &mut *self.lock();
+        state.spend()?;
         state.enter(Call::Names, [3, 0])?;
         state.tree.rename(from, to)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
         let state = &mut *self.lock();
+        state.spend()?;
         state.enter(Call::Names, [4, 0])?;
         state.tree.file(path)?;
         state.tree.unlink(path)
@@ -400,6 +433,11 @@ impl Disk for SimDisk {
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
         let state = &mut *self.lock();
+        state.spend()?;
+        // It opens the folder. Only a certain lack is played: nothing is drawn from the seed otherwise.
+        if state.faults.open_errors >= 1_000_000 {
+            state.take_descriptor()?;
+        }
         state.enter(Call::Names, [5, 0])?;
         state.tree.list(path)?;
         state.tree.unlink(path)
@@ -407,6 +445,7 @@ impl Disk for SimDisk {
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         let state = &mut *self.lock();
+        state.spend()?;
         state.take_descriptor()?;
         state.syncs += 1;
         let done = state.enter(Call::Sync, [0, 0]);

@@ -148,11 +148,10 @@ fn rule_5_a_wrong_checksum_or_length_is_corrupt_wherever_it_comes_from() {
         let refused = log.append_as_follower(&damaged.into(), NOW).unwrap_err();
         assert_eq!(refused.code(), ErrorCode::CorruptMessage, "rule 20");
     }
-    assert_eq!(
-        code(&mut log, &sound.slice(..sound.len() - 1)),
-        ErrorCode::CorruptMessage
-    );
-    assert_eq!(code(&mut log, &sound.slice(..40)), ErrorCode::CorruptMessage);
+    // What is cut short counts as no batch at all.
+    for length in [sound.len() - 1, 40] {
+        assert_eq!(code(&mut log, &sound.slice(..length)), ErrorCode::InvalidRecord);
+    }
     for length in [48, 0, -1, i32::MIN] {
         let mut short = sound.to_vec();
         short[8..12].copy_from_slice(&i32::to_be_bytes(length));
@@ -467,6 +466,19 @@ fn data_that_packs_a_thousandfold_is_stored_and_found_by_its_times() {
         }
         let newest = log.offset_of_max_timestamp().unwrap().unwrap();
         assert_eq!(newest.offset, Offset(1_000), "{codec:?}");
+    }
+}
+
+#[test]
+fn what_is_too_much_for_a_quick_look_is_not_refused_by_it() {
+    let small = with(
+        BatchBuilder::new().with_compression(Compression::of(Codec::Zstd)),
+        &["a"; 5_000],
+    );
+    for batch in compressible(Codec::Gzip).into_iter().chain([small]) {
+        for bound in (14..21).map(|power| 1 << power) {
+            JudgedBatches::judge_within(&batch, &LogConfig::default(), NOW, bound).unwrap();
+        }
     }
 }
 

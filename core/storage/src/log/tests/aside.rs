@@ -167,3 +167,20 @@ fn records_are_durable_without_descriptors_for_the_files_beside_them() {
         ..SimFaults::default()
     });
 }
+
+#[test]
+fn epochs_of_records_that_are_back_after_a_crash_are_found_again() {
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, small());
+    for epoch in [0, 0, 1, 1, 3] {
+        (0..9).for_each(|_| append_in(&mut log, epoch));
+    }
+    let expected = epochs_of(&log);
+    assert!(log.set_log_start_offset(Offset(40)));
+    sync(&mut log);
+    assert_eq!(disk.read(Path::new(EPOCHS)).unwrap(), b"0\n1\n3 40\n");
+    // The checkpoint of starts was not written any more.
+    disk.crash();
+    let (log, _) = reopen(&disk, small(), Shutdown::Unclean, 45);
+    assert_eq!(epochs_of(&log), expected);
+}

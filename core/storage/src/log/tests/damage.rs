@@ -137,6 +137,7 @@ fn what_clients_were_told_of_is_cut_off_behind_damage_but_not_thrown_away() {
             shutdown: Shutdown::Unclean,
         };
         let known = Known {
+            whole_bytes: 0,
             journal: &Default::default(),
             committed: Offset(committed),
         };

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use model::{Offset, TopicPartition, Uuid};
+use wire::records::batches;
 
 use super::support::*;
 use crate::disk::{Disk, SimDisk};
@@ -152,4 +153,50 @@ fn records_behind_what_compaction_has_left_out_come_back_from_the_journal() {
     let (log, report) = replayed(&disk, LogConfig::default(), 2, Shutdown::Unclean);
     assert_eq!(report.journal_fault, None);
     assert_eq!(contents(&log), [(0, "old".to_owned()), (2, "new".to_owned())]);
+}
+
+#[test]
+fn a_crash_right_after_a_cleaning_finds_in_the_journal_what_is_gone_from_the_log() {
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, LogConfig::default());
+    let mut journal = journal(&disk);
+    append(&mut log, &batch(&["superseded"]));
+    write_to(&mut journal, &mut log);
+    append(&mut log, &batch(&["newer"]));
+    sync(&mut log);
+    append(&mut log, &batch(&["newest"]));
+    write_to(&mut journal, &mut log);
+    drop(log);
+    let path = PathBuf::from("/data/t-0/00000000000000000000.log");
+    let bytes = disk.read(&path).unwrap();
+    let batches: Vec<_> = batches(&bytes.into())
+        .map(|it| it.unwrap().bytes().clone())
+        .collect();
+    disk.write(&path, &batches[1]).unwrap().sync_data().unwrap();
+    let (log, report) = replayed(&disk, LogConfig::default(), 0, Shutdown::Unclean);
+    assert_eq!(report.journal_fault, None);
+    assert_eq!(
+        contents(&log),
+        [(1, "newer".to_owned()), (2, "newest".to_owned())]
+    );
+}
+
+#[test]
+fn no_journal_is_given_what_follows_segments_that_left_before_they_were_durable() {
+    let disk = SimDisk::new(1);
+    let mut log = create(
+        &disk,
+        LogConfig {
+            retention_bytes: Some(1),
+            ..LogConfig::default()
+        },
+    );
+    append(&mut log, &batch(&["durable"]));
+    sync(&mut log);
+    append(&mut log, &batch(&["cached"]));
+    log.roll_to(Offset(2), NOW).unwrap();
+    append(&mut log, &batch(&["stays"]));
+    assert!(log.dirty().unwrap().tail().is_some());
+    assert_eq!(log.delete_old_segments(NOW, Offset(3)).unwrap(), 1);
+    assert!(log.dirty().unwrap().tail().is_none());
 }

@@ -118,26 +118,43 @@ fn create_elsewhere() -> Log {
 
 #[test]
 fn a_lost_segment_ends_the_log_unless_compaction_may_have_left_the_gap() {
-    let disk = SimDisk::new(1);
-    let (expected, _) = left(&disk);
-    let gone = segments(&disk)[1].clone();
-    let base: usize = gone[..20].parse().unwrap();
-    disk.remove_file(&path(&gone)).unwrap();
-    let compacted = LogConfig {
+    let compacted = || LogConfig {
         cleanup: CleanupPolicy {
             delete: false,
             compact: true,
         },
         ..small()
     };
-    let (log, report) = reopen(&disk, compacted, Shutdown::Unclean, 0);
-    assert_eq!(report.removed_segments, 0);
-    assert_eq!(log.log_end_offset(), Offset(40));
-    drop(log);
-    disk.restart();
-    let (log, report) = reopen(&disk, small(), Shutdown::Unclean, 0);
-    assert_eq!(contents(&log), expected[..base]);
-    assert!(report.first_fault.unwrap().contains("does not join"));
+    // What is known to be committed: a gap above is what a crash has taken, whatever the policy.
+    for (config, committed, is_whole) in [
+        (compacted(), 40, true),
+        (compacted(), 0, false),
+        (small(), 40, false),
+    ] {
+        let disk = SimDisk::new(1);
+        let (expected, _) = left(&disk);
+        let gone = segments(&disk)[1].clone();
+        let base: usize = gone[..20].parse().unwrap();
+        disk.remove_file(&path(&gone)).unwrap();
+        let checkpoint = LogCheckpoint {
+            recovery_point: Offset::ZERO,
+            log_start_offset: Offset::ZERO,
+            compacted_upto: Offset::ZERO,
+            shutdown: Shutdown::Unclean,
+        };
+        let known = Known {
+            whole_bytes: 0,
+            journal: &Default::default(),
+            committed: Offset(committed),
+        };
+        let (log, report) = Log::open_known(place(&disk), checkpoint, config.into(), known, NOW).unwrap();
+        if is_whole {
+            assert_eq!((report.removed_segments, log.log_end_offset()), (0, Offset(40)));
+        } else {
+            assert_eq!(contents(&log), expected[..base]);
+            assert!(report.first_fault.unwrap().contains("does not join"));
+        }
+    }
 }
 
 #[test]

@@ -13,10 +13,10 @@ use wire::records::{
 use crate::disk::{Disk, SimDisk};
 use crate::log::*;
 
-pub(super) const NOW: i64 = 1_700_000_000_000;
-pub(super) const EPOCH: LeaderEpoch = LeaderEpoch(3);
+pub(crate) const NOW: i64 = 1_700_000_000_000;
+pub(crate) const EPOCH: LeaderEpoch = LeaderEpoch(3);
 
-pub(super) fn place(disk: &SimDisk) -> LogPlace {
+pub(crate) fn place(disk: &SimDisk) -> LogPlace {
     LogPlace {
         disk: Arc::new(disk.clone()),
         dir: PathBuf::from("/data/t-0"),
@@ -25,7 +25,7 @@ pub(super) fn place(disk: &SimDisk) -> LogPlace {
 }
 
 /// A configuration whose segments and indexes are small.
-pub(super) fn small() -> LogConfig {
+pub(crate) fn small() -> LogConfig {
     LogConfig {
         segment_bytes: 1000,
         segment_index_bytes: 4096,
@@ -35,31 +35,40 @@ pub(super) fn small() -> LogConfig {
     }
 }
 
-pub(super) fn create(disk: &SimDisk, config: LogConfig) -> Log {
+pub(crate) fn create(disk: &SimDisk, config: LogConfig) -> Log {
     Log::create(place(disk), Uuid([7; 16]), Arc::new(config), NOW).unwrap()
 }
 
-pub(super) fn reopen(
+pub(crate) fn reopen(
     disk: &SimDisk,
     config: LogConfig,
     shutdown: Shutdown,
     recovery_point: i64,
 ) -> (Log, RecoveryReport) {
+    try_reopen(disk, config, shutdown, recovery_point).unwrap()
+}
+
+pub(crate) fn try_reopen(
+    disk: &SimDisk,
+    config: LogConfig,
+    shutdown: Shutdown,
+    recovery_point: i64,
+) -> Result<(Log, RecoveryReport), OpenError> {
     let checkpoint = LogCheckpoint {
         recovery_point: Offset(recovery_point),
         log_start_offset: Offset::ZERO,
         compacted_upto: Offset::ZERO,
         shutdown,
     };
-    Log::open(place(disk), checkpoint, Arc::new(config), NOW).unwrap()
+    Log::open(place(disk), checkpoint, Arc::new(config), NOW)
 }
 
 /// A batch of records with these values, one millisecond apart from `NOW` on.
-pub(super) fn batch(values: &[&str]) -> Bytes {
+pub(crate) fn batch(values: &[&str]) -> Bytes {
     with(BatchBuilder::new(), values)
 }
 
-pub(super) fn with(mut builder: BatchBuilder, values: &[&str]) -> Bytes {
+pub(crate) fn with(mut builder: BatchBuilder, values: &[&str]) -> Bytes {
     for (index, value) in values.iter().enumerate() {
         builder
             .append(NOW + index as i64, Some(b"key"), Some(value.as_bytes()), &[])
@@ -68,7 +77,7 @@ pub(super) fn with(mut builder: BatchBuilder, values: &[&str]) -> Bytes {
     builder.build().unwrap()
 }
 
-pub(super) fn timed(times: &[i64], compression: Compression) -> Bytes {
+pub(crate) fn timed(times: &[i64], compression: Compression) -> Bytes {
     let mut builder = BatchBuilder::new().with_compression(compression);
     for time in times {
         builder.append(*time, None, Some(b"value"), &[]).unwrap();
@@ -76,7 +85,7 @@ pub(super) fn timed(times: &[i64], compression: Compression) -> Bytes {
     builder.build().unwrap()
 }
 
-pub(super) fn producer(id: i64, epoch: i16, base_sequence: i32) -> Producer {
+pub(crate) fn producer(id: i64, epoch: i16, base_sequence: i32) -> Producer {
     Producer {
         id: ProducerId(id),
         epoch: ProducerEpoch(epoch),
@@ -84,14 +93,14 @@ pub(super) fn producer(id: i64, epoch: i16, base_sequence: i32) -> Producer {
     }
 }
 
-pub(super) fn produced(id: i64, epoch: i16, base_sequence: i32, values: &[&str]) -> Bytes {
+pub(crate) fn produced(id: i64, epoch: i16, base_sequence: i32, values: &[&str]) -> Bytes {
     with(
         BatchBuilder::new().with_producer(producer(id, epoch, base_sequence)),
         values,
     )
 }
 
-pub(super) fn transactional(id: i64, base_sequence: i32, values: &[&str]) -> Bytes {
+pub(crate) fn transactional(id: i64, base_sequence: i32, values: &[&str]) -> Bytes {
     with(
         BatchBuilder::new()
             .with_producer(producer(id, 0, base_sequence))
@@ -100,7 +109,7 @@ pub(super) fn transactional(id: i64, base_sequence: i32, values: &[&str]) -> Byt
     )
 }
 
-pub(super) fn marker(id: i64, kind: ControlRecordType) -> Bytes {
+pub(crate) fn marker(id: i64, kind: ControlRecordType) -> Bytes {
     let marker = EndTransactionMarker {
         kind,
         coordinator_epoch: 0,
@@ -111,16 +120,16 @@ pub(super) fn marker(id: i64, kind: ControlRecordType) -> Bytes {
         .unwrap()
 }
 
-pub(super) fn append(log: &mut Log, batch: &Bytes) -> Appended {
+pub(crate) fn append(log: &mut Log, batch: &Bytes) -> Appended {
     log.append_as_leader(batch, Origin::Client, EPOCH, NOW).unwrap()
 }
 
-pub(super) fn append_marker(log: &mut Log, batch: &Bytes) -> Appended {
+pub(crate) fn append_marker(log: &mut Log, batch: &Bytes) -> Appended {
     log.append_as_leader(batch, Origin::Coordinator, EPOCH, NOW)
         .unwrap()
 }
 
-pub(super) fn sync(log: &mut Log) {
+pub(crate) fn sync(log: &mut Log) {
     if let Some(unsynced) = log.dirty() {
         unsynced.sync().unwrap();
         log.mark_synced(&unsynced);
@@ -129,7 +138,7 @@ pub(super) fn sync(log: &mut Log) {
 }
 
 /// All batches from an offset on.
-pub(super) fn read_batches(log: &Log, from: Offset) -> Vec<Batch> {
+pub(crate) fn read_batches(log: &Log, from: Offset) -> Vec<Batch> {
     let mut found = Vec::new();
     let mut next = from;
     loop {
@@ -150,7 +159,7 @@ pub(super) fn read_batches(log: &Log, from: Offset) -> Vec<Batch> {
 }
 
 /// All records from an offset on.
-pub(super) fn records(log: &Log, from: Offset) -> Vec<Record> {
+pub(crate) fn records(log: &Log, from: Offset) -> Vec<Record> {
     let limit = DecompressionLimit::default();
     let in_batch = |batch: &Batch| {
         batch
@@ -163,7 +172,7 @@ pub(super) fn records(log: &Log, from: Offset) -> Vec<Record> {
 }
 
 /// Offset and value of each record.
-pub(super) fn contents(log: &Log) -> Vec<(i64, String)> {
+pub(crate) fn contents(log: &Log) -> Vec<(i64, String)> {
     let text = |record: Record| {
         (
             record.offset.0,
@@ -176,7 +185,7 @@ pub(super) fn contents(log: &Log) -> Vec<(i64, String)> {
         .collect()
 }
 
-pub(super) fn files(disk: &SimDisk) -> Vec<String> {
+pub(crate) fn files(disk: &SimDisk) -> Vec<String> {
     disk.list(&PathBuf::from("/data/t-0"))
         .unwrap()
         .into_iter()

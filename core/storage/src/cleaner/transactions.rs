@@ -1,0 +1,89 @@
+//! Which data of a log was aborted, and which markers nobody needs any more (rules 117 and 119): known to who reads all that is left of a
+//! log from its start on.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{Offset, ProducerId};
+use wire::records::{Batch, BatchHeader, ControlRecordType};
+
+use crate::log::AbortedTransaction;
+use crate::producers::marker_of;
+
+/// The transactions on the way through a log.
+#[derive(Debug, Default)]
+pub(super) struct Transactions {
+    /// Aborted ones that were not reached yet, by their first offset.
+    ahead: BTreeMap<Offset, AbortedTransaction>,
+    /// Aborted ones, and whether data of them was there.
+    aborted: BTreeMap<ProducerId, (AbortedTransaction, bool)>,
+    /// Producers that have written something which was not aborted, and whose marker comes.
+    committed: BTreeSet<ProducerId>,
+}
+
+/// What a control batch is to who compacts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Marker {
+    /// Data of its transaction was there. Where it was aborted, readers have to know.
+    Needed(Option<AbortedTransaction>),
+    /// Nothing of its transaction is left.
+    Idle,
+}
+
+impl Transactions {
+    /// Takes aborted transactions in before their offsets are reached.
+    pub(super) fn expect(&mut self, aborted: impl IntoIterator<Item = AbortedTransaction>) {
+        self.ahead
+            .extend(aborted.into_iter().map(|entry| (entry.first_offset, entry)));
+    }
+
+    fn reach(&mut self, offset: Offset) {
+        while let Some(entry) = self.ahead.first_entry()
+            && *entry.key() <= offset
+        {
+            let entry = entry.remove();
+            self.aborted.entry(entry.producer_id).or_insert((entry, false));
+        }
+    }
+
+    /// Takes note of a batch of data; whether it was aborted.
+    pub(super) fn is_aborted(&mut self, header: &BatchHeader) -> bool {
+        self.reach(header.last_offset());
+        if !header.attributes.is_transactional() {
+            return false;
+        }
+        match self.aborted.get_mut(&header.producer_id) {
+            Some((_, has_data)) => {
+                *has_data = true;
+                true
+            }
+            None => {
+                self.committed.insert(header.producer_id);
+                false
+            }
+        }
+    }
+
+    /// Takes note of a control batch.
+    pub(super) fn marker(&mut self, batch: &Batch) -> Marker {
+        let header = batch.header();
+        self.reach(header.last_offset());
+        if header.record_count == 0 {
+            return Marker::Idle;
+        }
+        let has_data = match marker_of(batch).map(|marker| marker.kind) {
+            Some(ControlRecordType::Abort) => match self.aborted.remove(&header.producer_id) {
+                Some((transaction, true)) => return Marker::Needed(Some(transaction)),
+                Some((_, false)) => false,
+                // Not in the index: only the marker tells.
+                None => self.committed.remove(&header.producer_id),
+            },
+            Some(ControlRecordType::Commit) => self.committed.remove(&header.producer_id),
+            // What it says is not known here.
+            _ => true,
+        };
+        match has_data {
+            true => Marker::Needed(None),
+            false => Marker::Idle,
+        }
+    }
+}

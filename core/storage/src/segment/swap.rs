@@ -1,0 +1,181 @@
+//! Segments that take the place of others, as compaction writes them: on the disk first, wherever a crash falls (rule 120).
+//!
+//! Their files end in `.cleaned` until all of them are whole and durable. Renamed to `.swap`, durably, they count: from then on
+//! a start completes what is left to do, and before that it removes them. What they replace goes before any of them has its
+//! own name, and each batch of changes to names is durable before the next: a file system may keep any of them and lose the
+//! others. The `.log` files get their names before the indexes, so that one that is there under its own name while its log
+//! still ends in `.swap` can only be an old one.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use model::Offset;
+
+use super::files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
+use super::scan::{Scanner, Step};
+use crate::disk::Disk;
+
+/// An exchange of segments that is decided and not done. What lacks something on the way can be gone on with.
+#[derive(Debug)]
+pub(crate) struct Swap {
+    disk: Arc<dyn Disk>,
+    dir: Arc<Path>,
+    /// Files of what is replaced.
+    old: Vec<PathBuf>,
+    /// Files that have yet to get their names.
+    logs: Vec<SegmentFiles>,
+    indexes: Vec<(SegmentFiles, FileKind)>,
+    stage: Stage,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    RemovingOld,
+    NamingLogs,
+    NamingIndexes,
+    Done,
+}
+
+impl Swap {
+    /// Decides that a segment whose files end in `.cleaned`, and are durable, takes the place of others. `Err` leaves those
+    /// in place: what was begun is undone by [`remove_unfinished`], or by a start.
+    pub(crate) fn decide(
+        disk: &Arc<dyn Disk>,
+        new: &SegmentFiles,
+        kinds: &[FileKind],
+        old: &[SegmentFiles],
+    ) -> io::Result<Swap> {
+        let dir = new.dir();
+        let (cleaned, swap) = (new.ending_in(CLEANED), new.ending_in(SWAP));
+        // Their names, or a crash could keep the new ones of some and none of the others.
+        disk.sync_dir(dir)?;
+        // The log last: without it the others say nothing.
+        let is_log = |kind: &FileKind| *kind == FileKind::Log;
+        for kind in kinds.iter().filter(|kind| !is_log(kind)).chain([&FileKind::Log]) {
+            disk.rename(&cleaned.path(*kind), &swap.path(*kind))?;
+        }
+        disk.sync_dir(dir)?;
+        let indexes = kinds.iter().filter(|kind| !is_log(kind));
+        Ok(Swap {
+            disk: Arc::clone(disk),
+            dir: Arc::clone(dir),
+            old: old.iter().flat_map(files_of).collect(),
+            logs: vec![new.clone()],
+            indexes: indexes.map(|kind| (new.clone(), *kind)).collect(),
+            stage: Stage::RemovingOld,
+        })
+    }
+
+    /// What a crash has interrupted, by the names in a folder; `None` when nothing.
+    pub(crate) fn interrupted(
+        disk: &Arc<dyn Disk>,
+        dir: &Arc<Path>,
+        names: &[String],
+    ) -> io::Result<Option<Swap>> {
+        let swapped = names
+            .iter()
+            .filter_map(|name| parse_name(name.strip_suffix(SWAP)?));
+        let (mut replaced, mut logs, mut indexes) = (Vec::new(), Vec::new(), Vec::new());
+        for (base_offset, kind) in swapped {
+            let files = SegmentFiles::new(dir, base_offset);
+            if kind == FileKind::Log {
+                replaced.push(base_offset..end_of(&**disk, &files)?);
+                logs.push(files);
+            } else {
+                indexes.push((files, kind));
+            }
+        }
+        if logs.is_empty() && indexes.is_empty() {
+            return Ok(None);
+        }
+        let is_old = |name: &&String| {
+            parse_name(name).is_some_and(|(base_offset, kind)| {
+                let is_replaced = replaced.iter().any(|range| range.contains(&base_offset));
+                kind != FileKind::Snapshot && is_replaced
+            })
+        };
+        Ok(Some(Swap {
+            disk: Arc::clone(disk),
+            dir: Arc::clone(dir),
+            old: names.iter().filter(is_old).map(|name| dir.join(name)).collect(),
+            logs,
+            indexes,
+            stage: Stage::RemovingOld,
+        }))
+    }
+
+    /// Does what is left to do.
+    pub(crate) fn finish(&mut self) -> io::Result<()> {
+        while self.stage != Stage::Done {
+            let next = match self.stage {
+                Stage::RemovingOld => {
+                    while let Some(path) = self.old.last() {
+                        self.disk.remove_file_if_there(path)?;
+                        self.old.pop();
+                    }
+                    Stage::NamingLogs
+                }
+                Stage::NamingLogs => {
+                    while let Some(files) = self.logs.last() {
+                        self.name(files, FileKind::Log)?;
+                        self.logs.pop();
+                    }
+                    Stage::NamingIndexes
+                }
+                Stage::NamingIndexes | Stage::Done => {
+                    while let Some((files, kind)) = self.indexes.last() {
+                        self.name(files, *kind)?;
+                        self.indexes.pop();
+                    }
+                    Stage::Done
+                }
+            };
+            self.disk.sync_dir(&self.dir)?;
+            self.stage = next;
+        }
+        Ok(())
+    }
+
+    fn name(&self, files: &SegmentFiles, kind: FileKind) -> io::Result<()> {
+        self.disk
+            .rename(&files.ending_in(SWAP).path(kind), &files.path(kind))
+    }
+}
+
+/// All that a segment may have, but for the snapshot of producers.
+fn files_of(files: &SegmentFiles) -> impl Iterator<Item = PathBuf> {
+    let kinds = FileKind::ALL.into_iter();
+    kinds
+        .filter(|kind| *kind != FileKind::Snapshot)
+        .map(|kind| files.path(kind))
+}
+
+/// The offset behind the last batch of a segment that waits for its name; behind its base where it has none.
+fn end_of(disk: &dyn Disk, files: &SegmentFiles) -> io::Result<Offset> {
+    let file = disk.open_read(&files.ending_in(SWAP).log())?;
+    let mut scanner = Scanner::new(&*file, 0, file.len()?);
+    let mut end = Offset(files.base_offset.0.saturating_add(1));
+    while let Step::Entry(entry) = scanner.step()? {
+        end = entry.next_offset();
+    }
+    Ok(end)
+}
+
+/// Removes what was written and not decided on. What was on its way to count goes first, durably: without the rest it would
+/// look decided.
+pub(crate) fn remove_unfinished(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    let names = disk.list(dir)?;
+    for ending in [SWAP, CLEANED] {
+        let mut unfinished = names
+            .iter()
+            .filter(|entry| entry.name.ends_with(ending))
+            .peekable();
+        if unfinished.peek().is_none() {
+            continue;
+        }
+        unfinished.try_for_each(|entry| disk.remove_file_if_there(&dir.join(&entry.name)))?;
+        disk.sync_dir(dir)?;
+    }
+    Ok(())
+}
