@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use metadata::MetadataRecord;
 use metadata::image::{
-    ConfigKind, ELR_VERSION, FEATURES, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX,
+    ConfigKind, ELR_NEEDS, ELR_VERSION, FEATURES, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX,
     METADATA_VERSIONS,
 };
 use wire::internal::metadata_log::{
@@ -13,8 +13,6 @@ use wire::internal::metadata_log::{
 
 /// The level of `metadata.version` from which on the log has transactions (KIP-868).
 const TRANSACTIONS: i16 = 13;
-/// The level of `metadata.version` that eligible leader replicas need.
-const ELR_NEEDS: i16 = 23;
 
 /// Why a cluster cannot be formatted so.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -9,7 +9,7 @@ use model::BrokerId;
 use crate::assignment::{Directories, check_manual, new_partition, partition_records};
 use crate::error::TopicError;
 use crate::placement::place;
-use crate::{Context, Decision, Entropy, Mode};
+use crate::{Context, Decision, Mode};
 
 /// A topic that somebody wants to have more partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,6 @@ pub fn create_partitions(
     context: &Context<'_>,
     topics: &[CreatePartitions],
     mode: Mode,
-    entropy: Entropy<'_>,
 ) -> Decision<CreatePartitionsReply> {
     let mut decision = Decision::without_records(CreatePartitionsReply::new());
     let mut added = 0;
@@ -45,7 +44,7 @@ pub fn create_partitions(
         let result = if twice.contains(&topic.name) {
             Err(TopicError::Request("Duplicate topic name."))
         } else {
-            new_partitions(context, topic, added, &mut directories, entropy)
+            new_partitions(context, topic, added, &mut directories)
         };
         let result = result.map(|(known, partitions)| {
             added += partitions.len();
@@ -67,7 +66,6 @@ fn new_partitions<'a>(
     topic: &CreatePartitions,
     added: usize,
     directories: &mut Directories<'_>,
-    entropy: Entropy<'_>,
 ) -> Result<(&'a Topic, Vec<Partition>), TopicError> {
     let known = context
         .image
@@ -99,12 +97,14 @@ fn new_partitions<'a>(
                 })
                 .collect()
         }
-        None => place(&context.image.cluster, additional, replication_factor, entropy)?
-            .into_iter()
-            .map(|replicas| {
+        None => {
+            let in_cluster = context.image.topics.partition_count() + added;
+            let placed = place(&context.image.cluster, in_cluster, additional, replication_factor)?;
+            let partitions = placed.into_iter().map(|replicas| {
                 new_partition(directories, replicas).ok_or(TopicError::all_inactive(replication_factor))
-            })
-            .collect(),
+            });
+            partitions.collect()
+        }
     };
     Ok((known, partitions?))
 }

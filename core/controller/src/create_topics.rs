@@ -3,13 +3,13 @@
 //! Each topic of a request succeeds or fails by itself; those that succeed are made together. Where we differ from
 //! Apache Kafka: two names of one request that collide are refused, and the cluster has a limit of partitions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use metadata::MetadataRecord;
 use metadata::image::{ConfigKind, Partition};
-use model::config::validate_topic_configs;
-use model::{BrokerId, CLUSTER_METADATA, Uuid, names_collide, validate_topic_name};
+use model::config::{topic_key, validate_topic_configs};
+use model::{BrokerId, CLUSTER_METADATA, Uuid, metric_name, validate_topic_name};
 use wire::internal::metadata_log::{ConfigRecord, TopicRecord};
 
 use crate::assignment::{Directories, check_manual, new_partition, partition_records};
@@ -65,7 +65,7 @@ pub fn create_topics(
         entropy,
         directories: Directories::new(context),
         records: Vec::new(),
-        accepted: BTreeSet::new(),
+        accepted: BTreeMap::new(),
         partitions: 0,
     };
     let mut seen = BTreeMap::<&str, usize>::new();
@@ -129,7 +129,8 @@ struct Request<'a, 'e> {
     entropy: Entropy<'e>,
     directories: Directories<'a>,
     records: Vec<MetadataRecord>,
-    accepted: BTreeSet<Arc<str>>,
+    /// By what metrics would call them.
+    accepted: BTreeMap<String, Arc<str>>,
     partitions: usize,
 }
 
@@ -160,13 +161,13 @@ impl Request<'_, '_> {
                     resource_type: ConfigKind::TOPIC.0,
                     resource_name: name.into(),
                     name: key.as_ref().into(),
-                    value: value.as_deref().map(Into::into),
+                    value: value.as_deref().map(|text| canonical(key, text)),
                 }
                 .into(),
             );
         }
         self.records.extend(partition_records(id, 0, &partitions));
-        self.accepted.insert(topic.name.clone());
+        self.accepted.insert(metric_name(name), topic.name.clone());
         self.partitions += partitions.len();
         let replicas = partitions.first().map_or(0, |partition| partition.replicas.len());
         Ok(CreatedTopic {
@@ -185,7 +186,7 @@ impl Request<'_, '_> {
         if topics.by_name(name).is_some() {
             return Err(TopicError::Exists(name.clone()));
         }
-        let of_this_request = || self.accepted.iter().find(|other| names_collide(other, name));
+        let of_this_request = || self.accepted.get(&metric_name(name));
         match topics.colliding_with(name).or_else(of_this_request) {
             Some(other) => Err(TopicError::Collision {
                 name: name.clone(),
@@ -221,12 +222,8 @@ impl Request<'_, '_> {
                     "Number of partitions was set to an invalid non-positive value.".to_owned(),
                 )
             })?;
-        let placed = place(
-            &self.context.image.cluster,
-            count,
-            replication_factor,
-            self.entropy,
-        )?;
+        let present = self.context.image.topics.partition_count() + self.partitions;
+        let placed = place(&self.context.image.cluster, present, count, replication_factor)?;
         let partitions = placed
             .into_iter()
             .map(|replicas| new_partition(&mut self.directories, replicas));
@@ -284,5 +281,11 @@ fn check_configs(topic: &CreateTopic) -> Result<(), TopicError> {
         .configs
         .iter()
         .map(|(name, value)| (&**name, value.as_deref()));
-    validate_topic_configs(settings).map_err(|error| TopicError::Config(error.to_string()))
+    validate_topic_configs(settings).map_err(|error| TopicError::Config(error.told()))
+}
+
+/// A setting that was checked, as it is kept.
+fn canonical(key: &str, text: &str) -> wire::Str {
+    let kept = topic_key(key).and_then(|key| key.canonical(text).ok());
+    kept.map_or_else(|| text.into(), Into::into)
 }

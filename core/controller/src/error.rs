@@ -69,8 +69,8 @@ impl TopicError {
 
     pub(crate) fn all_inactive(replication_factor: usize) -> TopicError {
         TopicError::ReplicationFactor(format!(
-            "Unable to replicate the partition {replication_factor} time(s): All brokers are currently fenced or in \
-             controlled shutdown."
+            "Unable to replicate the partition {replication_factor} time(s): All brokers are currently fenced, in \
+             controlled shutdown, or have all their log directories cordoned."
         ))
     }
 

@@ -1,11 +1,13 @@
-//! Who leads a partition and who is in sync, after a broker came or went (rules 53, 76 to 79; KIP-966).
+//! Who leads a partition, who is in sync and who stays eligible, once a decision holds (rules 53, 76 to 79; KIP-966).
 //!
-//! Where we differ from Apache Kafka: the last known leader is elected only when it is there (rule 79).
+//! Every decision that touches a partition goes through [`Change`], so that what must hold of its sets is made to hold in
+//! one place. Where we differ from Apache Kafka: the last known leader is elected only when it is there (rule 79).
 
+use metadata::MetadataRecord;
 use metadata::image::{
     DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, LeaderRecovery, NO_LEADER_CHANGE, Partition, Topic,
 };
-use model::BrokerId;
+use model::{BrokerId, Uuid};
 use wire::internal::metadata_log::PartitionChangeRecord;
 
 use crate::Context;
@@ -13,204 +15,325 @@ use crate::Context;
 /// The level of `metadata.version` from which on a smaller in-sync set needs no new leader epoch (KAFKA-15021).
 const NO_EPOCH_FOR_SMALLER_ISR: i16 = 12;
 
-/// What happened to one broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Event {
-    /// It may lead from now on, though the image does not say so yet.
-    Came(BrokerId),
-    /// It left with all its records: it may stay eligible.
-    Went(BrokerId),
-    /// It left, and may lack records that were acknowledged.
-    Failed(BrokerId),
+/// What is otherwise, once the decision holds, than the image says of brokers.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Presence<'a> {
+    /// A broker that may lead from now on.
+    pub(crate) came: Option<BrokerId>,
+    /// Brokers that may neither lead nor be in sync any more.
+    pub(crate) gone: &'a [BrokerId],
+    /// Log directories that are offline.
+    pub(crate) failed_dirs: &'a [Uuid],
 }
 
-/// A partition on the way to its new state.
-struct Change<'a> {
-    context: &'a Context<'a>,
-    topic: &'a Topic,
-    partition: &'a Partition,
-    event: Event,
-    isr: Vec<BrokerId>,
-    elr: Vec<BrokerId>,
-    last_known_elr: Vec<BrokerId>,
-    leader: Option<BrokerId>,
-    unclean: bool,
-}
-
-/// What one partition becomes; `None` when it stays as it is.
-pub(crate) fn change(
-    context: &Context<'_>,
-    topic: &Topic,
-    index: i32,
-    partition: &Partition,
-    event: Event,
-) -> Option<PartitionChangeRecord> {
-    let gone = match event {
-        Event::Came(_) => None,
-        Event::Went(broker) | Event::Failed(broker) => Some(broker),
-    };
-    let mut change = Change {
-        context,
-        topic,
-        partition,
-        event,
-        isr: partition
-            .isr
-            .iter()
-            .copied()
-            .filter(|member| Some(*member) != gone)
-            .collect(),
-        elr: partition.eligible_leader_replicas.clone(),
-        last_known_elr: partition.last_known_elr.clone(),
-        leader: partition.leader,
-        unclean: false,
-    };
-    change.choose_eligible();
-    change.elect();
-    change.keep_last_known();
-    change.record(index)
-}
-
-impl Change<'_> {
-    fn elr_enabled(&self) -> bool {
-        self.context.image.features.elr_enabled()
+impl Presence<'_> {
+    /// Whether a replica is lost to its partition with what happened.
+    fn takes(&self, partition: &Partition, broker: BrokerId) -> bool {
+        let directory = partition.directory_of(broker);
+        self.gone.contains(&broker)
+            || directory.is_some_and(|directory| self.failed_dirs.contains(&directory))
     }
 
-    /// While too few are in sync for a write to count, who leaves the in-sync set stays eligible: nothing can be
-    /// acknowledged without it (KIP-966).
-    fn choose_eligible(&mut self) {
-        let enough = self
-            .context
-            .min_insync_replicas(&self.topic.name, self.partition.replicas.len());
-        if !self.elr_enabled() || self.isr.len() >= enough {
-            self.elr.clear();
-            return;
-        }
-        let failed = match self.event {
-            // What was acknowledged is on its disk, however it ended.
-            Event::Failed(_) if self.context.is_durable(&self.topic.name) => None,
-            Event::Failed(broker) => Some(broker),
-            Event::Came(_) | Event::Went(_) => None,
-        };
-        let mut candidates = self.elr.clone();
-        candidates.extend(
-            self.partition
-                .isr
-                .iter()
-                .filter(|member| !self.elr.contains(member)),
-        );
-        candidates.retain(|member| !self.isr.contains(member) && Some(*member) != failed);
-        self.elr = candidates;
-    }
-
-    fn is_available(&self, broker: BrokerId) -> bool {
-        let cluster = &self.context.image.cluster;
-        let here = match self.event {
-            Event::Came(came) if came == broker => true,
-            Event::Went(gone) | Event::Failed(gone) if gone == broker => false,
-            _ => cluster.is_active(broker),
-        };
-        let on_disk = match self.partition.directory_of(broker) {
+    /// Whether a replica is there: its broker serves, and its directory is online.
+    fn has(&self, context: &Context<'_>, partition: &Partition, broker: BrokerId) -> bool {
+        let cluster = &context.image.cluster;
+        let serves = self.came == Some(broker) || cluster.is_active(broker);
+        let on_disk = match partition.directory_of(broker) {
             None | Some(DIRECTORY_MIGRATING | DIRECTORY_UNASSIGNED) => true,
             Some(directory) => cluster
                 .broker(broker)
                 .is_some_and(|broker| broker.log_dirs.contains(&directory)),
         };
-        here && on_disk
+        serves && on_disk && !self.takes(partition, broker)
+    }
+}
+
+/// Which leader is wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Election {
+    /// The one there is, as long as it can; else any that may, and uncleanly where the topic allows it.
+    Online,
+    /// The first replica; else as before, but never uncleanly.
+    Preferred,
+    /// As [`Election::Online`], uncleanly whatever the topic says.
+    Unclean,
+}
+
+/// A partition on the way to its new state.
+pub(crate) struct Change<'a> {
+    context: &'a Context<'a>,
+    presence: Presence<'a>,
+    topic: &'a Topic,
+    index: i32,
+    was: &'a Partition,
+    /// What it shall become. The in-sync set may be set; who is eligible and who leads follows from it.
+    pub(crate) target: Partition,
+    /// A replica that may lack records that were acknowledged: it is not eligible.
+    pub(crate) doubtful: Option<BrokerId>,
+    /// Which leader is wanted.
+    pub(crate) election: Election,
+}
+
+impl<'a> Change<'a> {
+    /// A partition that loses the replicas that are gone, and nothing else.
+    pub(crate) fn new(
+        context: &'a Context<'a>,
+        presence: Presence<'a>,
+        (topic, index, was): (&'a Topic, i32, &'a Partition),
+    ) -> Change<'a> {
+        let mut target = was.clone();
+        target.isr.retain(|member| !presence.takes(was, *member));
+        Change {
+            context,
+            presence,
+            topic,
+            index,
+            was,
+            target,
+            doubtful: None,
+            election: Election::Online,
+        }
+    }
+
+    /// The record that makes the partition what it becomes; `None` when it stays as it is.
+    pub(crate) fn decide(mut self) -> Option<PartitionChangeRecord> {
+        self.complete_reassignment();
+        self.choose_eligible();
+        self.elect();
+        self.keep_last_known();
+        self.record()
+    }
+
+    fn elr_enabled(&self) -> bool {
+        self.context.image.features.elr_enabled()
+    }
+
+    fn enough_in_sync(&self) -> bool {
+        self.target.isr.len() >= self.context.min_insync_replicas(&self.topic.name, &self.target)
+    }
+
+    /// A reassignment ends when all that it adds are in sync, and enough would be without those that it removes.
+    fn complete_reassignment(&mut self) {
+        let target = &self.target;
+        if target.adding_replicas.is_empty() && target.removing_replicas.is_empty() {
+            return;
+        }
+        let stays = |broker: &BrokerId| !target.removing_replicas.contains(broker);
+        let (replicas, directories) = target
+            .replicas
+            .iter()
+            .copied()
+            .zip(target.directories.iter().copied())
+            .filter(|(broker, _)| stays(broker))
+            .unzip();
+        let completed = Partition {
+            replicas,
+            directories,
+            isr: target.isr.iter().copied().filter(stays).collect(),
+            adding_replicas: Vec::new(),
+            removing_replicas: Vec::new(),
+            ..target.clone()
+        };
+        let enough = self.context.min_insync_replicas(&self.topic.name, &completed);
+        let mut added = target.adding_replicas.iter();
+        if completed.isr.len() >= enough && added.all(|broker| completed.isr.contains(broker)) {
+            self.target = completed;
+        }
+    }
+
+    /// While too few are in sync for a write to count, who leaves the in-sync set stays eligible: nothing can be
+    /// acknowledged without it (KIP-966).
+    fn choose_eligible(&mut self) {
+        if !self.elr_enabled() || self.enough_in_sync() {
+            self.target.eligible_leader_replicas.clear();
+            return;
+        }
+        let was_eligible = &self.was.eligible_leader_replicas;
+        let were_in_sync = self
+            .was
+            .isr
+            .iter()
+            .filter(|member| !was_eligible.contains(member));
+        let mut eligible: Vec<BrokerId> = was_eligible.iter().chain(were_in_sync).copied().collect();
+        eligible.retain(|member| {
+            let is_held = self.target.replicas.contains(member) && Some(*member) != self.doubtful;
+            is_held && !self.target.isr.contains(member)
+        });
+        self.target.eligible_leader_replicas = eligible;
+    }
+
+    fn is_there(&self, broker: BrokerId) -> bool {
+        self.presence.has(self.context, &self.target, broker)
     }
 
     fn may_lead(&self, broker: BrokerId) -> bool {
-        let eligible = self.isr.contains(&broker) || (self.isr.is_empty() && self.elr.contains(&broker));
-        eligible && self.is_available(broker)
+        let target = &self.target;
+        let eligible = target.isr.contains(&broker)
+            || (target.isr.is_empty() && target.eligible_leader_replicas.contains(&broker));
+        eligible && self.is_there(broker)
     }
 
     /// The leader stays if it can; else the first replica that may lead does; else, not cleanly, who led last, or where
-    /// the topic allows it any replica.
+    /// it is allowed any replica.
     fn elect(&mut self) {
-        let replicas = &self.partition.replicas;
-        if self.leader.is_some_and(|leader| self.may_lead(leader)) {
+        let replicas = || self.target.replicas.iter().copied();
+        let preferred = replicas()
+            .next()
+            .filter(|broker| self.election == Election::Preferred && self.may_lead(*broker));
+        let stays = || self.was.leader.filter(|leader| self.may_lead(*leader));
+        let first = || replicas().find(|broker| self.may_lead(*broker));
+        if let Some(leader) = preferred.or_else(stays).or_else(first) {
+            self.lead_cleanly(leader);
             return;
         }
-        if let Some(leader) = replicas.iter().copied().find(|broker| self.may_lead(*broker)) {
-            self.leader = Some(leader);
-            if self.isr.is_empty() {
-                self.isr = vec![leader];
-                self.elr.retain(|member| *member != leader);
-            }
-            return;
-        }
-        let any = || replicas.iter().copied().find(|broker| self.is_available(*broker));
-        let unclean = self.last_known().or_else(|| {
-            self.context
-                .unclean_leader_election(&self.topic.name)
-                .then(any)
+        let allowed = match self.election {
+            Election::Online => self.context.unclean_leader_election(&self.topic.name),
+            Election::Preferred => false,
+            Election::Unclean => true,
+        };
+        let any = || {
+            allowed
+                .then(|| replicas().find(|broker| self.is_there(*broker)))
                 .flatten()
-        });
-        self.leader = unclean;
+        };
+        let unclean = self.last_known().or_else(any);
+        let target = &mut self.target;
+        target.leader = unclean;
         if let Some(leader) = unclean {
-            self.unclean = true;
-            self.isr = vec![leader];
-            self.elr.clear();
-        } else if self.isr.is_empty() && !self.elr_enabled() {
+            target.isr = vec![leader];
+            target.eligible_leader_replicas.clear();
+            target.leader_recovery = LeaderRecovery::Recovering;
+        } else if target.isr.is_empty() && !self.context.image.features.elr_enabled() {
             // Without eligible replicas the in-sync set says who may lead again: it never becomes empty.
-            self.isr.clone_from(&self.partition.isr);
+            target.isr.clone_from(&self.was.isr);
+        }
+    }
+
+    fn lead_cleanly(&mut self, leader: BrokerId) {
+        self.target.leader = Some(leader);
+        if self.target.isr.is_empty() {
+            self.target.isr = vec![leader];
+            // Where one is enough it commits alone from now on, and the others fall behind.
+            let enough = self.enough_in_sync();
+            let eligible = &mut self.target.eligible_leader_replicas;
+            eligible.retain(|member| !enough && *member != leader);
+        } else if self.was.leader.is_none() && !self.elr_enabled() {
+            // The others were kept only to say who may lead, and may never come.
+            let there: Vec<BrokerId> = self
+                .target
+                .isr
+                .iter()
+                .copied()
+                .filter(|member| self.is_there(*member))
+                .collect();
+            self.target.isr = there;
         }
     }
 
     fn last_known(&self) -> Option<BrokerId> {
-        match self.partition.last_known_elr.as_slice() {
-            [last] if self.elr_enabled() && self.isr.is_empty() && self.elr.is_empty() => {
-                self.is_available(*last).then_some(*last)
-            }
+        let nobody = self.target.isr.is_empty() && self.target.eligible_leader_replicas.is_empty();
+        match self.was.last_known_elr.as_slice() {
+            [last] if self.elr_enabled() && nobody => self.is_there(*last).then_some(*last),
             _ => None,
         }
     }
 
     fn keep_last_known(&mut self) {
-        if !self.elr_enabled() || self.leader.is_some() {
-            self.last_known_elr.clear();
-        } else if self.isr.is_empty() && !self.partition.isr.is_empty() {
-            self.last_known_elr = self.partition.leader.into_iter().collect();
+        if !self.elr_enabled() || self.target.leader.is_some() {
+            self.target.last_known_elr.clear();
+        } else if self.target.isr.is_empty() && !self.was.isr.is_empty() {
+            self.target.last_known_elr = self.was.leader.into_iter().collect();
         }
     }
 
-    fn record(self, index: i32) -> Option<PartitionChangeRecord> {
-        let was = self.partition;
+    /// Whether the leader's epoch rises though the leader stays: who follows must notice that a replica is gone.
+    fn needs_epoch(&self) -> bool {
+        let lacks = |now: &[BrokerId], before: &[BrokerId]| before.iter().any(|broker| !now.contains(broker));
+        let level = self.context.image.features.metadata_version();
+        let old_rule = level.is_some_and(|level| level < NO_EPOCH_FOR_SMALLER_ISR);
+        lacks(&self.target.replicas, &self.was.replicas)
+            || (old_rule && lacks(&self.target.isr, &self.was.isr))
+    }
+
+    fn record(self) -> Option<PartitionChangeRecord> {
+        let (was, now) = (self.was, &self.target);
         let changed = |now: &[BrokerId], before: &[BrokerId]| {
             (now != before).then(|| now.iter().map(|broker| broker.0).collect::<Vec<i32>>())
         };
-        let smaller = was.isr.iter().any(|member| !self.isr.contains(member));
-        let old_rule = self
-            .context
-            .image
-            .features
-            .metadata_version()
-            .is_some_and(|level| level < NO_EPOCH_FOR_SMALLER_ISR);
-        let leader = if self.leader != was.leader || (smaller && old_rule) {
-            self.leader.unwrap_or(BrokerId::NONE).0
+        let leader = if now.leader != was.leader || self.needs_epoch() {
+            now.leader.unwrap_or(BrokerId::NONE).0
         } else {
             NO_LEADER_CHANGE
         };
-        let recovering = self.unclean && was.leader_recovery == LeaderRecovery::Recovered;
-        let record = PartitionChangeRecord {
-            partition_id: index,
+        let recovers_anew = now.leader_recovery != was.leader_recovery;
+        let nothing = PartitionChangeRecord {
+            partition_id: self.index,
             topic_id: self.topic.id,
-            isr: changed(&self.isr, &was.isr),
+            ..PartitionChangeRecord::default()
+        };
+        let record = PartitionChangeRecord {
+            isr: changed(&now.isr, &was.isr),
             leader,
-            leader_recovery_state: if recovering {
-                LeaderRecovery::Recovering.code()
+            replicas: changed(&now.replicas, &was.replicas),
+            removing_replicas: changed(&now.removing_replicas, &was.removing_replicas),
+            adding_replicas: changed(&now.adding_replicas, &was.adding_replicas),
+            leader_recovery_state: if recovers_anew {
+                now.leader_recovery.code()
             } else {
                 -1
             },
-            eligible_leader_replicas: changed(&self.elr, &was.eligible_leader_replicas),
-            last_known_elr: changed(&self.last_known_elr, &was.last_known_elr),
-            ..PartitionChangeRecord::default()
-        };
-        let nothing = PartitionChangeRecord {
-            partition_id: index,
-            topic_id: self.topic.id,
-            ..PartitionChangeRecord::default()
+            directories: (now.directories != was.directories).then(|| now.directories.clone()),
+            eligible_leader_replicas: changed(&now.eligible_leader_replicas, &was.eligible_leader_replicas),
+            last_known_elr: changed(&now.last_known_elr, &was.last_known_elr),
+            ..nothing.clone()
         };
         (record != nothing).then_some(record)
+    }
+}
+
+/// How many partitions get a leader with some records that may lack what was acknowledged: to be told, whoever decided it.
+pub fn unclean_elections(records: &[MetadataRecord]) -> usize {
+    let is_unclean = |record: &&MetadataRecord| match record {
+        MetadataRecord::PartitionChange(change) => {
+            change.leader >= 0 && change.leader_recovery_state == LeaderRecovery::Recovering.code()
+        }
+        _ => false,
+    };
+    records.iter().filter(is_unclean).count()
+}
+
+/// Says of a partition which of its replicas may lack records, if one may.
+pub(crate) type Doubts<'a> = &'a dyn Fn(&Topic, i32, &Partition) -> Option<BrokerId>;
+
+/// No replica may.
+pub(crate) const NO_DOUBT: Doubts<'static> = &|_, _, _| None;
+
+impl Context<'_> {
+    /// What becomes of all partitions when brokers come, go, fail or are in doubt.
+    pub(crate) fn partition_changes(
+        &self,
+        presence: Presence<'_>,
+        doubts: Doubts<'_>,
+    ) -> Vec<MetadataRecord> {
+        let mut records = Vec::new();
+        for (topic, index, partition) in self.image.topics.partitions() {
+            let loses = partition
+                .isr
+                .iter()
+                .any(|member| presence.takes(partition, *member));
+            let gains = presence.came.is_some() && partition.leader.is_none();
+            let doubtful = doubts(topic, index, partition);
+            let in_doubt = doubtful.is_some_and(|broker| {
+                partition.isr.contains(&broker) || partition.eligible_leader_replicas.contains(&broker)
+            });
+            if loses || gains || in_doubt {
+                let change = Change {
+                    doubtful,
+                    ..Change::new(self, presence, (&**topic, index, &**partition))
+                };
+                records.extend(change.decide().map(MetadataRecord::from));
+            }
+        }
+        records
     }
 }

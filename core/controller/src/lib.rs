@@ -4,31 +4,62 @@
 //! A decision changes nothing: only [`metadata::Image::apply`] does, after the log took the records (rule 86). Chance is
 //! an argument, so that a decision can be repeated.
 
+mod alter_configs;
+mod alter_partition;
 mod assignment;
 mod bootstrap;
 mod brokers;
+mod client_quotas;
 mod create_partitions;
 mod create_topics;
 mod delete_topics;
+mod elect_leaders;
 mod error;
+mod heartbeat;
+mod invariants;
 mod leadership;
+mod log_dirs;
+mod min_insync_replicas;
 mod placement;
 mod producer_ids;
+mod registration;
+mod sessions;
+mod update_features;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use metadata::MetadataRecord;
-use metadata::image::{ConfigKind, Image};
+use metadata::image::{ConfigKind, Image, Partition};
+use model::config::broker_key;
 use model::{Offset, Uuid, is_internal};
 
-pub use bootstrap::{ChosenLevels, FeatureError, bootstrap_records, default_levels, format_records};
-pub use brokers::{
-    BrokerError, BrokerRegistration, ControllerRegistration, PreviousShutdown, leave_log_dirs,
-    register_broker, register_controller, start_broker, stop_broker,
+pub use alter_configs::{
+    AlterConfigs, AlterConfigsError, AlterConfigsReply, Amendment, ConfigChange, ConfigOperation,
+    alter_configs,
 };
+pub use alter_partition::{AlterPartitionReply, ProposalError, ProposedPartition, alter_partition};
+pub use bootstrap::{ChosenLevels, FeatureError, bootstrap_records, default_levels, format_records};
+pub use brokers::{BrokerError, fence_expired_brokers, start_broker, stop_broker, unregister_broker};
+pub use client_quotas::{CLIENT_ID, IP, QuotaAlteration, QuotaError, USER, alter_client_quotas};
 pub use create_partitions::{CreatePartitions, CreatePartitionsReply, create_partitions};
 pub use create_topics::{CreateTopic, CreateTopicsReply, CreatedTopic, create_topics};
 pub use delete_topics::{DeletedTopic, TopicReference, delete_topics};
+pub use elect_leaders::{ElectionError, ElectionResults, ElectionType, balance_leaders, elect_leaders};
 pub use error::TopicError;
+pub use heartbeat::{BrokerHeartbeat, BrokerWish, HeartbeatReply, heartbeat};
+pub use invariants::BrokenInvariant;
+pub use leadership::unclean_elections;
+pub use log_dirs::{
+    PlacedReplica, PlacedReplicaError, PlacedReplicasReply, assign_replicas_to_dirs, leave_log_dirs,
+};
+pub use min_insync_replicas::MinInsyncError;
 pub use producer_ids::{PRODUCER_ID_BLOCK, ProducerIdBlock, ProducerIdError, allocate_producer_ids};
+pub use registration::{
+    BrokerRegistration, ControllerRegistration, KeptLogs, register_broker, register_controller,
+};
+pub use sessions::BrokerSessions;
+pub use update_features::{FeatureUpdate, UpdateFeaturesError, UpgradeType, update_features};
 
 /// What the node's configuration says about decisions.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,14 +72,14 @@ pub struct Settings {
     pub min_insync_replicas: i32,
     /// `unclean.leader.election.enable`, where the topic does not say.
     pub unclean_leader_election: bool,
-    /// `log.durability` is `fsync`, where the topic does not say.
-    pub durable: bool,
     /// The most partitions one request may make.
     pub partitions_per_request_max: usize,
     /// `max.partitions`: the most partitions the cluster may have.
     pub partitions_max: usize,
     /// The most partitions that the node can serve with the files it may have open; the log of each is one.
     pub partitions_served_max: usize,
+    /// What the node was told, by the names of brokers' keys: what topics and groups go by where nobody says.
+    pub given: Arc<BTreeMap<String, String>>,
 }
 
 impl Default for Settings {
@@ -58,10 +89,10 @@ impl Default for Settings {
             default_replication_factor: 1,
             min_insync_replicas: 1,
             unclean_leader_election: false,
-            durable: true,
             partitions_per_request_max: 10_000,
             partitions_max: 200_000,
             partitions_served_max: usize::MAX,
+            given: Arc::default(),
         }
     }
 }
@@ -86,7 +117,10 @@ impl Context<'_> {
     pub(crate) fn check_room(&self, topic: &str, added: usize, additional: usize) -> Result<(), TopicError> {
         let present = self.image.topics.partition_count().saturating_add(added);
         let wanted = present.saturating_add(additional);
-        let (limit, served) = (self.settings.partitions_max, self.settings.partitions_served_max);
+        // Brokers are taken to have the limit of open files that this node has, and partitions three copies.
+        let brokers = self.image.cluster.brokers().count().max(3);
+        let served = self.settings.partitions_served_max.saturating_mul(brokers) / 3;
+        let limit = self.settings.partitions_max;
         let kept = if is_internal(topic) {
             INTERNAL_PARTITIONS
         } else {
@@ -159,29 +193,42 @@ impl Context<'_> {
         let configs = &self.image.configs;
         let own = configs.topic(topic).get(key);
         own.or_else(|| configs.of(ConfigKind::BROKER, "").get(key))
-            .map(|value| &**value)
+            .map(|value| value.trim())
     }
 
-    /// How many replicas must be in sync for a write to count (rule 36); at most the replicas there are.
-    fn min_insync_replicas(&self, topic: &str, replicas: usize) -> usize {
+    /// What holds for a broker's key where no single broker says otherwise.
+    fn of_all_brokers(&self, key: &str) -> Option<String> {
+        let set = self.image.configs.of(ConfigKind::BROKER, "").get(key);
+        let text = set.map(|value| &**value);
+        text.or_else(|| self.settings.given.get(key).map(String::as_str))
+            .or_else(|| broker_key(key)?.default)
+            .map(str::to_owned)
+    }
+
+    /// How many replicas must be in sync for a write to count (rule 36); at most the replicas there are to be. A leader
+    /// must reckon by the same image as the state of its partition: two opinions about it lose records.
+    pub fn min_insync_replicas(&self, topic: &str, partition: &Partition) -> usize {
         let set = self
-            .topic_setting(topic, "min.insync.replicas")
+            .topic_setting(topic, min_insync_replicas::MIN_INSYNC_REPLICAS)
             .and_then(|text| text.parse().ok());
         usize::try_from(set.unwrap_or(self.settings.min_insync_replicas))
             .unwrap_or(1)
-            .clamp(1, replicas.max(1))
+            .clamp(1, partition.replication_factor().max(1))
     }
 
+    /// Apache Kafka's controller goes by what is set for its own node, too.
     fn unclean_leader_election(&self, topic: &str) -> bool {
-        let set = self.topic_setting(topic, "unclean.leader.election.enable");
-        set.map_or(self.settings.unclean_leader_election, |text| text == "true")
-    }
-
-    /// Whether what was acknowledged in this topic is on stable storage.
-    fn is_durable(&self, topic: &str) -> bool {
+        const KEY: &str = "unclean.leader.election.enable";
         let configs = &self.image.configs;
-        let set = configs.topic(topic).get("durability");
-        let set = set.or_else(|| configs.of(ConfigKind::BROKER, "").get("log.durability"));
-        set.map_or(self.settings.durable, |value| &**value == "fsync")
+        let own = configs.topic(topic).get(KEY);
+        let of_node = || {
+            let id = self.settings.given.get("node.id")?;
+            configs.of(ConfigKind::BROKER, id).get(KEY)
+        };
+        let set = own.or_else(of_node).map(|text| text.trim());
+        let set = set.or_else(|| self.topic_setting(topic, KEY));
+        set.map_or(self.settings.unclean_leader_election, |text| {
+            text.eq_ignore_ascii_case("true")
+        })
     }
 }

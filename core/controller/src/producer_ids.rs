@@ -1,6 +1,6 @@
 //! Blocks of producer ids: none is ever given out twice (rule 134).
 
-use model::{BrokerEpoch, BrokerId, ProducerId};
+use model::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 use wire::internal::metadata_log::ProducerIdsRecord;
 
 use crate::brokers::BrokerError;
@@ -27,6 +27,16 @@ pub enum ProducerIdError {
     /// All ids were given out.
     #[error("all producer ids have been given out")]
     Exhausted,
+}
+
+impl ProducerIdError {
+    /// The code in a response.
+    pub fn code(&self) -> ErrorCode {
+        match self {
+            ProducerIdError::Broker(error) => error.code(),
+            ProducerIdError::Exhausted => ErrorCode::UnknownServerError,
+        }
+    }
 }
 
 /// Decides on the next block for a broker.

@@ -15,7 +15,7 @@ use storage::Disk;
 
 use crate::error::{LogError, OpenError, disk, log_disk};
 use crate::snapshots::encode_whole;
-use crate::voters::{Voter, keeps_its_voters};
+use crate::voters::{Voter, keeps_its_voters, records_of};
 
 /// The file with the first records in a directory that Apache Kafka formatted before 4.4, or this broker then.
 const BOOTSTRAP_CHECKPOINT: &str = "bootstrap.checkpoint";
@@ -37,6 +37,8 @@ pub enum FirstVoters<'a> {
     Configured,
     /// This node alone, in a quorum that keeps its voters itself.
     Only(&'a Voter),
+    /// These, in a quorum that keeps its voters itself; each of them is formatted with the same.
+    These(&'a [Voter]),
     /// Others, who will let this node join.
     Others,
 }
@@ -46,6 +48,7 @@ impl FirstVoters<'_> {
         match self {
             FirstVoters::Configured => Vec::new(),
             FirstVoters::Only(voter) => voter.records().to_vec(),
+            FirstVoters::These(voters) => records_of(voters).to_vec(),
             FirstVoters::Others => vec![keeps_its_voters()],
         }
     }

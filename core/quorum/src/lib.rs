@@ -66,6 +66,8 @@ impl QuorumConfig {
     /// Retention is by snapshots alone: the log starts where the oldest one that is kept ends.
     pub(crate) fn log_config(&self) -> LogConfig {
         LogConfig {
+            // Without a recovery point no resume point would be used.
+            resume_bytes: u64::MAX,
             segment_bytes: self.segment_bytes,
             segment_ms: self.segment_ms,
             retention_ms: None,

@@ -12,7 +12,7 @@ use metadata::batch::{BATCH_BYTES_MAX, BatchWriter, Contents, ControlRecord, rea
 use metadata::snapshot::SnapshotId;
 use metadata::{Image, LogPosition, MetadataRecord, RecordVersions, Replay};
 use model::{LeaderEpoch, Offset};
-use storage::Random;
+use storage::{Random, Shortage};
 use wire::internal::metadata_log::BeginTransactionRecord;
 use wire::internal::raft::{LeaderChangeMessage, LeaderChangeMessageVoter};
 use wire::records::batches;
@@ -20,8 +20,8 @@ use wire::records::batches;
 use crate::error::{LogError, OpenError, log_disk};
 use crate::format::{Bootstrap, read_bootstrap};
 use crate::raft::{
-    Body, Flight, History, Input, LogPoint, Node, Output, Raft, Refusal, ReplicaKey, Request, Response,
-    Standing, Ticket, VoterSet,
+    Body, Flight, History, Input, LogPoint, Node, Output, Raft, Refusal, Remembered, ReplicaKey, Request,
+    Response, Standing, Ticket, VoterSet,
 };
 use crate::snapshots::{SnapshotJob, write_part};
 use crate::store::Store;
@@ -46,6 +46,8 @@ pub enum Effect {
     Leads(LeaderEpoch),
     /// It leads no more: what was proposed and is not committed is void.
     Lost,
+    /// Room or descriptors are lacking: nothing is lost, and it is tried again. For people to read.
+    Lacking(String),
 }
 
 /// See the module.
@@ -56,6 +58,29 @@ pub struct Member {
     random: Random,
     voter: Voter,
     known: History<Known>,
+    unfinished: Unfinished,
+}
+
+/// What is left of a step that lacked room or a descriptor. Nobody hears of a vote before it is on disk, so that nothing behind
+/// it is done either.
+#[derive(Debug, Default)]
+struct Unfinished {
+    chores: VecDeque<Chore>,
+    /// What came of chores: the machine hears it before anything new.
+    inputs: VecDeque<Input>,
+    /// What the host has brought since.
+    arrived: VecDeque<Input>,
+    effects: Vec<Effect>,
+}
+
+/// A piece of work that can be done again after it lacked something.
+#[derive(Clone, Debug)]
+enum Chore {
+    Output(Output),
+    /// What was appended becomes durable.
+    Sync,
+    /// A snapshot that is whole takes the place of the log.
+    Restore(SnapshotId),
 }
 
 impl Member {
@@ -72,21 +97,39 @@ impl Member {
             random,
             voter,
             known,
+            unfinished: Unfinished::default(),
         }
     }
 
     /// Lets something happen, and says what is left to be done. After an error but for want of room or descriptors this
-    /// node must not go on.
+    /// node must not go on; after one of those the next step begins with what is left of this one.
     pub fn step(&mut self, now_ms: i64, input: Input) -> Result<Vec<Effect>, LogError> {
-        let mut effects = Vec::new();
-        let mut inputs = VecDeque::from([input]);
-        while let Some(input) = inputs.pop_front() {
-            let outputs = self.raft.step(now_ms, &mut self.random, &self.store, input);
-            for output in outputs {
-                self.carry_out(now_ms, output, &mut inputs, &mut effects)?;
+        self.unfinished.arrived.push_back(input);
+        self.work(now_ms)?;
+        Ok(std::mem::take(&mut self.unfinished.effects))
+    }
+
+    /// Does what is unfinished, up to the first error; the chore that met it stays the next.
+    fn work(&mut self, now_ms: i64) -> Result<(), LogError> {
+        loop {
+            while let Some(chore) = self.unfinished.chores.pop_front() {
+                if let Err(error) = self.do_chore(now_ms, chore.clone()) {
+                    self.unfinished.chores.push_front(chore);
+                    return Err(error);
+                }
             }
+            let work = &mut self.unfinished;
+            let Some(input) = work.inputs.pop_front().or_else(|| work.arrived.pop_front()) else {
+                return Ok(());
+            };
+            let outputs = self.raft.step(now_ms, &mut self.random, &self.store, input);
+            work.chores.extend(outputs.into_iter().map(Chore::Output));
         }
-        Ok(effects)
+    }
+
+    /// Whether a step stands still in the middle: the files are not what the machine believes.
+    pub fn is_held_up(&self) -> bool {
+        !self.unfinished.chores.is_empty()
     }
 
     /// When [`Input::Tick`] has to come at the latest.
@@ -122,6 +165,11 @@ impl Member {
         versions: RecordVersions,
         now_ms: i64,
     ) -> Result<LogPosition, LogError> {
+        if !self.raft.is_leader() {
+            // Under the epoch of its successor no comparison of logs would find these records.
+            let why = "a controller that does not lead has decided; this is a bug, please report it";
+            return Err(LogError::Quorum(why.to_owned()));
+        }
         self.store.clear_left_over()?;
         let (start, epoch) = (self.next_offset(), self.raft.epoch());
         let mut batches =
@@ -145,11 +193,20 @@ impl Member {
     /// Makes durable what was proposed, and tells the others of it. Without a descriptor nothing was done, and it may be
     /// tried again.
     pub fn sync(&mut self, now_ms: i64) -> Result<Vec<Effect>, LogError> {
-        let mut effects = self.step(now_ms, Input::Appended)?;
-        self.store.sync()?;
-        let end = self.next_offset();
-        effects.extend(self.step(now_ms, Input::Synced(end))?);
-        Ok(effects)
+        self.work(now_ms)?;
+        self.unfinished.chores.push_back(Chore::Sync);
+        self.work(now_ms)?;
+        Ok(std::mem::take(&mut self.unfinished.effects))
+    }
+
+    /// Whether [`Member::sync`] has something to do: what was written is not durable yet, or a step is held up.
+    pub fn owes_sync(&self) -> bool {
+        self.is_held_up() || self.store.log.synced_offset() < self.next_offset()
+    }
+
+    /// Gives up the room that was kept for a start on a full disk; whether there was some.
+    pub fn make_room(&self) -> bool {
+        reserve::give_up(&*self.store.disk, &self.store.dir)
     }
 
     /// Committed records from an offset on, batch by batch, some at a time; none at the end.
@@ -162,6 +219,9 @@ impl Member {
     /// Upkeep, called now and then: removes what newer snapshots made superfluous, and asks for a snapshot of the committed
     /// image when it is time for one.
     pub fn maintain(&mut self, committed: &Image, now_ms: i64) -> Result<Option<SnapshotJob>, LogError> {
+        if self.is_held_up() {
+            return Ok(None);
+        }
         let known = &self.known;
         self.store
             .maintain(committed, |end| known.before(end).records(), now_ms)
@@ -193,32 +253,57 @@ impl Member {
         }
     }
 
-    fn carry_out(
-        &mut self,
-        now_ms: i64,
-        output: Output,
-        inputs: &mut VecDeque<Input>,
-        effects: &mut Vec<Effect>,
-    ) -> Result<(), LogError> {
-        match output {
-            Output::Persist(remembered) => {
-                let (form, voters) = (self.known.latest().form(), self.raft.voters().latest());
-                quorum_state::write(&*self.store.disk, &self.store.dir, form, voters, remembered)?;
-            }
-            Output::BeginEpoch { epoch, granting } => {
-                self.begin_epoch(epoch, &granting, now_ms)?;
-                inputs.push_back(Input::Appended);
-            }
-            Output::Append(records) => {
-                self.store.append_fetched(&records, now_ms)?;
-                self.note_fetched(&records)?;
+    fn do_chore(&mut self, now_ms: i64, chore: Chore) -> Result<(), LogError> {
+        match chore {
+            Chore::Output(output) => self.carry_out(now_ms, output)?,
+            Chore::Sync => {
                 self.store.sync()?;
-                inputs.extend([Input::Appended, Input::Synced(self.next_offset())]);
+                self.hear(Input::Appended);
+                self.hear(Input::Synced(self.next_offset()));
             }
+            Chore::Restore(id) => {
+                let (image, voters) = self.restore(id, now_ms)?;
+                self.tell(Effect::Restored(Box::new(image)));
+                self.hear(Input::Restored(voters));
+            }
+        }
+        Ok(())
+    }
+
+    fn hear(&mut self, input: Input) {
+        self.unfinished.inputs.push_back(input);
+    }
+
+    fn tell(&mut self, effect: Effect) {
+        self.unfinished.effects.push(effect);
+    }
+
+    fn carry_out(&mut self, now_ms: i64, output: Output) -> Result<(), LogError> {
+        match output {
+            Output::Persist(remembered) => self.with_reserve(|member| member.persist(remembered))?,
+            Output::BeginEpoch { epoch, granting } => {
+                let begun = self.with_reserve(|member| member.begin_epoch(epoch, &granting, now_ms));
+                self.hear(Input::Appended);
+                if let Some(lacking) = lacking(begun)? {
+                    // Somebody else may have room.
+                    self.hear(Input::Resign);
+                    self.tell(lacking);
+                }
+            }
+            Output::Append(records) => match lacking(self.store.append_fetched(&records, now_ms))? {
+                None => {
+                    self.note_fetched(&records)?;
+                    self.unfinished.chores.push_front(Chore::Sync);
+                }
+                Some(lacking) => {
+                    self.hear(Input::Lacking);
+                    self.tell(lacking);
+                }
+            },
             Output::Truncate(end) => {
                 self.store.truncate(end, now_ms)?;
                 self.known.cut(end);
-                inputs.extend([Input::Appended, Input::Synced(self.next_offset())]);
+                self.unfinished.chores.push_front(Chore::Sync);
             }
             Output::WriteSnapshot {
                 id,
@@ -229,13 +314,11 @@ impl Member {
                 let id = snapshot_id(id);
                 write_part(&*self.store.disk, &self.store.dir, id, (position, &bytes))?;
                 if is_last {
-                    let (image, voters) = self.restore(id, now_ms)?;
-                    effects.push(Effect::Restored(Box::new(image)));
-                    inputs.push_back(Input::Restored(voters));
+                    self.unfinished.chores.push_front(Chore::Restore(id));
                 }
             }
-            Output::Send(flight, node, request) => effects.push(Effect::Send(flight, node, request)),
-            Output::Reply(ticket, response) => effects.push(Effect::Reply(ticket, response)),
+            Output::Send(flight, node, request) => self.tell(Effect::Send(flight, node, request)),
+            Output::Reply(ticket, response) => self.tell(Effect::Reply(ticket, response)),
             Output::ReplyRecords {
                 to,
                 from,
@@ -244,23 +327,39 @@ impl Member {
                 if let Body::Records { records, .. } = &mut response.body {
                     *records = self.store.read(from, ANSWER_BYTES, self.next_offset())?;
                 }
-                effects.push(Effect::Reply(to, response));
+                self.tell(Effect::Reply(to, response));
             }
             Output::ReplySnapshot {
                 to,
                 id,
                 position,
                 standing,
-            } => effects.push(Effect::Reply(to, self.snapshot_part(id, position, standing))),
+            } => self.tell(Effect::Reply(to, self.snapshot_part(id, position, standing))),
             Output::Committed(end) => {
                 self.store.log.high_watermark_moved(end);
-                effects.push(Effect::Committed(end));
+                self.tell(Effect::Committed(end));
             }
-            Output::Leads(epoch) => effects.push(Effect::Leads(epoch)),
-            Output::Lost => effects.push(Effect::Lost),
+            Output::Leads(epoch) => self.tell(Effect::Leads(epoch)),
+            Output::Lost => self.tell(Effect::Lost),
             Output::Halt(why) => return Err(LogError::Quorum(why)),
         }
         Ok(())
+    }
+
+    fn persist(&mut self, remembered: Remembered) -> Result<(), LogError> {
+        let (form, voters) = (self.known.latest().form(), self.raft.voters().latest());
+        quorum_state::write(&*self.store.disk, &self.store.dir, form, voters, remembered)
+    }
+
+    /// Does what a node cannot do without, with the room that was kept for it where there is no other.
+    fn with_reserve(
+        &mut self,
+        mut act: impl FnMut(&mut Member) -> Result<(), LogError>,
+    ) -> Result<(), LogError> {
+        match act(self) {
+            Err(error) if error.shortage() == Some(Shortage::Space) && self.make_room() => act(self),
+            done => done,
+        }
     }
 
     /// Goes on from a snapshot that was fetched. Yields what it says, and who votes by it.
@@ -344,6 +443,15 @@ impl Member {
             }
         }
         Ok(())
+    }
+}
+
+/// What is only put off for want of room or descriptors is no error, but to be told.
+fn lacking(done: Result<(), LogError>) -> Result<Option<Effect>, LogError> {
+    match done {
+        Ok(()) => Ok(None),
+        Err(error) if error.shortage().is_some() => Ok(Some(Effect::Lacking(error.to_string()))),
+        Err(error) => Err(error),
     }
 }
 

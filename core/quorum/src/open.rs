@@ -175,6 +175,8 @@ impl OpenMember {
     /// Opens the log. Everything in it is synced: what a crash left in the cache counts only then.
     pub fn open(self, now_ms: i64) -> Result<OpenedMember, OpenError> {
         let loaded = self.load()?;
+        let known = loaded.known.latest();
+        known.check_member(&self.voter, &self.configured, &self.bootstrap)?;
         self.open_loaded(loaded, now_ms)
     }
 
@@ -208,7 +210,8 @@ impl OpenMember {
         store.sync()?;
         let mut remembered = quorum_state::read(&*store.disk, &store.dir)?;
         let newest = store.end().epoch;
-        if newest > remembered.epoch {
+        let is_forgotten = newest > remembered.epoch;
+        if is_forgotten {
             remembered = Remembered {
                 epoch: newest,
                 leader: None,
@@ -229,7 +232,15 @@ impl OpenMember {
             high_watermark: loaded.latest.map_or(Offset::ZERO, |id| id.end_offset),
         };
         let mut random = self.random;
-        let raft = Raft::new(start, now_ms, &mut random);
+        let mut raft = Raft::new(start, now_ms, &mut random);
+        if is_forgotten && raft.voters().latest().0.len() > 1 {
+            raft.has_forgotten();
+            loaded.warnings.push(format!(
+                "quorum-state in {} is missing or older than the log: this node votes again once it has heard a leader, or \
+                 all other controllers",
+                store.dir.display()
+            ));
+        }
         Ok(OpenedMember {
             member: Member::new(store, raft, random, self.voter, loaded.known),
             image: loaded.image,

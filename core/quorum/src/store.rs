@@ -18,7 +18,7 @@ use crate::snapshots::{self, Outcome, SnapshotJob};
 use crate::{QuorumConfig, open, reserve, synced};
 
 /// How often the durable end is noted, at most.
-const NOTE_SYNCED_EVERY_MS: i64 = 10_000;
+const NOTE_SYNCED_EVERY_MS: i64 = 1_000;
 
 /// When a snapshot is tried again that found no room, or no descriptor.
 const SNAPSHOT_AGAIN_AFTER_MS: i64 = 60_000;
@@ -154,30 +154,38 @@ impl Store {
         Some((size, bytes.into()))
     }
 
-    /// Takes a snapshot that was fetched whole: the log begins behind it.
+    /// Takes a snapshot that was fetched whole: the log begins behind it. May be called again after a shortage.
     pub(crate) fn restore(
         &mut self,
         id: SnapshotId,
         now_ms: i64,
     ) -> Result<(Image, SnapshotFrame), LogError> {
-        let path = snapshots::unfinished(&self.dir, id);
+        let unfinished = snapshots::unfinished(&self.dir, id);
+        let is_named = !self.disk.exists(&unfinished).map_err(log_disk(&unfinished))?;
+        let path = match is_named {
+            true => self.dir.join(id.file_name()),
+            false => unfinished,
+        };
         let failed = log_disk(&path);
         let bytes = Bytes::from(self.disk.read(&path).map_err(&failed)?);
         let read = snapshot::read_image(&bytes, id);
         let (image, frame) = read.map_err(|error| failed(std::io::Error::other(error)))?;
-        snapshots::finish(&*self.disk, &self.dir, id)?;
+        match is_named {
+            true => self.disk.sync_dir(&self.dir).map_err(&failed)?,
+            false => snapshots::finish(&*self.disk, &self.dir, id)?,
+        }
         // From here on a start takes the snapshot, and begins the log behind it.
-        let older = std::mem::replace(&mut self.snapshots, vec![id]);
         self.latest_snapshot = Some(id);
         self.latest_snapshot_ms = now_ms;
         self.bytes_since_snapshot = 0;
         let begun = self.log.begin_alone(id.end_offset, now_ms);
         begun.map_err(log_disk(&self.dir))?;
         // The log cannot be continued from them any more.
-        for id in older {
-            let path = self.dir.join(id.file_name());
+        for older in self.snapshots.iter().filter(|older| **older != id) {
+            let path = self.dir.join(older.file_name());
             self.disk.remove_file_if_there(&path).map_err(log_disk(&path))?;
         }
+        self.snapshots = vec![id];
         Ok((image, frame))
     }
 
@@ -290,6 +298,11 @@ impl Store {
             }
             result => result?,
         };
+        if Some(id) < self.latest_snapshot {
+            // A newer one was fetched meanwhile, and the log goes on from that alone.
+            let path = self.dir.join(id.file_name());
+            return self.disk.remove_file_if_there(&path).map_err(log_disk(&path));
+        }
         self.latest_snapshot = Some(id);
         self.snapshots.push(id);
         self.is_retention_due = true;

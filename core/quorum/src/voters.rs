@@ -36,7 +36,11 @@ impl Voter {
 
     /// The records that make this node the only voter.
     pub fn records(&self) -> [ControlRecord; 2] {
-        let voter = VotersRecordVoter {
+        records_of(std::slice::from_ref(self))
+    }
+
+    fn record(&self) -> VotersRecordVoter {
+        VotersRecordVoter {
             voter_id: self.id,
             voter_directory_id: self.directory_id,
             endpoints: self.endpoints.clone(),
@@ -44,15 +48,19 @@ impl Voter {
                 min_supported_version: 0,
                 max_supported_version: 1,
             },
-        };
-        [
-            keeps_its_voters(),
-            ControlRecord::Voters(VotersRecord {
-                version: 0,
-                voters: vec![voter],
-            }),
-        ]
+        }
     }
+}
+
+/// The records that make these the voters.
+pub(crate) fn records_of(voters: &[Voter]) -> [ControlRecord; 2] {
+    [
+        keeps_its_voters(),
+        ControlRecord::Voters(VotersRecord {
+            version: 0,
+            voters: voters.iter().map(Voter::record).collect(),
+        }),
+    ]
 }
 
 /// The record that says that the quorum keeps its voters itself.
@@ -144,6 +152,41 @@ impl Known {
                 several.len()
             )),
         }
+    }
+
+    /// Whether this node can find a leader, and is the voter that its id names.
+    pub(crate) fn check_member(
+        &self,
+        me: &Voter,
+        configured: &VoterSet,
+        bootstrap: &[Node],
+    ) -> Result<(), OpenError> {
+        if self.kraft_version > 1 {
+            return Err(OpenError::Voters(format!(
+                "the quorum uses kraft.version {}, this version knows 0 and 1",
+                self.kraft_version
+            )));
+        }
+        let voters = self.voters();
+        let voters = voters.as_ref().unwrap_or(configured);
+        if let [only] = voters.0.as_slice()
+            && only.key.id.0 == me.id
+            && !only.key.is_same(me.key())
+        {
+            return Err(OpenError::Voters(format!(
+                "the one voter of this quorum is node {} with directory {}, but this is node {} with directory {}: check \
+                 node.id and metadata.log.dir",
+                only.key.id, only.key.directory_id, me.id, me.directory_id
+            )));
+        }
+        if voters.0.is_empty() && bootstrap.is_empty() {
+            return Err(OpenError::Voters(
+                "this node has no quorum to belong to: format the directory with --standalone, or set \
+                 controller.quorum.bootstrap.servers, or controller.quorum.voters=ID@HOST:PORT"
+                    .to_owned(),
+            ));
+        }
+        Ok(())
     }
 
     /// The voters that the quorum keeps itself; `None` where the configuration names them.

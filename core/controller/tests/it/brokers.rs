@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use controller::{
-    BrokerError, BrokerRegistration, Context, CreateTopic, Mode, PreviousShutdown, ProducerIdError,
-    allocate_producer_ids, create_topics, leave_log_dirs, register_broker, start_broker, stop_broker,
+    BrokerError, BrokerRegistration, CreateTopic, KeptLogs, Mode, ProducerIdError, allocate_producer_ids,
+    create_topics, leave_log_dirs, register_broker, start_broker, stop_broker,
 };
 use metadata::MetadataRecord;
 use metadata::image::{LeaderRecovery, Partition};
@@ -13,7 +13,7 @@ use wire::internal::metadata_log::{
     ConfigRecord, FeatureLevelRecord, PartitionChangeRecord, ProducerIdsRecord,
 };
 
-use super::{Cluster, registration};
+use super::{Cluster, Ended, registration};
 
 fn make(cluster: &mut Cluster, name: &str, brokers: &[i32], configs: &[(&str, &str)]) {
     let topic = CreateTopic {
@@ -71,13 +71,12 @@ fn stop(cluster: &mut Cluster, id: i32) -> Vec<MetadataRecord> {
     })
 }
 
-fn return_of(
-    cluster: &mut Cluster,
-    id: i32,
-    previous: PreviousShutdown,
-) -> (Vec<MetadataRecord>, Vec<MetadataRecord>) {
+fn return_of(cluster: &mut Cluster, id: i32, ended: Ended) -> (Vec<MetadataRecord>, Vec<MetadataRecord>) {
+    let registration = cluster.registration(id, ended);
+    let mut sessions = cluster.sessions.clone();
+    sessions.end(BrokerId(id), epoch(cluster, id));
     let registered = cluster.decide(|context, _| {
-        let decision = register_broker(context, &registration(id), previous);
+        let decision = register_broker(context, &mut sessions, 0, &registration);
         let records = decision.records.clone();
         controller::Decision {
             records: decision.records,
@@ -112,7 +111,7 @@ fn a_clean_restart_of_the_only_broker_writes_what_apache_kafka_writes() {
     let broker = cluster.image().cluster.broker(BrokerId(1)).unwrap();
     assert!(broker.fenced && broker.in_controlled_shutdown);
 
-    let (registered, started) = return_of(&mut cluster, 1, PreviousShutdown::Clean);
+    let (registered, started) = return_of(&mut cluster, 1, Ended::Whole);
     assert_eq!(partition_changes(&registered), []);
     let leads = PartitionChangeRecord {
         isr: Some(vec![1]),
@@ -130,10 +129,9 @@ fn a_clean_restart_of_the_only_broker_writes_what_apache_kafka_writes() {
 #[test]
 fn after_a_crash_without_durability_the_only_broker_leads_as_one_that_recovers() {
     let mut cluster = Cluster::of(1);
-    cluster.settings.durable = false;
     make(&mut cluster, "t", &[1], &[]);
     stop(&mut cluster, 1);
-    let (registered, started) = return_of(&mut cluster, 1, PreviousShutdown::Unclean);
+    let (registered, started) = return_of(&mut cluster, 1, Ended::InDoubt);
     let no_longer_eligible = PartitionChangeRecord {
         eligible_leader_replicas: Some(vec![]),
         ..PartitionChangeRecord::default()
@@ -150,20 +148,25 @@ fn after_a_crash_without_durability_the_only_broker_leads_as_one_that_recovers()
 }
 
 #[test]
-fn after_a_crash_what_was_durable_makes_the_broker_eligible() {
+fn after_a_crash_a_broker_leads_cleanly_what_it_says_it_kept() {
     let mut cluster = Cluster::of(1);
-    make(&mut cluster, "durable", &[1], &[]);
-    make(&mut cluster, "cached", &[1], &[("durability", "pagecache")]);
-    return_of(&mut cluster, 1, PreviousShutdown::Unclean);
-    assert_eq!(
-        partition(&cluster, "durable").leader_recovery,
-        LeaderRecovery::Recovered
-    );
-    assert_eq!(
-        partition(&cluster, "cached").leader_recovery,
-        LeaderRecovery::Recovering
-    );
-    for name in ["durable", "cached"] {
+    ["kept", "doubtful"]
+        .iter()
+        .for_each(|name| make(&mut cluster, name, &[1], &[]));
+    let in_doubt = cluster.image().topics.by_name("doubtful").unwrap().id;
+    let returned = BrokerRegistration {
+        kept: KeptLogs {
+            previous_broker_epoch: None,
+            kept_broker_epoch: Some(epoch(&cluster, 1)),
+            doubtful: [(in_doubt, [0].into())].into(),
+        },
+        ..registration(1)
+    };
+    let epoch = cluster.join(&returned).unwrap();
+    cluster.start(1, epoch);
+    let recovers = ["kept", "doubtful"].map(|name| partition(&cluster, name).leader_recovery);
+    assert_eq!(recovers, [LeaderRecovery::Recovered, LeaderRecovery::Recovering]);
+    for name in ["kept", "doubtful"] {
         let partition = partition(&cluster, name);
         assert_eq!(
             (partition.leader, partition.isr),
@@ -171,6 +174,30 @@ fn after_a_crash_what_was_durable_makes_the_broker_eligible() {
             "{name}"
         );
     }
+}
+
+#[test]
+fn a_registration_that_was_under_way_when_its_process_ended_costs_the_next_one_nothing() {
+    let mut cluster = Cluster::of(1);
+    make(&mut cluster, "t", &[1], &[]);
+    let kept = KeptLogs {
+        kept_broker_epoch: Some(epoch(&cluster, 1)),
+        ..KeptLogs::default()
+    };
+    let [_, last] = [7, 8].map(|process| {
+        let joins = BrokerRegistration {
+            incarnation_id: model::Uuid([process; 16]),
+            kept: kept.clone(),
+            ..registration(1)
+        };
+        cluster.join(&joins).unwrap()
+    });
+    cluster.start(1, last);
+    let after = partition(&cluster, "t");
+    assert_eq!(
+        (after.leader, after.leader_recovery),
+        (Some(BrokerId(1)), LeaderRecovery::Recovered)
+    );
 }
 
 #[test]
@@ -210,13 +237,13 @@ fn who_leaves_while_too_few_are_in_sync_stays_eligible() {
     assert_eq!(after.eligible_leader_replicas, [BrokerId(2), BrokerId(3)]);
     assert_eq!(after.last_known_elr, [BrokerId(3)]);
 
-    return_of(&mut cluster, 1, PreviousShutdown::Clean);
+    return_of(&mut cluster, 1, Ended::Whole);
     assert_eq!(
         partition(&cluster, "t").leader,
         None,
         "broker 1 was not eligible: it may lack records"
     );
-    return_of(&mut cluster, 2, PreviousShutdown::Clean);
+    return_of(&mut cluster, 2, Ended::Whole);
     let after = partition(&cluster, "t");
     assert_eq!((after.leader, after.isr), (Some(BrokerId(2)), vec![BrokerId(2)]));
     assert_eq!(after.eligible_leader_replicas, [BrokerId(3)]);
@@ -235,7 +262,7 @@ fn a_replica_that_may_lack_records_leads_only_where_the_topic_allows_it() {
         );
         stop(&mut cluster, 1);
         stop(&mut cluster, 2);
-        return_of(&mut cluster, 1, PreviousShutdown::Clean);
+        return_of(&mut cluster, 1, Ended::Whole);
         assert_eq!(
             partition(&cluster, "t").leader,
             expected,
@@ -254,12 +281,11 @@ fn a_replica_that_may_lack_records_leads_only_where_the_topic_allows_it() {
 #[test]
 fn the_last_known_leader_is_elected_only_when_it_is_there() {
     let mut cluster = Cluster::of(2);
-    cluster.settings.durable = false;
     make(&mut cluster, "t", &[1, 2], &[]);
     stop(&mut cluster, 2);
     stop(&mut cluster, 1);
-    let epoch_of_2 = cluster.register(2, PreviousShutdown::Unclean);
-    cluster.register(1, PreviousShutdown::Unclean);
+    let epoch_of_2 = cluster.register(2, Ended::InDoubt);
+    cluster.register(1, Ended::InDoubt);
     assert_eq!(partition(&cluster, "t").last_known_elr, [BrokerId(1)]);
     cluster.start(2, epoch_of_2);
     assert_eq!(
@@ -279,14 +305,14 @@ fn the_last_known_leader_is_elected_only_when_it_is_there() {
 #[test]
 fn without_the_feature_nobody_is_eligible_and_the_in_sync_set_keeps_its_last_member() {
     let mut cluster = Cluster::formatted(Some("3.9"));
-    let epoch_of_1 = cluster.register(1, PreviousShutdown::Clean);
+    let epoch_of_1 = cluster.register(1, Ended::Whole);
     cluster.start(1, epoch_of_1);
     make(&mut cluster, "t", &[1], &[]);
     stop(&mut cluster, 1);
     let after = partition(&cluster, "t");
     assert_eq!((after.leader, after.isr), (None, vec![BrokerId(1)]));
     assert!(after.eligible_leader_replicas.is_empty() && after.last_known_elr.is_empty());
-    return_of(&mut cluster, 1, PreviousShutdown::Unclean);
+    return_of(&mut cluster, 1, Ended::InDoubt);
     assert_eq!(partition(&cluster, "t").leader, Some(BrokerId(1)));
 }
 
@@ -297,9 +323,8 @@ fn a_partition_whose_directory_is_gone_is_not_led() {
     stop(&mut cluster, 1);
     let mut moved = registration(1);
     moved.log_dirs = vec![model::Uuid([9; 16])];
-    let epoch = cluster
-        .decide(|context, _| register_broker(context, &moved, PreviousShutdown::Clean))
-        .unwrap();
+    moved.kept = KeptLogs::since(Some(epoch(&cluster, 1)));
+    let epoch = cluster.join(&moved).unwrap();
     cluster.start(1, epoch);
     assert_eq!(partition(&cluster, "t").leader, None);
 }
@@ -308,7 +333,7 @@ fn a_partition_whose_directory_is_gone_is_not_led() {
 fn each_registration_has_its_offset_as_epoch_and_ends_the_one_before() {
     let mut cluster = Cluster::of(1);
     let first = epoch(&cluster, 1);
-    let second = cluster.register(1, PreviousShutdown::Clean);
+    let second = cluster.register(1, Ended::Whole);
     assert!(second > first);
     let stale = cluster.decide(|context, _| start_broker(context, BrokerId(1), first));
     assert_eq!(
@@ -330,8 +355,7 @@ fn directories_belong_to_one_broker() {
             log_dirs,
             ..registration(2)
         };
-        let result =
-            cluster.decide(|context, _| register_broker(context, &registration, PreviousShutdown::Clean));
+        let result = cluster.join(&registration);
         result.unwrap_err().code() == model::ErrorCode::InvalidRegistration
     };
     assert!(refused(vec![]));
@@ -347,8 +371,7 @@ fn a_broker_that_cannot_work_with_the_clusters_features_is_refused() {
         feature_level: 9,
     };
     cluster.write(vec![later.into()]);
-    let result =
-        cluster.decide(|context, _| register_broker(context, &registration(2), PreviousShutdown::Clean));
+    let result = cluster.join(&registration(2));
     assert!(
         result
             .unwrap_err()
@@ -401,8 +424,13 @@ fn a_failed_directory_leaves_the_registration_with_all_that_it_holds() {
         ..registration(1)
     };
     let register = |cluster: &mut Cluster| {
-        let joined = |context: &Context<'_>| register_broker(context, &both, PreviousShutdown::Clean);
-        let epoch = cluster.decide(|context, _| joined(context)).unwrap();
+        let last = cluster.image().cluster.broker(BrokerId(1)).unwrap().epoch;
+        let again = BrokerRegistration {
+            kept: KeptLogs::since(Some(last)),
+            incarnation_id: registration(1).incarnation_id,
+            ..both.clone()
+        };
+        let epoch = cluster.join(&again).unwrap();
         cluster.start(1, epoch);
         epoch
     };

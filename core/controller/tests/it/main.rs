@@ -4,22 +4,38 @@
 #![cfg(test)]
 
 mod brokers;
+mod configs;
 mod features;
+mod liveness;
+mod proposals;
+mod quotas;
+mod stage;
 mod topics;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use controller::{
-    BrokerRegistration, ChosenLevels, Context, Decision, PreviousShutdown, Settings, bootstrap_records,
-    default_levels, format_records, register_broker, start_broker,
+    BrokerRegistration, BrokerSessions, ChosenLevels, Context, Decision, KeptLogs, Settings,
+    bootstrap_records, default_levels, format_records, register_broker, start_broker,
 };
 use metadata::image::{Endpoint, Image, LogPosition, supported_features};
 use metadata::{MetadataRecord, Replay};
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 
+/// How a broker's process ended, as far as its logs tell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ended {
+    /// Everything is there.
+    Whole,
+    /// Any log may lack something.
+    InDoubt,
+}
+
 /// A log and what it says.
 pub(crate) struct Cluster {
     pub(crate) settings: Settings,
+    pub(crate) sessions: BrokerSessions,
     replay: Replay,
     next_offset: Offset,
     draws: u64,
@@ -33,7 +49,11 @@ impl Cluster {
 
     pub(crate) fn formatted(release: Option<&str>) -> Cluster {
         let mut cluster = Cluster {
-            settings: Settings::default(),
+            settings: Settings {
+                given: Arc::new([("node.id".to_owned(), "3".to_owned())].into()),
+                ..Settings::default()
+            },
+            sessions: BrokerSessions::new(9000),
             replay: Replay::default(),
             next_offset: Offset(1),
             draws: 0,
@@ -47,7 +67,7 @@ impl Cluster {
     pub(crate) fn of(count: i32) -> Cluster {
         let mut cluster = Cluster::empty();
         for id in 1..=count {
-            let epoch = cluster.register(id, PreviousShutdown::Clean);
+            let epoch = cluster.register(id, Ended::Whole);
             cluster.start(id, epoch);
         }
         cluster
@@ -78,10 +98,20 @@ impl Cluster {
         decision.reply
     }
 
+    pub(crate) fn context(&self) -> Context<'_> {
+        Context {
+            image: self.replay.image(),
+            settings: &self.settings,
+            next_offset: self.next_offset,
+        }
+    }
+
+    /// Writes the records of one decision, which keep every invariant.
     pub(crate) fn write(&mut self, records: Vec<MetadataRecord>) {
         if records.is_empty() {
             return;
         }
+        self.context().check_records(&records).unwrap();
         self.next_offset.0 += records.len() as i64;
         let position = LogPosition {
             offset: Offset(self.next_offset.0 - 1),
@@ -91,10 +121,35 @@ impl Cluster {
         self.replay.apply_batch(&records, position).unwrap();
     }
 
-    pub(crate) fn register(&mut self, id: i32, previous: PreviousShutdown) -> BrokerEpoch {
-        let registration = registration(id);
-        self.decide(|context, _| register_broker(context, &registration, previous))
-            .unwrap()
+    /// A new process of a broker registers, after the one before is known to be gone.
+    pub(crate) fn register(&mut self, id: i32, ended: Ended) -> BrokerEpoch {
+        let registration = self.registration(id, ended);
+        self.join(&registration).unwrap()
+    }
+
+    pub(crate) fn registration(&self, id: i32, ended: Ended) -> BrokerRegistration {
+        let last = self
+            .image()
+            .cluster
+            .broker(BrokerId(id))
+            .map(|broker| broker.epoch);
+        BrokerRegistration {
+            kept: KeptLogs::since(last.filter(|_| ended == Ended::Whole)),
+            ..registration(id)
+        }
+    }
+
+    pub(crate) fn join(
+        &mut self,
+        registration: &BrokerRegistration,
+    ) -> Result<BrokerEpoch, controller::BrokerError> {
+        if let Some(before) = self.replay.image().cluster.broker(registration.id) {
+            self.sessions.end(before.id, before.epoch);
+        }
+        let mut sessions = self.sessions.clone();
+        let joined = self.decide(|context, _| register_broker(context, &mut sessions, 0, registration));
+        self.sessions = sessions;
+        joined
     }
 
     pub(crate) fn start(&mut self, id: i32, epoch: BrokerEpoch) {
@@ -107,10 +162,15 @@ pub(crate) fn directory(broker: i32) -> Uuid {
     Uuid([broker.unsigned_abs() as u8; 16])
 }
 
+/// A new process of a broker, which says nothing of its logs.
 pub(crate) fn registration(id: i32) -> BrokerRegistration {
+    static PROCESSES: AtomicU64 = AtomicU64::new(1);
+    let process = PROCESSES.fetch_add(1, Ordering::Relaxed).to_be_bytes();
+    let mut incarnation_id = Uuid([7; 16]);
+    incarnation_id.0[..8].copy_from_slice(&process);
     BrokerRegistration {
         id: BrokerId(id),
-        incarnation_id: Uuid([7; 16]),
+        incarnation_id,
         endpoints: vec![Endpoint {
             name: Arc::from("PLAINTEXT"),
             host: Arc::from("localhost"),
@@ -120,5 +180,6 @@ pub(crate) fn registration(id: i32) -> BrokerRegistration {
         features: supported_features(),
         rack: None,
         log_dirs: vec![directory(id)],
+        kept: KeptLogs::default(),
     }
 }

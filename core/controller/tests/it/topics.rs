@@ -288,7 +288,7 @@ fn an_assignment_that_cannot_be_followed_is_refused() {
 #[test]
 fn a_fenced_broker_is_assigned_but_leads_nothing_and_is_not_in_sync() {
     let mut cluster = Cluster::of(1);
-    cluster.register(2, controller::PreviousShutdown::Clean);
+    cluster.register(2, super::Ended::Whole);
     create_one(&mut cluster, assigned("t", &[(0, &[2, 1])])).unwrap();
     let made = partition(&cluster, "t", 0);
     assert_eq!((made.leader, made.isr), (Some(BrokerId(1)), vec![BrokerId(1)]));
@@ -305,11 +305,7 @@ fn with_directories(cordoned: Option<Vec<Uuid>>) -> Cluster {
     let mut cluster = Cluster::empty();
     let mut several = registration(1);
     several.log_dirs = vec![directory(1), directory(2), directory(3)];
-    let epoch = cluster
-        .decide(|context, _| {
-            controller::register_broker(context, &several, controller::PreviousShutdown::Clean)
-        })
-        .unwrap();
+    let epoch = cluster.join(&several).unwrap();
     cluster.start(1, epoch);
     let change = BrokerRegistrationChangeRecord {
         broker_id: 1,
@@ -346,7 +342,9 @@ fn a_cordoned_directory_takes_no_new_replicas() {
             .all(|(_, _, partition)| partition.directories == [directory(2)])
     );
     let mut cluster = with_directories(Some(vec![directory(1), directory(2), directory(3)]));
-    create_one(&mut cluster, topic("a", 1, 1)).unwrap();
+    let refused = create_one(&mut cluster, topic("a", 1, 1));
+    assert_eq!(code(refused), ErrorCode::InvalidReplicationFactor);
+    create_one(&mut cluster, assigned("a", &[(0, &[1])])).unwrap();
     assert_eq!(partition(&cluster, "a", 0).directories, [DIRECTORY_UNASSIGNED]);
 }
 
@@ -394,6 +392,9 @@ fn no_more_partitions_are_made_than_files_can_be_open_but_groups_get_theirs() {
     grow(&mut cluster, "a", 5, None).unwrap();
     assert!(create_one(&mut cluster, topic("__consumer_offsets", 1_000, 1)).is_err());
     create_one(&mut cluster, topic("__consumer_offsets", 50, 1)).unwrap();
+    let mut larger = Cluster::of(6);
+    larger.settings.partitions_served_max = 5;
+    create_one(&mut larger, topic("a", 10, 3)).unwrap();
 }
 
 fn grow(cluster: &mut Cluster, name: &str, count: i32, brokers: Option<&[&[i32]]>) -> Result<(), TopicError> {
@@ -408,7 +409,7 @@ fn grow(cluster: &mut Cluster, name: &str, count: i32, brokers: Option<&[&[i32]]
         assignments,
     }];
     cluster
-        .decide(|context, entropy| create_partitions(context, &topics, Mode::Commit, entropy))
+        .decide(|context, _| create_partitions(context, &topics, Mode::Commit))
         .remove(0)
         .1
 }
@@ -450,13 +451,12 @@ fn growing_twice_in_one_request_or_only_validating_changes_nothing() {
         assignments: None,
     };
     let twice = [one.clone(), one.clone()];
-    let reply = cluster.decide(|context, entropy| create_partitions(context, &twice, Mode::Commit, entropy));
+    let reply = cluster.decide(|context, _| create_partitions(context, &twice, Mode::Commit));
     assert_eq!(
         reply,
         [(Arc::from("t"), Err(TopicError::Request("Duplicate topic name.")))]
     );
-    let reply =
-        cluster.decide(|context, entropy| create_partitions(context, &[one], Mode::ValidateOnly, entropy));
+    let reply = cluster.decide(|context, _| create_partitions(context, &[one], Mode::ValidateOnly));
     assert_eq!(reply, [(Arc::from("t"), Ok(()))]);
     assert_eq!(cluster.image().topics.partition_count(), 1);
 }
@@ -537,4 +537,18 @@ fn what_is_not_there_is_not_deleted() {
     let by_name_and_id = codes(delete(&mut cluster, &[named("t"), with_id(id)]));
     assert_eq!(by_name_and_id, [ErrorCode::InvalidRequest, ErrorCode::None]);
     assert!(cluster.image().topics.is_empty());
+}
+
+#[test]
+fn thousands_of_names_in_a_request_are_compared_by_what_metrics_call_them() {
+    let mut cluster = Cluster::of(1);
+    let mut topics: Vec<CreateTopic> = (0..9_000)
+        .map(|number| topic(&format!("a.{number}"), 1, 1))
+        .collect();
+    topics.push(topic("a_7", 1, 1));
+    let made =
+        cluster.decide(|context, entropy| create_topics(context, &topics, Mode::ValidateOnly, entropy));
+    let refused = made[..9_000].iter().find(|(_, result)| result.is_err());
+    assert!(refused.is_none(), "{refused:?}");
+    assert!(matches!(made[9_000].1, Err(TopicError::Collision { .. })));
 }

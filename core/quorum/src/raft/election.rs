@@ -48,6 +48,7 @@ impl Raft {
 
     /// Somebody leads in this epoch.
     pub(super) fn follow(&mut self, scene: &mut Scene<'_>, epoch: LeaderEpoch, leader: Node) {
+        self.unheard.clear();
         let remembered = Remembered {
             epoch,
             leader: Some(leader.id),
@@ -108,7 +109,7 @@ impl Raft {
         };
         // In an epoch that had a leader nobody else can be elected any more.
         let had_leader = !candidacy.is_pre_vote && self.remembered.leader.is_some();
-        has_all && is_free && !had_leader
+        has_all && is_free && !had_leader && self.unheard.is_empty()
     }
 
     /// BeginQuorumEpoch.
@@ -174,7 +175,7 @@ impl Raft {
             return false;
         };
         // What is still being written would stand in the log before the epoch begins, and count as part of it.
-        if self.is_voter() && until <= scene.now_ms && !self.is_writing {
+        if self.is_voter() && until <= scene.now_ms && !self.is_writing && self.unheard.is_empty() {
             self.forget_sent();
             self.role = Role::Prospective(self.election(scene));
             return true;

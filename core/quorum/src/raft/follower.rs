@@ -1,6 +1,6 @@
 //! A node that follows: it fetches, appends, syncs, and fetches on; where the logs part it cuts its own.
 
-use model::BrokerId;
+use model::{BrokerId, Offset};
 
 use super::{Body, Fetch, LogPoint, Node, Output, Raft, Refusal, Request, Response, Role, Scene};
 
@@ -11,6 +11,8 @@ pub(super) struct Following {
     pub(super) silent_since: i64,
     /// Whether it ever did.
     pub(super) has_heard: bool,
+    /// The watermark it told of last, once it knows it.
+    pub(super) told: Option<Offset>,
     /// The snapshot that is fetched, and how much of it is there.
     snapshot: Option<(LogPoint, u64)>,
 }
@@ -20,6 +22,7 @@ impl Following {
         Following {
             silent_since: now_ms,
             has_heard: false,
+            told: None,
             snapshot: None,
         }
     }
@@ -80,6 +83,7 @@ impl Raft {
         let request = match following.snapshot {
             Some((snapshot, position)) => Request::FetchSnapshot {
                 epoch: self.remembered.epoch,
+                replica: self.key,
                 snapshot,
                 position,
             },
@@ -114,6 +118,7 @@ impl Raft {
                 high_watermark,
                 records,
             } => {
+                following.told = (high_watermark >= Offset::ZERO).then_some(high_watermark);
                 let end = scene.log.end().offset;
                 if !records.is_empty() {
                     self.is_writing = true;

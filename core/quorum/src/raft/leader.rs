@@ -9,6 +9,11 @@ use super::{
     Body, Fetch, LogPoint, Output, Raft, Refusal, ReplicaKey, Request, Response, Role, Scene, Ticket,
 };
 
+/// An observer that has not asked for so long is forgotten, as by Apache Kafka.
+const OBSERVER_KEPT_MS: i64 = 300_000;
+/// So many observers are kept in mind, those that asked last: anybody can give himself a name.
+const OBSERVERS_MAX: usize = 10_000;
+
 /// What a leader knows of another replica.
 #[derive(Clone, Copy, Debug)]
 struct Progress {
@@ -16,6 +21,21 @@ struct Progress {
     end: Offset,
     /// When it last asked.
     heard_at: i64,
+    /// When it last had everything.
+    caught_up_at: i64,
+}
+
+/// How far a replica of the log is, as its leader tells it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplicaProgress {
+    /// Which.
+    pub replica: ReplicaKey,
+    /// It has everything before this on stable storage; [`Offset::NONE`] if it was never heard.
+    pub end: Offset,
+    /// When it last asked; -1 for never.
+    pub heard_at: i64,
+    /// When it last had everything; -1 for never.
+    pub caught_up_at: i64,
 }
 
 /// A fetch that waits for news.
@@ -49,8 +69,21 @@ impl Leading {
         }
     }
 
-    pub(super) fn forget(&mut self, ticket: Ticket) {
-        self.parked.retain(|parked| parked.ticket != ticket);
+    /// Whether it knows what is committed.
+    pub(super) fn has_told(&self) -> bool {
+        self.has_told
+    }
+
+    /// Those that are silent, and those that are too many.
+    fn forget_observers(&mut self, now_ms: i64, is_voter: impl Fn(ReplicaKey) -> bool) {
+        if self.others.len() > OBSERVERS_MAX {
+            let silent = self.others.iter().filter(|(key, _)| !is_voter(**key));
+            if let Some(key) = silent.min_by_key(|(_, it)| it.heard_at).map(|(key, _)| *key) {
+                self.others.remove(&key);
+            }
+        }
+        self.others
+            .retain(|key, it| it.heard_at + OBSERVER_KEPT_MS > now_ms || is_voter(*key));
     }
 
     fn progress(&self, voter: ReplicaKey) -> Option<Progress> {
@@ -160,7 +193,7 @@ impl Raft {
         }
     }
 
-    fn heard(&mut self, scene: &Scene<'_>, replica: ReplicaKey, end: Offset) {
+    pub(super) fn heard(&mut self, scene: &Scene<'_>, replica: ReplicaKey, end: Offset) {
         let Role::Leader(leading) = &mut self.role else {
             return;
         };
@@ -169,7 +202,57 @@ impl Raft {
             .others
             .retain(|key, _| key.id != replica.id || key.directory_id == replica.directory_id);
         let heard_at = scene.now_ms;
-        leading.others.insert(replica, Progress { end, heard_at });
+        let before = leading
+            .others
+            .get(&replica)
+            .map_or(-1, |progress| progress.caught_up_at);
+        let caught_up_at = if end >= scene.log.end().offset {
+            heard_at
+        } else {
+            before
+        };
+        let progress = Progress {
+            end,
+            heard_at,
+            caught_up_at,
+        };
+        if leading.others.insert(replica, progress).is_none() {
+            let voters = self.voters.latest();
+            leading.forget_observers(scene.now_ms, |key| voters.has(key));
+        }
+    }
+
+    /// How far the voters and the observers are, as the leader knows it; `None` where another node leads.
+    pub fn progress(&self) -> Option<(Vec<ReplicaProgress>, Vec<ReplicaProgress>)> {
+        let Role::Leader(leading) = &self.role else {
+            return None;
+        };
+        let told = |replica: ReplicaKey, progress: Option<Progress>| ReplicaProgress {
+            replica,
+            end: progress.map_or(Offset::NONE, |progress| progress.end),
+            heard_at: progress.map_or(-1, |progress| progress.heard_at),
+            caught_up_at: progress.map_or(-1, |progress| progress.caught_up_at),
+        };
+        let mine = Progress {
+            end: self.durable_end,
+            heard_at: self.now_ms,
+            caught_up_at: self.now_ms,
+        };
+        let voters = self.voters.latest();
+        let of_voter = |key: ReplicaKey| match key.is_same(self.key) {
+            true => told(key, Some(mine)),
+            false => told(key, leading.progress(key)),
+        };
+        let observers = leading
+            .others
+            .iter()
+            .filter(|(key, it)| !voters.has(**key) && it.heard_at + OBSERVER_KEPT_MS > self.now_ms);
+        Some((
+            voters.0.iter().map(|voter| of_voter(voter.key)).collect(),
+            observers
+                .map(|(key, progress)| told(*key, Some(*progress)))
+                .collect(),
+        ))
     }
 
     /// What a majority of the voters has on stable storage is committed, once that reaches into the own epoch.
@@ -237,9 +320,14 @@ impl Raft {
     /// Answers the fetches for which there is something new, and those whose time is up.
     fn answer_parked(&mut self, scene: &mut Scene<'_>) {
         let end = scene.log.end().offset;
-        let high_watermark = self.high_watermark;
         let Role::Leader(leading) = &mut self.role else {
             return;
+        };
+        // Until something of the own epoch is committed this node does not know how much is.
+        let high_watermark = if leading.has_told {
+            self.high_watermark
+        } else {
+            Offset::NONE
         };
         let is_due = |parked: &Parked| {
             parked.from < end || parked.high_watermark < high_watermark || parked.until <= scene.now_ms

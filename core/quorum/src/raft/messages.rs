@@ -69,6 +69,8 @@ pub enum Request {
     FetchSnapshot {
         /// The leader's epoch, as the sender knows it.
         epoch: LeaderEpoch,
+        /// Who asks.
+        replica: ReplicaKey,
         /// Which snapshot.
         snapshot: LogPoint,
         /// From which byte on.

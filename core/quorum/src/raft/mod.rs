@@ -15,12 +15,13 @@ mod messages;
 mod tests;
 mod voters;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use model::{BrokerId, LeaderEpoch, Offset};
 use storage::Random;
 
+pub use leader::ReplicaProgress;
 pub use messages::{
     Body, Candidacy, Fetch, LogPoint, Node, Refusal, ReplicaKey, Request, Response, Standing,
 };
@@ -29,6 +30,10 @@ pub use voters::{History, VoterHistory, VoterNode, VoterSet};
 use election::Election;
 use follower::Following;
 use leader::Leading;
+
+/// A request is believed to be so many epochs ahead, at most: epochs never go back, and one wrong request could use up all there
+/// are. A node that has really missed more hears of it in the answers to its own questions.
+const EPOCHS_AHEAD_MAX: i32 = 1_000;
 
 /// The times of a quorum, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,8 +101,6 @@ pub enum Input {
     Tick,
     /// Another node asks.
     Request(Ticket, Request),
-    /// Whoever asked has gone: a parked fetch is forgotten.
-    Gone(Ticket),
     /// Another node answers.
     Response(Flight, Response),
     /// A request was not delivered, or its answer cannot be understood.
@@ -108,7 +111,10 @@ pub enum Input {
     Synced(Offset),
     /// A snapshot was fetched to its end, and the log begins behind it.
     Restored(VoterSet),
-    /// This node is about to stop: somebody else should lead.
+    /// What was fetched could not be written for want of room: the log is as it was, and it is fetched again a little
+    /// later.
+    Lacking,
+    /// This node is about to stop, or cannot lead: somebody else should.
     Resign,
 }
 
@@ -206,6 +212,9 @@ pub struct Raft {
     key: ReplicaKey,
     config: RaftConfig,
     remembered: Remembered,
+    /// After `quorum-state` was lost: the voters that have not told their epoch since. Any of them may have had this node's
+    /// vote, so it neither votes nor stands until all have, or it follows a leader.
+    unheard: BTreeSet<BrokerId>,
     leader: Option<Node>,
     role: Role,
     voters: VoterHistory,
@@ -261,6 +270,7 @@ impl Raft {
             key: start.key,
             config: start.config,
             remembered: start.remembered,
+            unheard: BTreeSet::new(),
             leader: None,
             role: Role::Unattached { until: now_ms },
             voters: start.voters,
@@ -281,6 +291,12 @@ impl Raft {
             };
         }
         raft
+    }
+
+    /// This node has been in the quorum, and does not know any more whom it has voted for. Before the first step.
+    pub fn has_forgotten(&mut self) {
+        let voters = self.voters.latest().0.iter().map(|voter| voter.key.id);
+        self.unheard = voters.filter(|id| *id != self.key.id).collect();
     }
 
     /// Lets something happen, and says what is to be done about it.
@@ -333,6 +349,15 @@ impl Raft {
         self.high_watermark
     }
 
+    /// Whether this node knows everything that was committed when it last heard of it.
+    pub fn is_caught_up(&self) -> bool {
+        match &self.role {
+            Role::Leader(leading) => leading.has_told(),
+            Role::Follower(following) => following.told.is_some_and(|told| self.high_watermark >= told),
+            Role::Unattached { .. } | Role::Prospective(_) | Role::Candidate(_) => false,
+        }
+    }
+
     /// The voters, and since when.
     pub fn voters(&self) -> &VoterHistory {
         &self.voters
@@ -351,11 +376,6 @@ impl Raft {
         match input {
             Input::Tick => {}
             Input::Request(ticket, request) => self.asked(scene, ticket, request),
-            Input::Gone(ticket) => {
-                if let Role::Leader(leading) = &mut self.role {
-                    leading.forget(ticket);
-                }
-            }
             Input::Response(flight, response) => self.answered(scene, flight, response),
             Input::Failed(flight) => self.failed(scene, flight),
             Input::Appended => self.is_writing = false,
@@ -366,6 +386,12 @@ impl Raft {
                 self.durable_end = start.offset;
                 self.committed(scene, start.offset);
                 self.is_writing = false;
+            }
+            Input::Lacking => {
+                self.is_writing = false;
+                if let Some(leader) = self.leader.as_ref().map(|leader| leader.id) {
+                    self.later(scene, leader);
+                }
             }
             Input::Resign => self.resign(scene),
         }
@@ -399,6 +425,13 @@ impl Raft {
 
     fn asked(&mut self, scene: &mut Scene<'_>, ticket: Ticket, request: Request) {
         match request {
+            Request::Vote(Candidacy { epoch, .. })
+            | Request::Begin { epoch, .. }
+            | Request::End { epoch, .. }
+                if epoch.0.saturating_sub(self.remembered.epoch.0) > EPOCHS_AHEAD_MAX =>
+            {
+                self.reply_nothing(scene, ticket, Some(Refusal::UnknownEpoch));
+            }
             Request::Vote(candidacy) => {
                 let response = self.vote(scene, &candidacy);
                 scene.out.push(Output::Reply(ticket, response));
@@ -418,6 +451,7 @@ impl Raft {
             Request::Fetch(fetch) => self.fetched_from(scene, ticket, fetch),
             Request::FetchSnapshot {
                 epoch,
+                replica,
                 snapshot,
                 position,
             } => {
@@ -425,6 +459,8 @@ impl Raft {
                 if refusal.is_some() {
                     return self.reply_nothing(scene, ticket, refusal);
                 }
+                // It may be the majority, for longer than a leader goes on without one.
+                self.heard(scene, replica, Offset::ZERO);
                 scene.out.push(Output::ReplySnapshot {
                     to: ticket,
                     id: snapshot,
@@ -463,6 +499,17 @@ impl Raft {
             self.later(scene, sent.to);
         }
         self.catch_up(scene, sent.to, standing);
+        if self.unheard.remove(&sent.to) && self.unheard.is_empty() {
+            // No vote that is forgotten can be of a later epoch than this one, in which nobody gets another.
+            let voted = Some(self.key);
+            self.remember(
+                scene,
+                Remembered {
+                    voted,
+                    ..self.remembered
+                },
+            );
+        }
         // What was asked in another epoch is answered to somebody this node no longer is.
         if asked_in != self.remembered.epoch || response.standing.epoch != self.remembered.epoch {
             return;
@@ -542,7 +589,10 @@ impl Raft {
     fn remember(&mut self, scene: &mut Scene<'_>, remembered: Remembered) {
         if remembered != self.remembered {
             self.remembered = remembered;
-            scene.out.push(Output::Persist(remembered));
+            // A file would have the next start believe that nothing is forgotten.
+            if self.unheard.is_empty() {
+                scene.out.push(Output::Persist(remembered));
+            }
         }
     }
 

@@ -252,3 +252,78 @@ fn records_of_earlier_epochs_are_committed_with_one_of_the_own() {
     assert_eq!(told(2), Offset::ZERO);
     assert_eq!(told(3), Offset(3));
 }
+
+#[test]
+fn an_observer_is_forgotten_once_it_is_silent() {
+    let mut stage = leading(&[1]);
+    let mut observers = |id: i32, after_ms: i64| {
+        stage.now_ms += after_ms;
+        // Without a majority that asks there would be no leader to ask.
+        for id in [2, id] {
+            let fetch = Fetch {
+                epoch: stage.raft.epoch(),
+                replica: key(id),
+                end: stage.log.end(),
+                high_watermark: Offset::ZERO,
+                max_wait_ms: 0,
+            };
+            stage.ask(Request::Fetch(fetch));
+        }
+        let (_, observers) = stage.raft.progress().unwrap();
+        observers.iter().map(|it| it.replica.id.0).collect::<Vec<_>>()
+    };
+    assert_eq!(observers(8, 0), [8]);
+    assert_eq!(observers(9, 299_999), [8, 9]);
+    assert_eq!(observers(9, 1), [9]);
+}
+
+#[test]
+fn who_lost_its_memory_votes_once_it_has_heard_all_others_and_in_a_later_epoch() {
+    let mut stage = Stage::new(&[1]);
+    stage.raft.has_forgotten();
+    assert!(!stage.votes(2, 2, false));
+    let mut answers = 0;
+    while answers < 2 {
+        assert!(!stage.votes(stage.raft.epoch().0, 2, true));
+        let mut out = stage.wait();
+        while let Some((flight, _)) = fetch(&out) {
+            let standing = Standing {
+                refusal: Some(Refusal::NotLeader),
+                epoch: LeaderEpoch(4),
+                leader: None,
+            };
+            out = stage.step(Input::Response(
+                flight,
+                Response {
+                    standing,
+                    body: Body::Nothing,
+                },
+            ));
+            answers += 1;
+        }
+    }
+    assert!(!stage.votes(4, 2, false) && stage.votes(5, 2, false));
+}
+
+#[test]
+fn one_request_does_not_use_up_the_epochs() {
+    let mut stage = Stage::new(&[1]);
+    assert!(!stage.votes(i32::MAX, 2, false));
+    stage.follow(i32::MAX, 2);
+    assert_eq!(stage.raft.epoch(), LeaderEpoch(1));
+}
+
+#[test]
+fn a_voter_that_fetches_a_snapshot_is_heard() {
+    let mut stage = leading(&[1]);
+    for position in 0..10 {
+        stage.now_ms += 1_000;
+        stage.ask(Request::FetchSnapshot {
+            epoch: stage.raft.epoch(),
+            replica: key(2),
+            snapshot: stage.log.point(1),
+            position,
+        });
+    }
+    assert!(stage.raft.is_leader());
+}

@@ -1,5 +1,5 @@
-//! Quorums of several nodes, by seeds: messages are late, lost and cut off, nodes are killed and lose power, logs are cut,
-//! and snapshots take the place of their beginnings. One epoch has one leader, and what was committed stays.
+//! Quorums of several nodes, by seeds: messages are late, lost and cut off, nodes are killed and lose power, descriptors lack,
+//! logs are cut, and snapshots take the place of their beginnings. One epoch has one leader, and what was committed stays.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use quorum::raft::{
     Flight, Input, Node, RaftConfig, ReplicaKey, Request, Response, Ticket, VoterNode, VoterSet,
 };
 use quorum::{Effect, Member, OpenMember, QuorumConfig, Voter};
-use storage::{Random, SimDisk};
+use storage::{Random, SimDisk, SimFaults};
 use wire::internal::metadata_log::ConfigRecord;
 
 use super::{log_dir, make_log_dir};
@@ -68,6 +68,8 @@ struct World {
     number: u64,
     cut: BTreeSet<(i32, i32)>,
     lossy: bool,
+    /// Of a million files that steps open, so many find no descriptor.
+    open_errors: u32,
     /// What anybody has heard to be committed, by the offset of its last record.
     committed: BTreeMap<Offset, (LeaderEpoch, Contents)>,
     leaders: BTreeMap<LeaderEpoch, i32>,
@@ -87,6 +89,7 @@ impl World {
             number: 0,
             cut: BTreeSet::new(),
             lossy: false,
+            open_errors: 0,
             committed: BTreeMap::new(),
             leaders: BTreeMap::new(),
             restored: 0,
@@ -152,12 +155,31 @@ impl World {
         self.tickets.retain(|_, (from, ..)| *from != id);
     }
 
-    fn step(&mut self, id: i32, input: Input) {
-        let now_ms = self.now_ms;
-        if let Some(member) = &mut self.host(id).member {
-            let effects = member.step(now_ms, input).unwrap();
-            self.take(id, effects);
+    /// Whether the node had room for what the step asked of it.
+    fn step(&mut self, id: i32, input: Input) -> bool {
+        let (now_ms, open_errors) = (self.now_ms, self.open_errors);
+        let host = self.host(id);
+        if let Some(member) = &mut host.member {
+            let stepped = match open_errors {
+                0 => member.step(now_ms, input),
+                _ => {
+                    host.disk.set_faults(SimFaults {
+                        open_errors,
+                        ..SimFaults::default()
+                    });
+                    let stepped = member.step(now_ms, input);
+                    host.disk.set_faults(SimFaults::default());
+                    // As the broker does.
+                    stepped.or_else(|_| member.sync(now_ms))
+                }
+            };
+            match stepped {
+                // What is left comes with the next step.
+                Err(error) if error.shortage().is_some() => return false,
+                stepped => self.take(id, stepped.unwrap()),
+            }
         }
+        true
     }
 
     fn take(&mut self, id: i32, effects: Vec<Effect>) {
@@ -178,6 +200,7 @@ impl World {
                     self.host(id).leads = Some(epoch);
                 }
                 Effect::Lost => self.host(id).leads = None,
+                Effect::Lacking(what) => assert!(self.open_errors > 0, "nothing lacks here: {what}"),
             }
         }
     }
@@ -245,8 +268,12 @@ impl World {
                 self.tickets.insert(ticket, (from, life, flight));
                 self.step(to, Input::Request(ticket, request));
             }
-            Message::Response(flight, response) => self.step(to, Input::Response(flight, response)),
-            Message::Failed(flight) => self.step(to, Input::Failed(flight)),
+            Message::Response(flight, response) => {
+                self.step(to, Input::Response(flight, response));
+            }
+            Message::Failed(flight) => {
+                self.step(to, Input::Failed(flight));
+            }
         }
     }
 
@@ -273,8 +300,10 @@ impl World {
         let now_ms = self.now_ms;
         let host = self.host(id);
         let Some(member) = &mut host.member else { return };
-        if let Some(job) = member.maintain(host.replay.image(), now_ms).unwrap() {
-            job.run();
+        match member.maintain(host.replay.image(), now_ms) {
+            Ok(Some(job)) => job.run(),
+            Err(error) if error.shortage().is_none() => panic!("node {id}: {error}"),
+            _ => {}
         }
         if member.raft().is_leader() {
             let effects = member.sync(now_ms).unwrap();
@@ -296,8 +325,7 @@ impl World {
                     .member
                     .as_ref()
                     .is_some_and(|member| member.next_deadline() <= self.now_ms);
-                if due {
-                    self.step(*id, Input::Tick);
+                if due && self.step(*id, Input::Tick) {
                     let next = self.hosts[id].member.as_ref().unwrap().next_deadline();
                     assert!(next > self.now_ms, "node {id} would spin");
                 }
@@ -330,7 +358,9 @@ impl World {
             6 => self.isolate(id),
             7 | 8 => self.cut.clear(),
             9 => self.lossy = !self.lossy,
-            10 => self.step(id, Input::Resign),
+            10 => {
+                self.step(id, Input::Resign);
+            }
             _ => (1..=count).for_each(|id| self.propose(id)),
         }
     }
@@ -350,7 +380,7 @@ impl World {
 
     /// Every fault ends: there must be a leader soon, and all must have what it has.
     fn come_to_rest(&mut self) {
-        (self.lossy, self.cut) = (false, BTreeSet::new());
+        (self.lossy, self.cut, self.open_errors) = (false, BTreeSet::new(), 0);
         let ids: Vec<i32> = self.hosts.keys().copied().collect();
         for id in &ids {
             if self.hosts[id].member.is_none() {
@@ -375,6 +405,7 @@ fn campaign(seeds: std::ops::Range<u64>, voters: i32, observers: i32) {
     for seed in seeds {
         println!("seed {seed}, {voters} voters, {observers} observers");
         let mut world = World::new(seed, voters, observers);
+        world.open_errors = if seed % 2 == 0 { 0 } else { 200_000 };
         for _ in 0..60 {
             let pause = 1 + world.random.below(700);
             world.run(i64::try_from(pause).unwrap());
@@ -406,6 +437,27 @@ fn one_voter_leads_at_once() {
 #[test]
 fn two_voters_need_each_other() {
     campaign(0..10, 2, 1);
+}
+
+// Found where a disk filled up twice within seconds: the room that is kept for the first time was not there again.
+#[test]
+fn a_vote_that_finds_no_room_is_neither_told_nor_forgotten() {
+    let (mut world, leader, epoch) = led();
+    let full = (1..=3).find(|id| *id != leader).unwrap();
+    let host = world.host(full);
+    // What is kept for such a time is used up.
+    host.member.as_ref().unwrap().make_room();
+    host.disk.set_faults(SimFaults {
+        capacity: 0,
+        ..SimFaults::default()
+    });
+    world.isolate(leader);
+    world.run(5_000);
+    let newest = |world: &World| *world.leaders.keys().next_back().unwrap();
+    assert_eq!(newest(&world), epoch, "the only other vote is not on disk");
+    world.host(full).disk.set_faults(SimFaults::default());
+    world.run(5_000);
+    assert!(newest(&world) > epoch);
 }
 
 /// Three voters, one of which leads.
@@ -441,4 +493,37 @@ fn a_node_that_was_cut_off_does_not_disturb_when_it_is_back() {
     world.cut.clear();
     world.run(5_000);
     assert_eq!(world.leader(), Some((leader, epoch)));
+}
+
+#[test]
+fn a_snapshot_that_is_ready_after_a_newer_one_was_fetched_does_not_take_its_place() {
+    let (mut world, leader, _) = led();
+    let slow = 1 + leader % 3;
+    let job = loop {
+        world.propose(leader);
+        world.sync(leader);
+        world.run(20);
+        let (now_ms, host) = (world.now_ms, world.host(slow));
+        let due = host
+            .member
+            .as_mut()
+            .unwrap()
+            .maintain(host.replay.image(), now_ms);
+        if let Some(job) = due.unwrap() {
+            break job;
+        }
+    };
+    world.isolate(slow);
+    for _ in 0..300 {
+        world.propose(leader);
+        world.run(20);
+    }
+    world.cut.clear();
+    world.run(5_000);
+    assert!(world.restored > 0, "the log it lacks is gone");
+    job.run();
+    world.run(1_000);
+    world.end(slow);
+    world.start(slow);
+    world.come_to_rest();
 }

@@ -1,0 +1,179 @@
+//! AlterPartition: the leader proposes who is in sync, the controller decides (rules 51 to 53; KIP-497, KIP-903).
+
+use std::collections::BTreeSet;
+
+use metadata::image::{LeaderRecovery, Partition};
+use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Uuid};
+
+use crate::brokers::BrokerError;
+use crate::leadership::{Change, Presence};
+use crate::{Context, Decision};
+
+/// What a leader proposes for a partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProposedPartition {
+    /// The topic.
+    pub topic_id: Uuid,
+    /// The partition.
+    pub partition: i32,
+    /// The epoch it leads in.
+    pub leader_epoch: LeaderEpoch,
+    /// The newest state of the partition that it knows.
+    pub partition_epoch: i32,
+    /// Who is in sync, and as which incarnation: the one whose log was compared. `None` from a leader that does not tell.
+    pub isr: Vec<(BrokerId, Option<BrokerEpoch>)>,
+    /// Whether it has recovered from an unclean election; `None` for a number that means nothing.
+    pub leader_recovery: Option<LeaderRecovery>,
+}
+
+/// Why a proposal is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ProposalError {
+    /// There is no such topic.
+    #[error("no topic has this id")]
+    UnknownTopic,
+    /// The topic has no such partition.
+    #[error("the topic has no such partition")]
+    UnknownPartition,
+    /// The leader knows a newer state than this controller, so there is a newer controller.
+    #[error("the proposal is newer than what this controller knows: another one leads by now")]
+    NewerEpoch,
+    /// Another leader was elected.
+    #[error("a newer leader was elected")]
+    FencedLeaderEpoch,
+    /// Who proposes does not lead.
+    #[error("only the leader proposes who is in sync")]
+    NotLeader,
+    /// The partition has changed since.
+    #[error("the partition has changed since")]
+    OldPartitionEpoch,
+    /// Not an in-sync set of this partition.
+    #[error("an in-sync set has replicas of the partition, each once, and the leader among them")]
+    InvalidIsr,
+    /// A leader that has not recovered is in sync alone, and does not go back to that.
+    #[error("a leader that recovers is alone in sync, and one that has recovered stays so")]
+    InvalidRecovery,
+    /// A member is fenced or about to stop, or was restarted since its log was compared.
+    #[error("a member of the in-sync set is not eligible: fenced, stopping, or restarted")]
+    IneligibleReplica,
+    /// The proposal was carried out, and ended a reassignment that takes the leadership away.
+    #[error("the reassignment that this completed elected another leader")]
+    NewLeaderElected,
+}
+
+impl ProposalError {
+    /// The code in a response.
+    pub fn code(self) -> ErrorCode {
+        match self {
+            ProposalError::UnknownTopic => ErrorCode::UnknownTopicId,
+            ProposalError::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
+            ProposalError::NewerEpoch => ErrorCode::NotController,
+            ProposalError::FencedLeaderEpoch => ErrorCode::FencedLeaderEpoch,
+            ProposalError::OldPartitionEpoch => ErrorCode::InvalidUpdateVersion,
+            ProposalError::NotLeader | ProposalError::InvalidIsr | ProposalError::InvalidRecovery => {
+                ErrorCode::InvalidRequest
+            }
+            ProposalError::IneligibleReplica => ErrorCode::IneligibleReplica,
+            ProposalError::NewLeaderElected => ErrorCode::NewLeaderElected,
+        }
+    }
+}
+
+/// The state of each partition after the decision, or why it stays, in the order of the request.
+pub type AlterPartitionReply = Vec<Result<Partition, ProposalError>>;
+
+/// Decides on what the leaders of one broker propose.
+pub fn alter_partition(
+    context: &Context<'_>,
+    id: BrokerId,
+    epoch: BrokerEpoch,
+    proposals: &[ProposedPartition],
+) -> Decision<Result<AlterPartitionReply, BrokerError>> {
+    if let Err(error) = context.check_broker_epoch(id, epoch) {
+        return Decision::without_records(Err(error));
+    }
+    let mut records = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut decide = |proposal: &ProposedPartition| -> Result<Partition, ProposalError> {
+        let topic = context.image.topics.by_id(proposal.topic_id);
+        let topic = topic.ok_or(ProposalError::UnknownTopic)?;
+        let partition = topic.partition(proposal.partition);
+        let partition = partition.ok_or(ProposalError::UnknownPartition)?;
+        let recovery = context.check_proposal(id, partition, proposal)?;
+        if !seen.insert((proposal.topic_id, proposal.partition)) {
+            return Err(ProposalError::OldPartitionEpoch);
+        }
+        let mut change = Change::new(
+            context,
+            Presence::default(),
+            (&**topic, proposal.partition, &**partition),
+        );
+        change.target.isr = proposal.isr.iter().map(|(member, _)| *member).collect();
+        change.target.leader_recovery = recovery;
+        let Some(record) = change.decide() else {
+            return Ok((**partition).clone());
+        };
+        // Epochs end after two thousand million changes; the partition stays as it is then.
+        let changed = partition
+            .changed_by(&record)
+            .map_err(|_| ProposalError::OldPartitionEpoch)?;
+        records.push(record.into());
+        if changed.leader == Some(id) {
+            Ok(changed)
+        } else {
+            Err(ProposalError::NewLeaderElected)
+        }
+    };
+    let reply = proposals.iter().map(&mut decide).collect();
+    Decision {
+        records,
+        reply: Ok(reply),
+    }
+}
+
+impl Context<'_> {
+    /// The order decides which error a leader sees, and with it what it does next (rule 51).
+    fn check_proposal(
+        &self,
+        id: BrokerId,
+        partition: &Partition,
+        proposal: &ProposedPartition,
+    ) -> Result<LeaderRecovery, ProposalError> {
+        let newer_leader = proposal.leader_epoch > partition.leader_epoch;
+        if newer_leader || proposal.partition_epoch > partition.partition_epoch {
+            return Err(ProposalError::NewerEpoch);
+        }
+        if proposal.leader_epoch < partition.leader_epoch {
+            return Err(ProposalError::FencedLeaderEpoch);
+        }
+        if partition.leader != Some(id) {
+            return Err(ProposalError::NotLeader);
+        }
+        if proposal.partition_epoch < partition.partition_epoch {
+            return Err(ProposalError::OldPartitionEpoch);
+        }
+        let members: BTreeSet<BrokerId> = proposal.isr.iter().map(|(member, _)| *member).collect();
+        let is_held = members.iter().all(|member| partition.replicas.contains(member));
+        if !is_held || members.len() < proposal.isr.len() || !members.contains(&id) {
+            return Err(ProposalError::InvalidIsr);
+        }
+        let recovery = proposal.leader_recovery.ok_or(ProposalError::InvalidRecovery)?;
+        let goes_back = partition.leader_recovery == LeaderRecovery::Recovered;
+        if recovery == LeaderRecovery::Recovering && (goes_back || members.len() > 1) {
+            return Err(ProposalError::InvalidRecovery);
+        }
+        let is_eligible = |(member, epoch): &(BrokerId, Option<BrokerEpoch>)| {
+            let registered = self
+                .image
+                .cluster
+                .broker(*member)
+                .filter(|broker| broker.is_active());
+            registered.is_some_and(|broker| epoch.is_none_or(|epoch| epoch == broker.epoch))
+        };
+        if proposal.isr.iter().all(is_eligible) {
+            Ok(recovery)
+        } else {
+            Err(ProposalError::IneligibleReplica)
+        }
+    }
+}

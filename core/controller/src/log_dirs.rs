@@ -1,0 +1,153 @@
+//! Log directories that fail, and replicas that say where they lie (KIP-858).
+
+use std::collections::BTreeMap;
+
+use metadata::MetadataRecord;
+use metadata::image::{Broker, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition, Topic};
+use model::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
+use wire::internal::metadata_log::BrokerRegistrationChangeRecord;
+
+use crate::brokers::{BrokerError, registration_change};
+use crate::heartbeat::failed_dirs;
+use crate::leadership::{Change, NO_DOUBT, Presence};
+use crate::{Context, Decision};
+
+/// Decides on log directories of a broker that have failed: nothing new is placed in them, and what lies there is led by
+/// nobody until they are back with the broker's next registration.
+pub fn leave_log_dirs(
+    context: &Context<'_>,
+    id: BrokerId,
+    epoch: BrokerEpoch,
+    offline: &[Uuid],
+) -> Decision<()> {
+    let broker = context
+        .image
+        .cluster
+        .broker(id)
+        .filter(|broker| broker.epoch == epoch);
+    let failed = broker.map_or_else(Vec::new, |broker| failed_dirs(broker, offline));
+    let Some(broker) = broker.filter(|_| !failed.is_empty()) else {
+        return Decision::without_records(());
+    };
+    let left = broker
+        .log_dirs
+        .iter()
+        .copied()
+        .filter(|dir| !failed.contains(dir));
+    let change = BrokerRegistrationChangeRecord {
+        log_dirs: left.collect(),
+        ..registration_change(id, epoch)
+    };
+    let mut records = vec![change.into()];
+    let presence = Presence {
+        failed_dirs: &failed,
+        ..Presence::default()
+    };
+    records.extend(context.partition_changes(presence, NO_DOUBT));
+    Decision { records, reply: () }
+}
+
+/// A replica and the directory of its broker that it lies in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PlacedReplica {
+    /// The directory.
+    pub directory: Uuid,
+    /// The topic.
+    pub topic_id: Uuid,
+    /// The partition.
+    pub partition: i32,
+}
+
+/// Why the place of a replica is not noted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PlacedReplicaError {
+    /// There is no such topic.
+    #[error("no topic has this id")]
+    UnknownTopic,
+    /// The topic has no such partition.
+    #[error("the topic has no such partition")]
+    UnknownPartition,
+    /// The broker is none of its replicas.
+    #[error("the broker does not hold this partition")]
+    NoReplica,
+}
+
+impl PlacedReplicaError {
+    /// The code in a response.
+    pub fn code(self) -> ErrorCode {
+        match self {
+            PlacedReplicaError::UnknownTopic => ErrorCode::UnknownTopicId,
+            PlacedReplicaError::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
+            PlacedReplicaError::NoReplica => ErrorCode::NotLeaderOrFollower,
+        }
+    }
+}
+
+/// The outcome for each replica, in the order of the request.
+pub type PlacedReplicasReply = Vec<Result<(), PlacedReplicaError>>;
+
+/// Decides on what a broker says of where its replicas lie.
+pub fn assign_replicas_to_dirs(
+    context: &Context<'_>,
+    id: BrokerId,
+    epoch: BrokerEpoch,
+    replicas: &[PlacedReplica],
+) -> Decision<Result<PlacedReplicasReply, BrokerError>> {
+    let known = context
+        .image
+        .cluster
+        .broker(id)
+        .filter(|broker| broker.epoch == epoch);
+    let Some(broker) = known else {
+        return Decision::without_records(Err(BrokerError::StaleEpoch { id, epoch }));
+    };
+    // A replica that is named twice lies where it was named last.
+    let mut places = BTreeMap::new();
+    let reply = replicas
+        .iter()
+        .map(|replica| -> Result<(), PlacedReplicaError> {
+            let topic = context.image.topics.by_id(replica.topic_id);
+            let topic = topic.ok_or(PlacedReplicaError::UnknownTopic)?;
+            let partition = topic.partition(replica.partition);
+            let partition = partition.ok_or(PlacedReplicaError::UnknownPartition)?;
+            if !partition.replicas.contains(&id) {
+                return Err(PlacedReplicaError::NoReplica);
+            }
+            let place = (&**topic, replica.partition, &**partition);
+            places.insert((replica.topic_id, replica.partition), (place, replica.directory));
+            Ok(())
+        })
+        .collect();
+    let changes = places
+        .into_values()
+        .filter_map(|(partition, directory)| context.place(broker, partition, directory));
+    Decision {
+        records: changes.collect(),
+        reply: Ok(reply),
+    }
+}
+
+impl Context<'_> {
+    fn place(
+        &self,
+        broker: &Broker,
+        (topic, index, partition): (&Topic, i32, &Partition),
+        directory: Uuid,
+    ) -> Option<MetadataRecord> {
+        let before = partition.directory_of(broker.id)?;
+        // What lay in a directory that is gone was made anew, empty: it has nothing of what made it eligible.
+        let is_same_replica = before == directory
+            || matches!(before, DIRECTORY_MIGRATING | DIRECTORY_UNASSIGNED)
+            || broker.log_dirs.contains(&before);
+        let mut change = Change::new(self, Presence::default(), (topic, index, partition));
+        change.doubtful = (!is_same_replica).then_some(broker.id);
+        let held = change.target.replicas.iter().zip(&mut change.target.directories);
+        for (_, place) in held.filter(|(replica, _)| **replica == broker.id) {
+            *place = directory;
+        }
+        if !broker.log_dirs.contains(&directory) {
+            change.target.isr.retain(|member| *member != broker.id);
+        }
+        change.decide().map(MetadataRecord::from)
+    }
+}

@@ -1,0 +1,263 @@
+//! UpdateFeatures: other levels of the cluster's features, all of a request or none (KIP-584, KIP-778, KIP-1022).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use metadata::MetadataRecord;
+use metadata::image::{
+    ConfigKind, ELR_NEEDS, ELR_VERSION, KRAFT_VERSION, LeaderRecovery, LevelRange, METADATA_VERSION,
+    METADATA_VERSIONS, supported_features,
+};
+use model::{BrokerId, ErrorCode};
+use wire::internal::metadata_log::{ConfigRecord, FeatureLevelRecord, PartitionChangeRecord};
+
+use crate::min_insync_replicas::MIN_INSYNC_REPLICAS;
+use crate::{Context, Decision, Mode};
+
+/// The levels of `metadata.version` that brought records an older level has no place for: there is no way back across one.
+const NEW_RECORDS: &[i16] = &[8, 11, 13, 14, 15, 17, 23, 30, 32, 33];
+
+/// Which way a level may go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpgradeType {
+    /// Up only.
+    Upgrade,
+    /// Down too, as long as nothing is lost.
+    SafeDowngrade,
+    /// Down too, though something is lost.
+    UnsafeDowngrade,
+    /// A number that means nothing.
+    Unknown,
+}
+
+/// A level that somebody wants.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FeatureUpdate {
+    /// The feature.
+    pub feature: Arc<str>,
+    /// Its new level; 0 turns it off.
+    pub level: i16,
+    /// Which way it may go.
+    pub upgrade_type: UpgradeType,
+}
+
+/// Why no feature of a request is changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("Invalid update version {level} for feature {feature}. {reason}")]
+pub struct UpdateFeaturesError {
+    /// The first feature that cannot be changed so.
+    pub feature: Arc<str>,
+    /// The level that was asked for.
+    pub level: i16,
+    /// Why not.
+    pub reason: String,
+}
+
+impl UpdateFeaturesError {
+    /// The code in a response.
+    pub fn code(&self) -> ErrorCode {
+        ErrorCode::InvalidUpdateVersion
+    }
+}
+
+/// Decides on new levels.
+pub fn update_features(
+    context: &Context<'_>,
+    updates: &[FeatureUpdate],
+    mode: Mode,
+) -> Decision<Result<(), UpdateFeaturesError>> {
+    // Of two levels for one feature the last counts.
+    let wanted: BTreeMap<&str, &FeatureUpdate> =
+        updates.iter().map(|update| (&*update.feature, update)).collect();
+    let level_after = |feature: &str| {
+        let now = || context.image.features.level(feature);
+        wanted.get(feature).map_or_else(now, |update| update.level)
+    };
+    for update in wanted.values() {
+        let refused = context
+            .refused_level(update)
+            .or_else(|| missing_dependency(update, &level_after));
+        if let Some(reason) = refused {
+            return Decision::without_records(Err(UpdateFeaturesError {
+                feature: update.feature.clone(),
+                level: update.level,
+                reason,
+            }));
+        }
+    }
+    let records = match mode {
+        Mode::ValidateOnly => Vec::new(),
+        Mode::Commit => context.new_levels(&wanted),
+    };
+    Decision {
+        records,
+        reply: Ok(()),
+    }
+}
+
+/// Replicas can be eligible only where the records of partitions have a field for them.
+fn missing_dependency(update: &FeatureUpdate, level_after: &dyn Fn(&str) -> i16) -> Option<String> {
+    let concerns = matches!(&*update.feature, ELR_VERSION | METADATA_VERSION);
+    let lacks = level_after(ELR_VERSION) > 0 && level_after(METADATA_VERSION) < ELR_NEEDS;
+    (concerns && lacks)
+        .then(|| format!("{ELR_VERSION} needs {METADATA_VERSION} at level {ELR_NEEDS} or higher."))
+}
+
+fn release(level: i16) -> String {
+    let known = METADATA_VERSIONS.iter().find(|(known, _)| *known == level);
+    known.map_or_else(|| level.to_string(), |(_, release)| (*release).to_owned())
+}
+
+impl Context<'_> {
+    /// Why a feature cannot have a level, whatever becomes of the others.
+    fn refused_level(&self, update: &FeatureUpdate) -> Option<String> {
+        let now = self.image.features.level(&update.feature);
+        if update.upgrade_type == UpgradeType::Unknown {
+            return Some("The upgrade type is none that is known.".to_owned());
+        }
+        if &*update.feature == KRAFT_VERSION {
+            return Some("Its level is the quorum's own and cannot be changed here.".to_owned());
+        }
+        if update.level < 0 {
+            return Some("A level cannot be less than 0.".to_owned());
+        }
+        if let Some(reason) = self.unsupported_by(update) {
+            return Some(reason);
+        }
+        let is_upgrade = update.upgrade_type == UpgradeType::Upgrade;
+        if update.level > now && !is_upgrade {
+            return Some("A downgrade cannot lead to a higher level.".to_owned());
+        }
+        if update.level >= now {
+            return None;
+        }
+        if is_upgrade {
+            return Some(
+                "A lower level needs an upgrade type that is a safe or an unsafe downgrade.".to_owned(),
+            );
+        }
+        let crossed = |level: &&i16| **level > update.level && **level <= now;
+        let lost = NEW_RECORDS
+            .iter()
+            .find(crossed)
+            .filter(|_| &*update.feature == METADATA_VERSION);
+        lost.map(|level| {
+            let (from, to, since) = (release(now), release(update.level), release(*level));
+            format!("From {from} there is no way back to {to}: records that came with {since} would be lost.")
+        })
+    }
+
+    /// Which node cannot work with a level: this one, a broker, or another controller.
+    fn unsupported_by(&self, update: &FeatureUpdate) -> Option<String> {
+        let level = update.level;
+        let lacks = |node: String, range: Option<&LevelRange>| match range {
+            Some(range) if (range.min..=range.max).contains(&level) => None,
+            Some(range) => Some(format!(
+                "{node} only supports versions {}-{}.",
+                range.min, range.max
+            )),
+            // A feature that is off asks nothing of who does not know it.
+            None if level == 0 => None,
+            None => Some(format!("{node} does not support this feature.")),
+        };
+        let own = supported_features();
+        if !own.contains_key(&update.feature) {
+            return Some("The controller does not support this feature.".to_owned());
+        }
+        let cluster = &self.image.cluster;
+        let of_brokers = || {
+            cluster.brokers().find_map(|broker| {
+                lacks(
+                    format!("Broker {}", broker.id),
+                    broker.features.get(&update.feature),
+                )
+            })
+        };
+        let of_controllers = || {
+            cluster.controllers().find_map(|controller| {
+                let range = controller.features.get(&update.feature);
+                lacks(format!("Controller {}", controller.id), range)
+            })
+        };
+        lacks("The controller".to_owned(), own.get(&update.feature))
+            .or_else(of_brokers)
+            .or_else(of_controllers)
+    }
+
+    fn new_levels(&self, wanted: &BTreeMap<&str, &FeatureUpdate>) -> Vec<MetadataRecord> {
+        let level = |feature: &str| self.image.features.level(feature);
+        let changed = wanted
+            .values()
+            .filter(|update| update.level != level(&update.feature));
+        let mut records: Vec<MetadataRecord> = changed
+            .map(|update| {
+                let record = FeatureLevelRecord {
+                    name: (&*update.feature).into(),
+                    feature_level: update.level,
+                };
+                record.into()
+            })
+            .collect();
+        let elr = wanted.get(ELR_VERSION).map(|update| update.level);
+        match (level(ELR_VERSION), elr) {
+            (0, Some(1..)) => records.extend(self.make_minimum_explicit()),
+            (1.., Some(0)) => records.extend(self.forget_eligible()),
+            _ => {}
+        }
+        records
+    }
+
+    /// Before replicas can be eligible, the cluster has one opinion about how many must be in sync.
+    fn make_minimum_explicit(&self) -> Vec<MetadataRecord> {
+        let setting = |resource: &str, value: Option<String>| {
+            MetadataRecord::from(ConfigRecord {
+                resource_type: ConfigKind::BROKER.0,
+                resource_name: resource.into(),
+                name: MIN_INSYNC_REPLICAS.into(),
+                value: value.map(Into::into),
+            })
+        };
+        let configs = &self.image.configs;
+        let is_set = configs
+            .of(ConfigKind::BROKER, "")
+            .contains_key(MIN_INSYNC_REPLICAS);
+        let of_cluster = (!is_set).then(|| setting("", Some(self.settings.min_insync_replicas.to_string())));
+        let of_one = configs
+            .resources(ConfigKind::BROKER)
+            .filter(|(broker, settings)| !broker.is_empty() && settings.contains_key(MIN_INSYNC_REPLICAS));
+        of_cluster
+            .into_iter()
+            .chain(of_one.map(|(broker, _)| setting(broker, None)))
+            .collect()
+    }
+
+    /// Where nobody is in sync, those eligible have everything that counts: the in-sync set says so from now on. Where
+    /// nobody is eligible either, who led last comes back as a leader that has to recover.
+    fn forget_eligible(&self) -> Vec<MetadataRecord> {
+        let partitions = self.image.topics.partitions();
+        let kept = partitions.filter_map(|(topic, index, partition)| {
+            let eligible = &partition.eligible_leader_replicas;
+            let last_known = &partition.last_known_elr;
+            if eligible.is_empty() && last_known.is_empty() {
+                return None;
+            }
+            let is_lossy = partition.isr.is_empty() && eligible.is_empty();
+            let in_sync = if is_lossy { last_known } else { eligible };
+            let isr = || in_sync.iter().map(|BrokerId(id)| *id).collect();
+            Some(PartitionChangeRecord {
+                partition_id: index,
+                topic_id: topic.id,
+                isr: partition.isr.is_empty().then(isr),
+                leader_recovery_state: if is_lossy {
+                    LeaderRecovery::Recovering.code()
+                } else {
+                    -1
+                },
+                eligible_leader_replicas: Some(Vec::new()),
+                last_known_elr: Some(Vec::new()),
+                ..PartitionChangeRecord::default()
+            })
+        });
+        kept.map(MetadataRecord::from).collect()
+    }
+}
