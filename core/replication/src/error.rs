@@ -1,7 +1,9 @@
 //! Why a replica refuses: one enum per operation, each with the code a client is told.
 
-use model::{ErrorCode, LeaderEpoch, Offset};
+use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset};
 use storage::{AppendError, ReadError};
+
+use super::replica::Breach;
 
 /// Why a replica does not act as the leader that the request takes it for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,6 +27,9 @@ pub enum LeaderRefusal {
         /// The epoch here.
         current: LeaderEpoch,
     },
+    /// It was elected although it may lack records, and its log is not durable yet.
+    #[error("the leader was elected uncleanly and makes its log durable first")]
+    Recovering,
     /// The disk under the log has failed (rule 107).
     #[error("the log directory of the partition is offline")]
     Offline,
@@ -34,7 +39,7 @@ impl LeaderRefusal {
     /// What the client is told.
     pub fn code(self) -> ErrorCode {
         match self {
-            LeaderRefusal::NotLeader => ErrorCode::NotLeaderOrFollower,
+            LeaderRefusal::NotLeader | LeaderRefusal::Recovering => ErrorCode::NotLeaderOrFollower,
             LeaderRefusal::Fenced { .. } => ErrorCode::FencedLeaderEpoch,
             LeaderRefusal::Unknown { .. } => ErrorCode::UnknownLeaderEpoch,
             LeaderRefusal::Offline => ErrorCode::KafkaStorageError,
@@ -72,12 +77,47 @@ impl AppendRefused {
     }
 }
 
+/// Why no records were deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DeletionRefused {
+    /// Not the leader.
+    #[error(transparent)]
+    Leader(#[from] LeaderRefusal),
+    /// The topic keeps the newest record of each key, whatever its age.
+    #[error(
+        "records of a compacted topic without `delete` in its cleanup.policy cannot be deleted by offset"
+    )]
+    Policy,
+    /// Below zero, or above what is committed.
+    #[error("offset {offset} is not within the committed records, which end at {high_watermark}")]
+    OutOfRange {
+        /// The offset in the request.
+        offset: Offset,
+        /// The watermark.
+        high_watermark: Offset,
+    },
+}
+
+impl DeletionRefused {
+    /// What the client is told.
+    pub fn code(self) -> ErrorCode {
+        match self {
+            DeletionRefused::Leader(refusal) => refusal.code(),
+            DeletionRefused::Policy => ErrorCode::PolicyViolation,
+            DeletionRefused::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
+        }
+    }
+}
+
 /// Why the log of a replica was not cut.
 #[derive(Debug, thiserror::Error)]
 pub enum CutRefused {
     /// It leads: the others go by its log.
     #[error("the log of a leader is not cut")]
     Leads,
+    /// It follows somebody else by now, or its log ends elsewhere: what would be cut may have counted since.
+    #[error("the cut is for a log of before")]
+    Overtaken,
     /// The disk under the log has failed (rule 107).
     #[error("the log directory of the partition is offline")]
     Offline,
@@ -92,6 +132,36 @@ impl From<std::io::Error> for CutRefused {
     }
 }
 
+/// Why what a leader sent was not appended.
+#[derive(Debug, thiserror::Error)]
+pub enum FollowRefused {
+    /// The replica follows somebody else by now, or its log ends elsewhere (rule 68).
+    #[error("the answer is to a question of before")]
+    Overtaken,
+    /// The disk under the log has failed (rule 107).
+    #[error("the log directory of the partition is offline")]
+    Offline,
+    /// The log notes an epoch at its end in which nothing was written, and would take the records for its own: it is to be cut
+    /// at its end first.
+    #[error("records of epoch {found} come behind epoch {noted}, in which nothing was written")]
+    EmptyEpoch {
+        /// That of the records.
+        found: LeaderEpoch,
+        /// The empty one.
+        noted: LeaderEpoch,
+    },
+    /// The log is empty, and begins inside of the first batch, where the leader's records were deleted up to. It is to begin
+    /// anew with that batch, and to be given the same records: the leader would refuse a fetch from there.
+    #[error("the log begins inside of the batch at offset {0}")]
+    InsideOfBatch(Offset),
+    /// The replica is out of use.
+    #[error(transparent)]
+    Breach(Breach),
+    /// The log refused: the leader is asked again (rule 72).
+    #[error(transparent)]
+    Log(#[from] AppendError),
+}
+
 /// Why nothing was fetched.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchRefused {
@@ -101,6 +171,20 @@ pub enum FetchRefused {
     /// Before the log's start, after its end, or in an epoch the log knows nothing of (rule 64).
     #[error("offset {0} is not in the log")]
     OutOfRange(Offset),
+    /// Who fetches as a follower is none (rule 64): newer metadata is on its way to one of both.
+    #[error("broker {0} has no replica of the partition")]
+    NotAReplica(BrokerId),
+    /// The broker has started anew since (KIP-903).
+    #[error("broker epoch {asked} is older than {newest}, which has fetched already")]
+    OldProcess {
+        /// The one that asks.
+        asked: BrokerEpoch,
+        /// The newest that was heard.
+        newest: BrokerEpoch,
+    },
+    /// No registration of the broker is known that gave it this epoch: newer metadata is on its way, or somebody made it up.
+    #[error("broker epoch {0} is not the one that the broker is registered with")]
+    UnknownProcess(BrokerEpoch),
     /// The log could not be read.
     #[error(transparent)]
     Log(ReadError),
@@ -112,6 +196,10 @@ impl FetchRefused {
         match self {
             FetchRefused::Leader(refusal) => refusal.code(),
             FetchRefused::OutOfRange(_) => ErrorCode::OffsetOutOfRange,
+            FetchRefused::NotAReplica(_) => ErrorCode::UnknownLeaderEpoch,
+            FetchRefused::OldProcess { .. } | FetchRefused::UnknownProcess(_) => {
+                ErrorCode::NotLeaderOrFollower
+            }
             FetchRefused::Log(error) => error.code(),
         }
     }

@@ -4,19 +4,27 @@
 //! The same code runs in the broker and in the simulator: no thread, no clock, no callback. A method that lets someone
 //! go on returns that as a [`Woken`]; the caller acts on it after it has let go of its lock (rule 60).
 
+mod by_image;
 mod deadlines;
 mod error;
+mod fetcher;
 mod inbox;
 mod replica;
 mod session;
 mod waits;
 
+pub use by_image::RoleByImage;
 pub use deadlines::{DeadlineKey, Deadlines};
-pub use error::{AppendRefused, CutRefused, FetchRefused, LeaderRefusal, OffsetsRefused};
+pub use error::{
+    AppendRefused, CutRefused, DeletionRefused, FetchRefused, FollowRefused, LeaderRefusal, OffsetsRefused,
+};
+pub use fetcher::{FetchRound, Fetcher};
 pub use inbox::FetchInbox;
 pub use replica::{
-    Accepted, Acks, Durability, Fetch, FetchPlan, Fetched, FoundOffset, Isolation, Leadership, OffsetPlan,
-    OffsetQuery, Replica, Seen,
+    Accepted, Acks, AskAgain, Breach, CutLoss, Deleted, Durability, Fetch, FetchPlan, Fetched, FollowerFetch,
+    FollowerPosition, Following, FoundOffset, InSyncProposal, Isolation, LeadersMarks, Leadership, Member,
+    OffsetPlan, OffsetQuery, ProposalAnswer, ReadReplica, Replica, Seen, Source, ToldEnd,
+    lag_look_interval_ms,
 };
 pub use session::{
     CacheLimits, Newcomer, Opened, PartitionFetch, PartitionOutcome, Session, SessionCache, SessionError,

@@ -6,10 +6,10 @@ use model::Offset;
 
 use super::replica::Isolation;
 
-/// How a waiting produce ended.
+/// How a waiting produce ended, or a deletion of records, which waits alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProduceOutcome {
-    /// The watermark has passed it.
+    /// The watermark has passed it; every replica has done it.
     Replicated,
     /// The watermark has passed it, but too few replicas are left in sync (rule 55).
     NotEnoughReplicas,

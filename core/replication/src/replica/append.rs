@@ -67,11 +67,11 @@ impl<P, F: Clone> Replica<P, F> {
         woken: &mut Vec<Woken<P, F>>,
     ) -> Result<Accepted, AppendRefused> {
         let leading = self.leading(None)?;
-        let (in_sync, needed) = (leading.at.in_sync, leading.needed(self.min_in_sync));
+        let (in_sync, needed) = (leading.in_sync, leading.needed);
         if acks == Acks::All && in_sync < needed {
             return Err(AppendRefused::NotEnoughReplicas { in_sync, needed });
         }
-        let leader_epoch = leading.at.leader_epoch;
+        let leader_epoch = leading.leader_epoch;
         let appended = self.log.append_judged(&judged?, leader_epoch)?;
         let required = Offset(appended.last_offset.0.saturating_add(1));
         if !appended.duplicate {
@@ -98,6 +98,7 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// Forgets the waiting produces that `gone` says nobody waits for any more: their time was up.
     pub fn forget_produces(&mut self, gone: impl Fn(&P) -> bool) {
-        self.produces.forget(gone);
+        self.produces.forget(&gone);
+        self.deletions.forget(&gone);
     }
 }

@@ -4,9 +4,9 @@ use model::{LeaderEpoch, Offset};
 use storage::{AbortedTransaction, EpochEnd, FirstBatch, LogReader};
 use wire::Records;
 
-use super::super::error::FetchRefused;
+use super::super::error::{FetchRefused, LeaderRefusal};
 use super::super::waits::WatchId;
-use super::Replica;
+use super::{Replica, Role, check_epoch};
 
 /// How far a reader may read (rule 66).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,6 +17,15 @@ pub enum Isolation {
     ReadUncommitted,
     /// To the last stable offset, with the aborted transactions named.
     ReadCommitted,
+}
+
+/// Who may answer a fetch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The leader.
+    Leader,
+    /// Any replica, up to its own watermark (KIP-392).
+    AnyReplica,
 }
 
 /// What one partition is asked for.
@@ -30,6 +39,8 @@ pub struct Fetch {
     pub first_batch: FirstBatch,
     /// How far.
     pub isolation: Isolation,
+    /// By whom.
+    pub source: Source,
     /// The leader epoch the reader knows (rule 61).
     pub current_leader_epoch: Option<LeaderEpoch>,
     /// The epoch of the last record the reader has (KIP-320, rule 63).
@@ -77,23 +88,45 @@ pub struct FetchPlan {
 }
 
 impl<P, F: Clone> Replica<P, F> {
-    /// Judges a fetch, by what is in memory: whether it may read, and how far.
+    /// Judges a fetch of a consumer, or of this process itself, by what is in memory: whether it may read, and how far.
     pub fn plan_fetch(&self, fetch: &Fetch) -> Result<FetchPlan, FetchRefused> {
-        let seen = self.seen(self.leading(fetch.current_leader_epoch)?.at.leader_epoch);
-        let upto = match fetch.isolation {
-            Isolation::LogEnd => seen.log_end_offset,
-            Isolation::ReadUncommitted => seen.high_watermark,
-            Isolation::ReadCommitted => seen.last_stable_offset,
-        };
+        match &self.role {
+            Role::Follower(following) if fetch.source == Source::AnyReplica => {
+                // An older epoch is of somebody who asked the leader of before. Told who leads now it goes on at once; fenced,
+                // it asks for metadata that may be as old as its own, and then waits.
+                check_epoch(fetch.current_leader_epoch, following.leader_epoch).map_err(|refusal| {
+                    match refusal {
+                        LeaderRefusal::Fenced { .. } => LeaderRefusal::NotLeader,
+                        refusal => refusal,
+                    }
+                })?;
+            }
+            _ => drop(self.leading(fetch.current_leader_epoch)?),
+        }
+        let end = self.log.log_end_offset();
         let diverging = self.diverging(fetch)?;
-        let in_log = fetch.offset >= seen.log_start_offset && fetch.offset <= seen.log_end_offset;
+        let in_log = fetch.offset >= self.log.log_start_offset() && fetch.offset <= end;
         if diverging.is_none() && !in_log {
             return Err(FetchRefused::OutOfRange(fetch.offset));
         }
+        let upto = match fetch.isolation {
+            Isolation::LogEnd => end,
+            Isolation::ReadUncommitted => self.high_watermark,
+            Isolation::ReadCommitted => self.last_stable_offset(),
+        };
+        self.plan(fetch, upto, diverging)
+    }
+
+    pub(super) fn plan(
+        &self,
+        fetch: &Fetch,
+        upto: Offset,
+        diverging: Option<EpochEnd>,
+    ) -> Result<FetchPlan, FetchRefused> {
         Ok(FetchPlan {
             log: self.log.reader(),
             fetch: *fetch,
-            seen,
+            seen: self.seen().ok_or(LeaderRefusal::NotLeader)?,
             upto,
             diverging,
         })
@@ -105,7 +138,7 @@ impl<P, F: Clone> Replica<P, F> {
     }
 
     /// Rule 63: where a reader whose last record is of `last_fetched_epoch` has to go back to.
-    fn diverging(&self, fetch: &Fetch) -> Result<Option<EpochEnd>, FetchRefused> {
+    pub(super) fn diverging(&self, fetch: &Fetch) -> Result<Option<EpochEnd>, FetchRefused> {
         let Some(last_fetched_epoch) = fetch.last_fetched_epoch else {
             return Ok(None);
         };
@@ -117,20 +150,26 @@ impl<P, F: Clone> Replica<P, F> {
         Ok(strayed.then_some(end))
     }
 
-    fn seen(&self, leader_epoch: LeaderEpoch) -> Seen {
-        Seen {
+    /// The state of now; `None` for who neither leads nor follows.
+    fn seen(&self) -> Option<Seen> {
+        let leader_epoch = match &self.role {
+            Role::Leader(leading) => leading.leader_epoch,
+            Role::Follower(following) => following.leader_epoch,
+            Role::Idle | Role::Offline => return None,
+        };
+        Some(Seen {
             leader_epoch,
             high_watermark: self.high_watermark,
             last_stable_offset: self.last_stable_offset(),
             log_start_offset: self.log.log_start_offset(),
             log_end_offset: self.log.log_end_offset(),
-        }
+        })
     }
 
     /// Watches for anything that would change an answer, until `wanted` bytes have been told of. `None` when something
     /// has changed since that answer: the caller has to read again.
     pub fn watch(&mut self, seen: &Seen, isolation: Isolation, wanted: u64, token: F) -> Option<WatchId> {
-        let now = self.seen(self.leader_epoch()?);
+        let now = self.seen()?;
         let mut comparable = *seen;
         if isolation != Isolation::LogEnd {
             // Records that are not committed yet change no answer to a consumer.

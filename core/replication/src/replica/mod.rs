@@ -1,20 +1,37 @@
-//! One replica of a partition: its log, whether it leads, how far its records are committed, and who waits for that.
+//! One replica of a partition: its log, whether it leads or follows, how far its records are committed, and who waits for
+//! that.
 
 mod append;
+mod deletion;
 mod fetch;
+mod followers;
+mod following;
+mod in_sync;
+mod invariants;
+mod lag;
+mod leading;
 mod offsets;
 mod upkeep;
 mod watermark;
 
-use model::{LeaderEpoch, Offset};
+use model::{BrokerId, LeaderEpoch, Offset};
 use storage::Log;
 
 pub use append::{Accepted, Acks};
-pub use fetch::{Fetch, FetchPlan, Fetched, Isolation, Seen};
+pub use deletion::Deleted;
+pub use fetch::{Fetch, FetchPlan, Fetched, Isolation, Seen, Source};
+pub use followers::{FollowerFetch, ReadReplica, ToldEnd};
+pub use following::{FollowerPosition, Following, LeadersMarks};
+pub use in_sync::{AskAgain, ProposalAnswer};
+pub use invariants::Breach;
+pub use lag::lag_look_interval_ms;
+pub use leading::{InSyncProposal, Leadership, Member};
 pub use offsets::{FoundOffset, OffsetPlan, OffsetQuery};
+pub use upkeep::CutLoss;
 
 use super::error::LeaderRefusal;
 use super::waits::{ProduceOutcome, ProduceWaits, Watches, Woken};
+use leading::{Leading, Recovery};
 use watermark::AppendedBytes;
 
 /// When a record counts as stored by a replica.
@@ -26,31 +43,13 @@ pub enum Durability {
     PageCache,
 }
 
-/// What the metadata log says about a partition that this broker leads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Leadership {
-    /// The epoch of the leadership.
-    pub leader_epoch: LeaderEpoch,
-    /// The version of the partition's state.
-    pub partition_epoch: i32,
-    /// The number of replicas.
-    pub replicas: usize,
-    /// The number of those in sync.
-    pub in_sync: usize,
-}
-
-#[derive(Debug)]
-struct Leading {
-    at: Leadership,
-    /// The end of the log when the epoch began.
-    epoch_start: Offset,
-}
-
 #[derive(Debug)]
 enum Role {
     /// Leads, and serves clients.
     Leader(Leading),
-    /// Does not lead.
+    /// Fetches from a leader, and may be read by consumers.
+    Follower(Following),
+    /// Nobody leads, or it is not known yet who does.
     Idle,
     /// Its disk has failed: serves nothing until the broker starts anew (rule 107).
     Offline,
@@ -62,72 +61,97 @@ pub struct Replica<P, F> {
     log: Log,
     role: Role,
     durability: Durability,
-    /// `min.insync.replicas`, before it is capped by the number of replicas.
-    min_in_sync: usize,
+    /// The newest epoch that the log had when it was opened: another process wrote in it.
+    found_epoch: Option<LeaderEpoch>,
     /// The newest partition epoch acted on (rule 41).
     partition_epoch: i32,
+    breach: Option<Breach>,
     high_watermark: Offset,
     bytes: AppendedBytes,
     produces: ProduceWaits<P>,
+    /// Who has deleted records here, and waits for the followers.
+    deletions: ProduceWaits<P>,
     watches: Watches<F>,
 }
 
 impl<P, F: Clone> Replica<P, F> {
-    /// A replica that does not lead yet. The watermark is the one written down last, moved into the log (rule 34).
-    pub fn new(
-        log: Log,
-        durability: Durability,
-        min_in_sync: usize,
-        high_watermark: Offset,
-    ) -> Replica<P, F> {
+    /// A replica that neither leads nor follows yet. The watermark is the one written down last, moved into the log (rule
+    /// 34).
+    pub fn new(log: Log, durability: Durability, high_watermark: Offset) -> Replica<P, F> {
         let high_watermark = high_watermark
             .min(log.log_end_offset())
             .max(log.log_start_offset());
         Replica {
             role: Role::Idle,
             durability,
-            min_in_sync,
+            found_epoch: log.latest_epoch(),
             partition_epoch: -1,
+            breach: None,
             high_watermark,
             bytes: AppendedBytes::default(),
             produces: ProduceWaits::new(),
+            deletions: ProduceWaits::new(),
             watches: Watches::new(),
             log,
         }
     }
 
-    /// Leads from now on, or goes on leading with another in-sync set. A state older than one acted on before is ignored
-    /// (rule 41).
-    pub fn lead(&mut self, leadership: Leadership, woken: &mut Vec<Woken<P, F>>) {
-        if leadership.partition_epoch < self.partition_epoch || matches!(self.role, Role::Offline) {
+    /// Leads from now on, or goes on leading with another in-sync set or minimum. A state older than one acted on before is
+    /// ignored (rule 41).
+    pub fn lead(&mut self, leadership: &Leadership, woken: &mut Vec<Woken<P, F>>) {
+        let Some(is_newer) = self.takes_state(leadership.partition_epoch) else {
             return;
-        }
-        self.partition_epoch = leadership.partition_epoch;
+        };
         match &mut self.role {
-            Role::Leader(leading) if leading.at.leader_epoch == leadership.leader_epoch => {
-                leading.at = leadership
+            Role::Leader(leading) if leading.leader_epoch == leadership.leader_epoch => {
+                if is_newer {
+                    leading.forget_proposal();
+                }
+                leading.update(leadership);
             }
             _ => {
                 self.break_waits(ProduceOutcome::NotLeader, woken);
+                if let Some(found) = self.found_epoch.filter(|found| *found >= leadership.leader_epoch) {
+                    let epoch = leadership.leader_epoch;
+                    return self.breached(Breach::EpochAgain { epoch, found }, woken);
+                }
                 self.log.begin_epoch(leadership.leader_epoch);
-                let epoch_start = self.log.log_end_offset();
-                self.role = Role::Leader(Leading {
-                    at: leadership,
-                    epoch_start,
-                });
+                let start = match self.log.config().planted.joins_before_epoch {
+                    true => self.log.log_start_offset(),
+                    false => self.log.log_end_offset(),
+                };
+                self.role = Role::Leader(Leading::new(leadership, start));
+                self.recover();
             }
         }
         self.advance(woken);
+        self.release_deletions(woken);
     }
 
-    /// Leads no longer; everybody who waits is told.
-    pub fn resign(&mut self, partition_epoch: i32, woken: &mut Vec<Woken<P, F>>) {
-        if partition_epoch < self.partition_epoch || matches!(self.role, Role::Offline) {
-            return;
+    /// Follows from now on. In another epoch its log is compared anew, be the leader the same (KAFKA-7164).
+    pub fn follow(&mut self, following: Following, partition_epoch: i32, woken: &mut Vec<Woken<P, F>>) {
+        if self.takes_state(partition_epoch).is_some() && self.following() != Some(following) {
+            self.role = Role::Follower(following);
+            self.break_waits(ProduceOutcome::NotLeader, woken);
         }
+    }
+
+    /// Neither leads nor follows: there is no leader. Everybody who waits is told.
+    pub fn resign(&mut self, partition_epoch: i32, woken: &mut Vec<Woken<P, F>>) {
+        if self.takes_state(partition_epoch).is_some() {
+            self.role = Role::Idle;
+            self.break_waits(ProduceOutcome::NotLeader, woken);
+        }
+    }
+
+    /// Whether a state of the partition may be acted on, and then whether it is newer than the last.
+    fn takes_state(&mut self, partition_epoch: i32) -> Option<bool> {
+        if partition_epoch < self.partition_epoch || matches!(self.role, Role::Offline) {
+            return None;
+        }
+        let is_newer = partition_epoch > self.partition_epoch;
         self.partition_epoch = partition_epoch;
-        self.role = Role::Idle;
-        self.break_waits(ProduceOutcome::NotLeader, woken);
+        Some(is_newer)
     }
 
     /// The disk has failed: nothing is served any more (rule 107).
@@ -138,7 +162,7 @@ impl<P, F: Clone> Replica<P, F> {
     }
 
     fn break_waits(&mut self, outcome: ProduceOutcome, woken: &mut Vec<Woken<P, F>>) {
-        while let Some(token) = self.produces.pop() {
+        while let Some(token) = self.produces.pop().or_else(|| self.deletions.pop()) {
             woken.push(Woken::Produce { token, outcome });
         }
         self.watches.break_all(woken);
@@ -148,20 +172,43 @@ impl<P, F: Clone> Replica<P, F> {
     fn leading(&self, asked: Option<LeaderEpoch>) -> Result<&Leading, LeaderRefusal> {
         let leading = match &self.role {
             Role::Leader(leading) => leading,
-            Role::Idle => return Err(LeaderRefusal::NotLeader),
+            Role::Idle | Role::Follower(_) => return Err(LeaderRefusal::NotLeader),
             Role::Offline => return Err(LeaderRefusal::Offline),
         };
-        let current = leading.at.leader_epoch;
-        match asked {
-            Some(asked) if asked < current => Err(LeaderRefusal::Fenced { asked, current }),
-            Some(asked) if asked > current => Err(LeaderRefusal::Unknown { asked, current }),
-            _ => Ok(leading),
+        check_epoch(asked, leading.leader_epoch)?;
+        match leading.recovery {
+            Recovery::ToSync => Err(LeaderRefusal::Recovering),
+            Recovery::ToTell | Recovery::Done => Ok(leading),
+        }
+    }
+
+    /// Whether it leads after an unclean election and answers nobody before its log is durable: others would compare
+    /// themselves with what a power cut takes. To be synced at once, whatever the topic's durability.
+    pub fn is_recovering(&self) -> bool {
+        matches!(&self.role, Role::Leader(leading) if leading.recovery == Recovery::ToSync)
+    }
+
+    /// Ends the wait for a durable log once there is one.
+    fn recover(&mut self) {
+        if let Role::Leader(leading) = &mut self.role
+            && leading.recovery == Recovery::ToSync
+            && self.log.synced_offset() >= leading.epoch_start
+        {
+            leading.recovery = Recovery::ToTell;
         }
     }
 
     /// Whether it leads.
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
+    }
+
+    /// How many replicas are in sync by the metadata; 0 for who does not lead.
+    pub fn in_sync_count(&self) -> usize {
+        match &self.role {
+            Role::Leader(leading) => leading.in_sync,
+            _ => 0,
+        }
     }
 
     /// Whether its disk has failed.
@@ -171,12 +218,30 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// The epoch it leads in.
     pub fn leader_epoch(&self) -> Option<LeaderEpoch> {
-        self.leading(None).ok().map(|leading| leading.at.leader_epoch)
+        match &self.role {
+            Role::Leader(leading) => Some(leading.leader_epoch),
+            _ => None,
+        }
+    }
+
+    /// Who leads, itself or another, and in which epoch.
+    pub fn known_leader(&self) -> Option<(BrokerId, LeaderEpoch)> {
+        match &self.role {
+            Role::Leader(leading) => Some((leading.leader.id, leading.leader_epoch)),
+            Role::Follower(following) => Some((following.leader, following.leader_epoch)),
+            Role::Idle | Role::Offline => None,
+        }
     }
 
     /// The offset below which records are committed.
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
+    }
+
+    /// The watermark as it may be written down: a follower out of sync knows of committed records before it has them
+    /// durably, and after a power cut its log would seem to have lost them (rule 106).
+    pub fn high_watermark_to_note(&self) -> Offset {
+        self.high_watermark.min(self.counted_end())
     }
 
     /// The offset below which no transaction is open (rule 37).
@@ -198,6 +263,15 @@ impl<P, F: Clone> Replica<P, F> {
     /// How many produces and fetches wait here.
     pub fn waiting(&self) -> (usize, usize) {
         (self.produces.len(), self.watches.len())
+    }
+}
+
+/// Rule 61.
+fn check_epoch(asked: Option<LeaderEpoch>, current: LeaderEpoch) -> Result<(), LeaderRefusal> {
+    match asked {
+        Some(asked) if asked < current => Err(LeaderRefusal::Fenced { asked, current }),
+        Some(asked) if asked > current => Err(LeaderRefusal::Unknown { asked, current }),
+        _ => Ok(()),
     }
 }
 

@@ -121,7 +121,7 @@ impl<P, F: Clone> Replica<P, F> {
             query,
             readable,
             is_behind: isolation != Isolation::LogEnd && self.high_watermark < leading.epoch_start,
-            leader_epoch: leading.at.leader_epoch,
+            leader_epoch: leading.leader_epoch,
         })
     }
 

@@ -4,13 +4,18 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition, Uuid};
+use model::{BrokerId, ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 use storage::{FirstBatch, Log, LogConfig, LogPlace, Origin, SimDisk};
 use wire::records::{Batch, BatchBuilder, ControlRecordType, EndTransactionMarker, Producer, batches};
 
-use super::super::error::{AppendRefused, CutRefused, FetchRefused, LeaderRefusal, OffsetsRefused};
+use super::super::error::{
+    AppendRefused, CutRefused, FetchRefused, FollowRefused, LeaderRefusal, OffsetsRefused,
+};
 use super::super::waits::{Notice, ProduceOutcome, Woken};
 use super::*;
+
+mod replicated;
+mod stage;
 
 type TestReplica = Replica<&'static str, &'static str>;
 type Wakes = Vec<Woken<&'static str, &'static str>>;
@@ -37,19 +42,14 @@ fn new_log(disk: &SimDisk, config: LogConfig) -> Log {
 }
 
 fn leadership(leader_epoch: i32) -> Leadership {
-    Leadership {
-        leader_epoch: LeaderEpoch(leader_epoch),
-        partition_epoch: leader_epoch,
-        replicas: 1,
-        in_sync: 1,
-    }
+    Leadership::alone(BrokerId(1), LeaderEpoch(leader_epoch), leader_epoch)
 }
 
 impl World {
     /// A leader in epoch 0.
     fn new(durability: Durability) -> World {
         let disk = SimDisk::new(1);
-        let replica = Replica::new(new_log(&disk, LogConfig::default()), durability, 1, Offset::ZERO);
+        let replica = Replica::new(new_log(&disk, LogConfig::default()), durability, Offset::ZERO);
         let mut world = World {
             disk,
             replica,
@@ -60,7 +60,7 @@ impl World {
     }
 
     fn lead(&mut self, leadership: Leadership) {
-        self.replica.lead(leadership, &mut self.woken);
+        self.replica.lead(&leadership, &mut self.woken);
     }
 
     fn append(&mut self, batch: &Bytes, acks: Acks) -> Result<Accepted, AppendRefused> {
@@ -166,6 +166,7 @@ fn fetch(offset: i64, isolation: Isolation) -> Fetch {
         max_bytes: 1 << 20,
         first_batch: FirstBatch::Whole,
         isolation,
+        source: Source::Leader,
         current_leader_epoch: None,
         last_fetched_epoch: None,
     }
@@ -216,11 +217,9 @@ fn a_change_of_durability_holds_at_once_and_never_moves_the_watermark_back() {
     world.add(&[NOW]);
     world
         .replica
-        .set_commit_rules(Durability::PageCache, 1, &mut world.woken);
+        .set_durability(Durability::PageCache, &mut world.woken);
     assert_eq!(world.replica.high_watermark(), Offset(1));
-    world
-        .replica
-        .set_commit_rules(Durability::Fsync, 1, &mut world.woken);
+    world.replica.set_durability(Durability::Fsync, &mut world.woken);
     world.add(&[NOW]);
     assert_eq!(world.replica.high_watermark(), Offset(1));
 }
@@ -267,7 +266,6 @@ fn rule_34_the_watermark_written_down_is_moved_into_the_log() {
     let replica: TestReplica = Replica::new(
         new_log(&disk, LogConfig::default()),
         Durability::Fsync,
-        1,
         Offset(99),
     );
     assert_eq!(replica.high_watermark(), Offset(0));
@@ -276,12 +274,17 @@ fn rule_34_the_watermark_written_down_is_moved_into_the_log() {
 #[test]
 fn rules_36_and_54_with_too_few_in_sync_nothing_is_committed_and_acks_all_is_refused() {
     let mut world = World::new(Durability::PageCache);
-    world
-        .replica
-        .set_commit_rules(Durability::PageCache, 2, &mut world.woken);
+    let out_of_sync = |id| Member {
+        id: BrokerId(id),
+        broker_epoch: None,
+        in_sync: false,
+        is_active: true,
+    };
+    let mut leadership = leadership(1);
+    leadership.members.extend([2, 3].map(out_of_sync));
     world.lead(Leadership {
-        replicas: 3,
-        ..leadership(1)
+        min_in_sync: 2,
+        ..leadership
     });
     let sent = batch(BatchBuilder::new(), &[NOW]);
     let refused = world.append(&sent, Acks::All).unwrap_err();
@@ -307,9 +310,10 @@ fn rules_36_and_54_with_too_few_in_sync_nothing_is_committed_and_acks_all_is_ref
 #[test]
 fn the_needed_replicas_are_never_more_than_there_are() {
     let mut world = World::new(Durability::PageCache);
-    world
-        .replica
-        .set_commit_rules(Durability::PageCache, 2, &mut world.woken);
+    world.lead(Leadership {
+        min_in_sync: 2,
+        ..leadership(0)
+    });
     assert!(
         world.add(&[NOW]).committed,
         "one replica is all there is (KIP-966)"
@@ -770,10 +774,9 @@ fn rule_58_a_watching_fetch_ends_with_the_leadership_and_hears_of_a_new_start() 
         ..LogConfig::default()
     };
     let disk = SimDisk::new(1);
-    let mut replica: TestReplica =
-        Replica::new(new_log(&disk, config), Durability::PageCache, 1, Offset::ZERO);
+    let mut replica: TestReplica = Replica::new(new_log(&disk, config), Durability::PageCache, Offset::ZERO);
     let mut woken = Vec::new();
-    replica.lead(leadership(0), &mut woken);
+    replica.lead(&leadership(0), &mut woken);
     for _ in 0..3 {
         let sent = batch(BatchBuilder::new(), &[NOW]);
         replica
@@ -815,7 +818,7 @@ fn what_recovery_found_is_committed_once_it_is_synced() {
         shutdown: storage::Shutdown::Unclean,
     };
     let (log, _) = Log::open(place(&world.disk), checkpoint, Arc::default(), NOW).unwrap();
-    world.replica = Replica::new(log, Durability::Fsync, 1, Offset::ZERO);
+    world.replica = Replica::new(log, Durability::Fsync, Offset::ZERO);
     world.lead(leadership(1));
     assert_eq!(
         (
@@ -837,7 +840,7 @@ fn cut(world: &mut World, offset: i64) -> Result<(), CutRefused> {
     let dir = storage::LogDir::open(Arc::new(world.disk.clone()), std::path::Path::new("/data")).unwrap();
     let announced = world.replica.announce_cut(Offset(offset))?;
     let ticket = dir.begin_cut(None, || Ok(announced))?.unwrap();
-    world.replica.truncate(ticket, NOW, &mut world.woken)
+    world.replica.truncate(ticket, NOW, &mut world.woken).map(drop)
 }
 
 #[test]

@@ -5,12 +5,27 @@ use std::io;
 use std::sync::Arc;
 
 use model::Offset;
-use storage::{AnnouncedCut, CutTicket, DeletedSegments, LogConfig};
+use storage::{AnnouncedCut, CutTicket, DeletedSegments, LogConfig, LogToClean, StagedResumePoint};
 
 use super::super::error::CutRefused;
 use super::super::waits::Woken;
 use super::watermark::AppendedBytes;
 use super::{Replica, Role};
+
+/// A cut below the watermark: records that were committed are gone from this replica (rule 74).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CutLoss {
+    /// Up to here they were committed.
+    pub committed: Offset,
+    /// From here on they are gone.
+    pub end: Offset,
+}
+
+impl CutLoss {
+    fn of(committed: Offset, end: Offset) -> Option<CutLoss> {
+        (end < committed).then_some(CutLoss { committed, end })
+    }
+}
 
 impl<P, F: Clone> Replica<P, F> {
     /// Retention (rule 122): takes old segments out of the log; readers who watch are told of the new start. Returns
@@ -30,6 +45,31 @@ impl<P, F: Clone> Replica<P, F> {
         self.log.take_deleted(now_ms)
     }
 
+    /// What a cleaner needs of the log; see [`storage::Log::to_clean`].
+    pub fn to_clean(&self) -> Option<LogToClean> {
+        self.log.to_clean(self.last_stable_offset())
+    }
+
+    /// See [`storage::Log::take_cleaned`].
+    pub fn take_cleaned(&mut self) {
+        self.log.take_cleaned();
+    }
+
+    /// See [`storage::Log::take_resume_point`].
+    pub fn take_resume_point(&mut self) {
+        self.log.take_resume_point();
+    }
+
+    /// See [`storage::Log::staged_resume_point`].
+    pub fn staged_resume_point(&mut self) -> Option<StagedResumePoint> {
+        self.log.staged_resume_point()
+    }
+
+    /// See [`storage::Log::seal_suspect`].
+    pub fn seal_suspect(&mut self, base_offset: Offset, now_ms: i64) -> io::Result<()> {
+        self.log.seal_suspect(base_offset, now_ms)
+    }
+
     /// Forgets producers that were idle too long.
     pub fn expire_producers(&mut self, now_ms: i64) {
         self.log.expire_producers(now_ms);
@@ -47,26 +87,49 @@ impl<P, F: Clone> Replica<P, F> {
     }
 
     /// Cuts the log where another leader's has gone another way, and the watermark with it (rule 73). Whoever reads is told.
+    /// Yields what was committed and is gone: to be told loudly.
     pub fn truncate(
         &mut self,
         ticket: CutTicket<'_>,
         now_ms: i64,
         woken: &mut Vec<Woken<P, F>>,
+    ) -> Result<Option<CutLoss>, CutRefused> {
+        self.check_cuttable()?;
+        let (offset, known) = (ticket.offset(), self.high_watermark);
+        let cut = self.log.truncate(ticket, now_ms);
+        self.was_cut(woken);
+        cut?;
+        self.check_cut(offset.max(self.log.log_start_offset()), woken);
+        Ok(CutLoss::of(known, self.log.log_end_offset()))
+    }
+
+    /// Removes everything: the leader's log begins behind the end of this one (rule 70). It begins anew where the leader's
+    /// does. The ticket is for a cut at the start of the log.
+    pub fn restart_at(
+        &mut self,
+        ticket: CutTicket<'_>,
+        offset: Offset,
+        now_ms: i64,
+        woken: &mut Vec<Woken<P, F>>,
     ) -> Result<(), CutRefused> {
         self.check_cuttable()?;
-        let cut = self.log.truncate(ticket, now_ms);
+        let restarted = self.log.restart_at(ticket, offset, now_ms);
+        self.was_cut(woken);
+        Ok(restarted?)
+    }
+
+    fn was_cut(&mut self, woken: &mut Vec<Woken<P, F>>) {
         let (start, end) = (self.log.log_start_offset(), self.log.log_end_offset());
         self.high_watermark = self.high_watermark.min(end).max(start);
         self.bytes = AppendedBytes::default();
         self.watches.break_all(woken);
-        Ok(cut?)
     }
 
     /// What a leader has appended is its to keep.
     fn check_cuttable(&self) -> Result<(), CutRefused> {
         match self.role {
             Role::Leader(_) => Err(CutRefused::Leads),
-            Role::Idle => Ok(()),
+            Role::Idle | Role::Follower(_) => Ok(()),
             Role::Offline => Err(CutRefused::Offline),
         }
     }

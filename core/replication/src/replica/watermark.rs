@@ -1,4 +1,5 @@
-//! The watermark of a leader that is its own quorum, and what becomes readable when it moves.
+//! The watermark, and what becomes readable when it moves: a leader's by what the replicas in sync have, a follower's by the
+//! leader's word.
 
 use std::collections::VecDeque;
 
@@ -7,7 +8,8 @@ use storage::{Tail, Unsynced};
 
 use super::super::waits::{ProduceOutcome, Woken};
 use super::fetch::Isolation;
-use super::{Durability, Leading, Replica, Role};
+use super::invariants::Breach;
+use super::{Durability, Replica, Role};
 
 /// How many bytes were appended up to which offset, for the appends that the watermark has not passed yet.
 #[derive(Debug, Default)]
@@ -35,67 +37,66 @@ impl AppendedBytes {
     }
 }
 
-impl Leading {
-    /// The replicas that must be in sync: `min.insync.replicas`, but not more than there are (KIP-966, rule 36).
-    pub(super) fn needed(&self, min_in_sync: usize) -> usize {
-        min_in_sync.min(self.at.replicas)
-    }
-}
-
 impl<P, F: Clone> Replica<P, F> {
     /// What was handed out by [`storage::Log::dirty`] is durable now.
     pub fn synced(&mut self, unsynced: &Unsynced, woken: &mut Vec<Woken<P, F>>) {
         self.log.mark_synced(unsynced);
+        self.recover();
         self.advance(woken);
     }
 
     /// A tail that was handed out by [`storage::Log::dirty`] is durable in a journal now.
     pub fn journaled(&mut self, tail: &Tail, woken: &mut Vec<Woken<P, F>>) {
         self.log.mark_journaled(tail);
+        self.recover();
         self.advance(woken);
     }
 
-    /// Another `durability` or `min.insync.replicas` from now on. The watermark never moves back.
-    pub fn set_commit_rules(
-        &mut self,
-        durability: Durability,
-        min_in_sync: usize,
-        woken: &mut Vec<Woken<P, F>>,
-    ) {
+    /// Another `durability` from now on. The watermark never moves back.
+    pub fn set_durability(&mut self, durability: Durability, woken: &mut Vec<Woken<P, F>>) {
         self.durability = durability;
-        self.min_in_sync = min_in_sync;
         self.advance(woken);
     }
 
-    /// Rules 33 to 36 and 44: the watermark is raised to what every replica in sync has stored, which here is this one;
-    /// and only while enough are in sync.
+    /// Rules 33 to 36 and 44: the watermark is raised to what every replica in sync has stored, and only while enough are in
+    /// sync.
     pub(super) fn advance(&mut self, woken: &mut Vec<Woken<P, F>>) {
         let Role::Leader(leading) = &self.role else { return };
-        if leading.at.in_sync < leading.needed(self.min_in_sync) {
+        let Some(committed) = leading.committed_end(self.counted_end()) else {
+            return;
+        };
+        if committed <= self.high_watermark {
             return;
         }
-        let stored = match self.durability {
-            Durability::Fsync => self.log.synced_offset(),
-            Durability::PageCache => self.log.log_end_offset(),
-        };
-        if stored <= self.high_watermark {
+        if let Some(told) = leading.least_told().filter(|told| *told < committed) {
+            return self.breached(Breach::NotOnAll { to: committed, told }, woken);
+        }
+        self.raise_watermark(committed, woken);
+    }
+
+    /// Moves the watermark up, and tells whoever waits for that.
+    pub(super) fn raise_watermark(&mut self, to: Offset, woken: &mut Vec<Woken<P, F>>) {
+        if to <= self.high_watermark {
             return;
         }
         let stable_before = self.last_stable_offset();
-        self.high_watermark = stored;
-        self.log.high_watermark_moved(stored);
-        let stable_moved = self.last_stable_offset() > stable_before;
+        self.high_watermark = to;
+        self.log.high_watermark_moved(to);
+        let stable = self.last_stable_offset();
+        let stable_moved = stable > stable_before;
         self.release_produces(woken);
         // What recovery found was not counted when it was appended: something became readable all the same.
-        let bytes = self.bytes.commit(stored).max(1);
+        let bytes = self.bytes.commit(to).max(1);
         self.watches.notify(
             |isolation| match isolation {
-                Isolation::LogEnd => None,
+                // Followers hear of it with the next answer, which this alone is no reason for (KAFKA-9952).
+                Isolation::LogEnd => Some(0),
                 Isolation::ReadUncommitted => Some(bytes),
                 Isolation::ReadCommitted => Some(if stable_moved { bytes } else { 0 }),
             },
             woken,
         );
+        self.check_marks(stable, woken);
     }
 
     fn release_produces(&mut self, woken: &mut Vec<Woken<P, F>>) {

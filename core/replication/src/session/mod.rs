@@ -101,6 +101,10 @@ pub struct PartitionFetch {
     pub current_leader_epoch: Option<LeaderEpoch>,
     /// The epoch of the last record it has.
     pub last_fetched_epoch: Option<LeaderEpoch>,
+    /// Where a follower's log begins.
+    pub log_start_offset: Offset,
+    /// Up to where a follower's log is durable, if it says so.
+    pub durable_end_offset: Option<Offset>,
 }
 
 /// A partition's place in a fetch.

@@ -8,6 +8,8 @@ fn fetch(offset: i64) -> PartitionFetch {
         max_bytes: 1_000,
         current_leader_epoch: None,
         last_fetched_epoch: None,
+        log_start_offset: Offset(-1),
+        durable_end_offset: None,
     }
 }
 

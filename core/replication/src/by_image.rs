@@ -1,0 +1,65 @@
+//! What an image of the metadata says that a broker's replica is to be.
+
+use metadata::Image;
+use metadata::image::{ConfigKind, LeaderRecovery, Partition};
+use model::BrokerId;
+
+use super::replica::{Following, Leadership, Member};
+
+/// The setting of a topic, and by the same name of all brokers.
+const MIN_IN_SYNC: &str = "min.insync.replicas";
+
+/// What a replica is to be, all of it from one image.
+#[derive(Debug)]
+pub enum RoleByImage {
+    /// It leads.
+    Leads(Leadership),
+    /// It follows.
+    Follows(Following),
+    /// There is no leader.
+    Waits,
+}
+
+impl RoleByImage {
+    /// The role of `broker` in a partition of `topic` that it has a replica of.
+    pub fn of(image: &Image, topic: &str, partition: &Partition, broker: BrokerId) -> RoleByImage {
+        match partition.leader {
+            None => RoleByImage::Waits,
+            Some(leader) if leader == broker => {
+                RoleByImage::Leads(leadership(image, topic, partition, broker))
+            }
+            Some(leader) => RoleByImage::Follows(Following {
+                leader,
+                leader_epoch: partition.leader_epoch,
+            }),
+        }
+    }
+}
+
+fn leadership(image: &Image, topic: &str, partition: &Partition, leader: BrokerId) -> Leadership {
+    let member = |id: &BrokerId| {
+        let registered = image.cluster.broker(*id);
+        Member {
+            id: *id,
+            broker_epoch: registered.map(|broker| broker.epoch),
+            in_sync: partition.isr.contains(id),
+            is_active: registered.is_some_and(|broker| broker.is_active()),
+        }
+    };
+    Leadership {
+        leader,
+        leader_epoch: partition.leader_epoch,
+        partition_epoch: partition.partition_epoch,
+        members: partition.replicas.iter().map(member).collect(),
+        min_in_sync: min_in_sync(image, topic),
+        is_recovering: partition.leader_recovery == LeaderRecovery::Recovering,
+    }
+}
+
+/// `min.insync.replicas` as the metadata log has it, for the topic or for all brokers. No broker's own file counts: two
+/// opinions about it lose records (KAFKA-16540).
+fn min_in_sync(image: &Image, topic: &str) -> usize {
+    let of_topic = image.configs.topic(topic).get(MIN_IN_SYNC);
+    let given = of_topic.or_else(|| image.configs.of(ConfigKind::BROKER, "").get(MIN_IN_SYNC));
+    given.and_then(|given| given.trim().parse().ok()).unwrap_or(1)
+}

@@ -1,0 +1,186 @@
+//! A replica that follows: where it asks from, what it appends, where it has to cut, how far it may be read.
+//!
+//! Fetching is somebody else's; here is what the answers mean. The order of a new epoch is: ask, cut where the leader's log
+//! has gone another way, ask again, and append once the logs agree.
+
+use bytes::Bytes;
+use model::{BrokerId, LeaderEpoch, Offset};
+use storage::{AppendError, Appended, EpochEnd};
+use wire::records::batches;
+
+use super::super::error::FollowRefused;
+use super::super::waits::Woken;
+use super::invariants::Breach;
+use super::{Durability, Replica, Role};
+
+/// Whom a replica follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Following {
+    /// The leader's broker.
+    pub leader: BrokerId,
+    /// Its epoch.
+    pub leader_epoch: LeaderEpoch,
+}
+
+/// What a follower says of its log when it fetches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FollowerPosition {
+    /// Whom it follows.
+    pub following: Following,
+    /// The end of its log: where it asks from.
+    pub log_end_offset: Offset,
+    /// The epoch of its last record; `None` where it has none.
+    pub last_epoch: Option<LeaderEpoch>,
+    /// Up to where its log counts: what is durable, unless the topic is content with the page cache.
+    pub counted_end: Offset,
+    /// The epoch of the last record that counts.
+    pub last_counted_epoch: Option<LeaderEpoch>,
+    /// The start of its log.
+    pub log_start_offset: Offset,
+    /// Up to where it knows records to be committed.
+    pub high_watermark: Offset,
+}
+
+impl FollowerPosition {
+    /// Whom a fetch from here asks, and from where.
+    pub fn asked(&self) -> (Following, Offset) {
+        (self.following, self.log_end_offset)
+    }
+}
+
+/// What a leader says beside the records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeadersMarks {
+    /// The leader's watermark.
+    pub high_watermark: Offset,
+    /// The start of its log.
+    pub log_start_offset: Offset,
+}
+
+impl<P, F: Clone> Replica<P, F> {
+    /// Whom it follows, if it does.
+    pub fn following(&self) -> Option<Following> {
+        match &self.role {
+            Role::Follower(following) => Some(*following),
+            _ => None,
+        }
+    }
+
+    /// What to say in the next fetch; `None` for who does not follow.
+    pub fn follower_position(&self) -> Option<FollowerPosition> {
+        let following = self.following()?;
+        let (end, counted) = (self.log.log_end_offset(), self.counted_end());
+        Some(FollowerPosition {
+            following,
+            log_end_offset: end,
+            last_epoch: self.epoch_before(end),
+            counted_end: counted,
+            last_counted_epoch: self.epoch_before(counted),
+            log_start_offset: self.log.log_start_offset(),
+            high_watermark: self.high_watermark,
+        })
+    }
+
+    /// Up to where its own log counts for the watermark (rule 44).
+    pub(super) fn counted_end(&self) -> Offset {
+        match self.durability {
+            Durability::Fsync => self.log.synced_offset(),
+            Durability::PageCache => self.log.log_end_offset(),
+        }
+    }
+
+    fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
+        self.log.epoch_of(Offset(offset.0.saturating_sub(1)))
+    }
+
+    /// Whether an epoch is noted that begins at the end of the log: this replica led in it and wrote nothing. It is in nobody's
+    /// way until records of an older epoch come, which are refused until it is cut.
+    pub(super) fn has_empty_epoch(&self) -> bool {
+        self.log.latest_epoch() != self.epoch_before(self.log.log_end_offset())
+    }
+
+    /// Where a log that has strayed is to be cut (rule 69): where the epoch ends that both know, by whose account that is
+    /// earlier. The next fetch finds out whether that was enough.
+    pub fn diverges_at(&self, leaders: EpochEnd) -> Offset {
+        let own = self.log.end_offset_for_epoch(leaders.leader_epoch);
+        let end = self.log.log_end_offset();
+        own.map_or(end, |own| own.end_offset)
+            .min(leaders.end_offset)
+            .min(end)
+    }
+
+    /// Whether it still follows whom it has asked, and ends where it has asked from (rule 68). Otherwise the answer must change
+    /// nothing, neither by an append nor by a cut.
+    pub fn is_as_asked(&self, (following, asked_from): (Following, Offset)) -> bool {
+        self.following() == Some(following) && self.log.log_end_offset() == asked_from
+    }
+
+    /// Appends what a leader sent in answer to a fetch from an offset (rules 18, 68, 71), and takes over
+    /// its marks.
+    pub fn append_fetched(
+        &mut self,
+        asked: (Following, Offset),
+        records: &Bytes,
+        marks: LeadersMarks,
+        now_ms: i64,
+        woken: &mut Vec<Woken<P, F>>,
+    ) -> Result<Option<Appended>, FollowRefused> {
+        if !self.is_as_asked(asked) {
+            return Err(FollowRefused::Overtaken);
+        }
+        let appended = match records.is_empty() {
+            true => None,
+            false => match self.append_as_follower(records, now_ms) {
+                Err(FollowRefused::Breach(breach)) => {
+                    self.breached(breach, woken);
+                    return Err(FollowRefused::Breach(breach));
+                }
+                appended => Some(appended?),
+            },
+        };
+        if let Some(appended) = &appended {
+            self.bytes.append(self.log.log_end_offset(), appended.bytes);
+        }
+        self.raise_watermark(marks.high_watermark.min(self.log.log_end_offset()), woken);
+        let start = marks.log_start_offset.min(self.high_watermark);
+        if self.log.set_log_start_offset(start) {
+            self.watches.notify(|_| Some(0), woken);
+        }
+        self.check_marks(self.last_stable_offset(), woken);
+        Ok(appended)
+    }
+
+    fn append_as_follower(&mut self, records: &Bytes, now_ms: i64) -> Result<Appended, FollowRefused> {
+        let mut newest = self.epoch_before(self.log.log_end_offset());
+        let mut empty = self.log.latest_epoch().filter(|_| self.has_empty_epoch());
+        for batch in batches(records).map_while(Result::ok) {
+            let epoch = Some(batch.header().leader_epoch).filter(|epoch| epoch.0 >= 0);
+            if let Some(noted) = empty.take()
+                && epoch < Some(noted)
+                && epoch >= newest
+            {
+                let found = epoch.unwrap_or(LeaderEpoch::NONE);
+                return Err(FollowRefused::EmptyEpoch { found, noted });
+            }
+            if epoch < newest {
+                return Err(FollowRefused::Breach(Breach::OlderEpoch {
+                    found: epoch.unwrap_or(LeaderEpoch::NONE),
+                    newest: newest.unwrap_or(LeaderEpoch::NONE),
+                }));
+            }
+            newest = epoch;
+        }
+        match self.log.append_as_follower(records, now_ms) {
+            Err(AppendError::Offline) => Err(FollowRefused::Offline),
+            Err(AppendError::OffsetOrder {
+                found,
+                log_end_offset,
+            }) if log_end_offset == self.log.log_start_offset()
+                && (Offset::ZERO..log_end_offset).contains(&found) =>
+            {
+                Err(FollowRefused::InsideOfBatch(found))
+            }
+            appended => Ok(appended?),
+        }
+    }
+}
