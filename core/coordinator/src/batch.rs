@@ -1,17 +1,21 @@
 //! Writes as record batches, and record batches replayed.
 
 use bytes::Bytes;
-use wire::records::{Batch, BatchBuilder, BuildError, ControlRecordType, DecompressionLimit, RecordError};
+use wire::EncodeError;
+use wire::records::{
+    Batch, BatchBuilder, BuildError, ControlRecordType, DecompressionLimit, Producer, RecordError,
+};
 
-use crate::record::{DecodeRecordError, Record};
-use crate::shard::{GroupShard, Marker};
+use crate::record::{DecodeRecordError, Record, RecordBytes};
+use crate::shard::{GroupShard, Marker, Write};
+use crate::transaction::ProducerIdentity;
 
 /// Why records do not become a batch.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeBatchError {
     /// A field that is too long for the format.
     #[error(transparent)]
-    Record(#[from] wire::EncodeError),
+    Record(#[from] EncodeError),
     /// The batch would be too large for the format.
     #[error(transparent)]
     Batch(#[from] BuildError),
@@ -22,9 +26,40 @@ pub type Passed = (i64, DecodeRecordError);
 
 /// Records as one batch, to be appended as it is.
 pub fn encode_batch(records: &[Record], wall_ms: i64) -> Result<Bytes, EncodeBatchError> {
+    encode_records(records.iter().map(Record::encode), None, wall_ms)
+}
+
+/// A write of a group's shard as one batch: in a transaction, or the marker that ends one, where it says so.
+pub fn encode_write(write: &Write, wall_ms: i64) -> Result<Bytes, EncodeBatchError> {
+    if let (Some(producer), Some(marker)) = (write.in_transaction, write.marker) {
+        return Ok(BatchBuilder::end_transaction(marker, producer.id, producer.epoch, wall_ms)?.build()?);
+    }
+    encode_records(
+        write.records.iter().map(Record::encode),
+        write.in_transaction,
+        wall_ms,
+    )
+}
+
+pub(crate) fn encode_records(
+    records: impl Iterator<Item = Result<RecordBytes, EncodeError>>,
+    in_transaction: Option<ProducerIdentity>,
+    wall_ms: i64,
+) -> Result<Bytes, EncodeBatchError> {
     let mut batch = BatchBuilder::new();
+    if let Some(ProducerIdentity { id, epoch }) = in_transaction {
+        // Coordinators count no sequences.
+        let base_sequence = -1;
+        batch = batch
+            .with_producer(Producer {
+                id,
+                epoch,
+                base_sequence,
+            })
+            .transactional();
+    }
     for record in records {
-        let (key, value) = record.encode()?;
+        let (key, value) = record?;
         batch.append(wall_ms, Some(&key), value.as_deref(), &[])?;
     }
     Ok(batch.build()?)

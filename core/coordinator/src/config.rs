@@ -1,7 +1,25 @@
 //! What an operator can set about groups. The names and defaults of the keys stand in `model::config`.
 
+use std::sync::Arc;
+
+use crate::catalog::{Catalog, NoTopics};
+use crate::consumer::Assignor;
+
+/// Which way a group with members may change its protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MigrationPolicy {
+    /// Neither.
+    Disabled,
+    /// From classic to consumer.
+    Upgrade,
+    /// From consumer to classic.
+    Downgrade,
+    /// Both.
+    Bidirectional,
+}
+
 /// The limits and time-outs of groups and offsets.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct GroupConfig {
     /// `group.min.session.timeout.ms`.
     pub min_session_timeout_ms: i32,
@@ -18,6 +36,9 @@ pub struct GroupConfig {
     pub max_group_bytes: usize,
     /// The same of all groups of the node.
     pub max_node_bytes: usize,
+    /// What all offsets of the node may take before those of further partitions are refused. Those that are there may grow
+    /// by half of that.
+    pub max_node_offset_bytes: usize,
     /// `offset.metadata.max.bytes`; like Kafka, counted in UTF-16 units.
     pub max_offset_metadata_units: usize,
     /// `offsets.retention.minutes`, in milliseconds.
@@ -26,11 +47,25 @@ pub struct GroupConfig {
     pub offsets_retention_check_interval_ms: i64,
     /// `offsets.commit.timeout.ms`: how long a write may stay uncommitted before its answer is an error.
     pub commit_timeout_ms: i32,
+    /// `group.consumer.max.size`, at most [`GroupConfig::MAX_CONSUMER_MEMBERS`] unless the operator says otherwise.
+    pub max_consumer_members: usize,
+    /// `group.consumer.assignors`.
+    pub assignors: Vec<Assignor>,
+    /// `group.consumer.migration.policy`.
+    pub migration: MigrationPolicy,
+    /// Topics, and the settings that change while a node runs.
+    pub catalog: Arc<dyn Catalog>,
 }
 
 impl GroupConfig {
     /// Members of one group unless `group.max.size` is set (bad input, row 45).
     pub const MAX_MEMBERS: usize = 5_000;
+    /// Members of one consumer group unless `group.consumer.max.size` is set.
+    pub const MAX_CONSUMER_MEMBERS: usize = 20_000;
+    /// What one member of a consumer group may say: some 20,000 names. Each change of it is written whole.
+    pub const MAX_MEMBER_BYTES: usize = 2 << 20;
+    /// Different regular expressions in one consumer group.
+    pub const MAX_PATTERNS: usize = 256;
     /// Bytes of any other name in a group's record.
     pub const MAX_NAME_BYTES: usize = i16::MAX as usize;
     /// Bytes of a group's name.
@@ -47,10 +82,15 @@ impl Default for GroupConfig {
             max_members: GroupConfig::MAX_MEMBERS,
             max_group_bytes: 64 * 1024 * 1024,
             max_node_bytes: 512 * 1024 * 1024,
+            max_node_offset_bytes: 1024 * 1024 * 1024,
             max_offset_metadata_units: 4_096,
             offsets_retention_ms: 10_080 * 60_000,
             offsets_retention_check_interval_ms: 600_000,
             commit_timeout_ms: 5_000,
+            max_consumer_members: GroupConfig::MAX_CONSUMER_MEMBERS,
+            assignors: Assignor::ALL.into(),
+            migration: MigrationPolicy::Bidirectional,
+            catalog: Arc::new(NoTopics),
         }
     }
 }

@@ -24,6 +24,12 @@ pub enum GroupError {
     /// The group, or what all groups of the node hold, is as large as allowed.
     #[error("the group is full")]
     GroupFull,
+    /// The offsets of this node take as much as they may.
+    #[error(
+        "committed offsets hold all the memory they may, and new ones are refused: delete groups that \
+         are not used, lower offsets.retention.minutes, or add brokers"
+    )]
+    OffsetsFull,
     /// Another member now goes by the same `group.instance.id` (KIP-345).
     #[error("another member joined with the same group.instance.id")]
     FencedInstance,
@@ -33,15 +39,59 @@ pub enum GroupError {
     /// The members are joining again.
     #[error("the group is rebalancing")]
     RebalanceInProgress,
+    /// Members are in it, or may be.
+    #[error("the group has members: stop them first")]
+    NonEmptyGroup,
     /// There is no such group.
     #[error("no such group")]
     GroupNotFound,
+    /// The group of that name is of another kind.
+    #[error("the group is no consumer group")]
+    NoConsumerGroup,
+    /// A classic group cannot become a consumer group while it has members.
+    #[error("the classic group stays one, because {0}")]
+    NoUpgrade(#[from] NoUpgrade),
+    /// A heartbeat of an epoch that the member is not at.
+    #[error("the member is at another epoch: it must give up its partitions and join again")]
+    FencedMemberEpoch,
+    /// A commit or a fetch of such an epoch.
+    #[error("the member is at another epoch: its next heartbeat tells which")]
+    StaleMemberEpoch,
+    /// A static member whose predecessor has neither left nor expired.
+    #[error("another member has this group.instance.id: stop it, or wait for its session to end")]
+    UnreleasedInstance,
+    /// A commit in a version that could not be told [`GroupError::StaleMemberEpoch`].
+    #[error("members of the consumer protocol commit with OffsetCommit 9 or later")]
+    CommitTooOld,
     /// This shard gave up its partition.
     #[error("this broker is no longer the coordinator")]
     NotCoordinator,
     /// What the request decided could not be made durable.
     #[error("the decision was not written: {0}")]
     Write(#[from] WriteError),
+}
+
+/// Why a classic group with members stays one. Apache Kafka's tests know these words.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoUpgrade {
+    /// `group.consumer.migration.policy`.
+    #[error("online upgrade is disabled")]
+    Disabled,
+    /// Its members are no consumers.
+    #[error("the group does not use the consumer embedded protocol")]
+    OtherProtocol,
+    /// What they say cannot be read.
+    #[error("the embedded consumer protocol is malformed")]
+    Malformed,
+    /// Assignments carry more than partitions.
+    #[error(
+        "an unsupported custom assignor is in use. Please refer to the documentation or switch to a \
+         default assignor before re-attempting the upgrade"
+    )]
+    CustomAssignor,
+    /// More than a consumer group may hold.
+    #[error("the group size exceeds the consumer group maximum size")]
+    TooLarge,
 }
 
 /// Why records did not get into the log, or not in time.
@@ -59,6 +109,12 @@ pub enum WriteError {
     /// The records do not fit into one batch.
     #[error("larger than max.message.bytes of the offsets topic")]
     TooLarge,
+    /// The log knows a newer epoch of their producer.
+    #[error("a newer producer has written")]
+    ProducerFenced,
+    /// The log has a marker of a newer coordinator of their transaction.
+    #[error("a newer transaction coordinator has written")]
+    CoordinatorFenced,
     /// The log directory failed.
     #[error("the log directory failed")]
     Storage,

@@ -16,6 +16,7 @@ use wire::internal::offsets::{
 use wire::internal::{from_key_bytes, from_versioned_bytes, key_type, to_key_bytes, to_versioned_bytes};
 use wire::{DecodeError, EncodeError, Keyed, Message, Reader, Str};
 
+use crate::consumer::{self, ConsumerFact};
 use crate::ledger::{ForeignFact, GroupType};
 
 const GROUP_METADATA_VERSION: i16 = 3;
@@ -98,6 +99,13 @@ pub enum Record {
         /// The offset.
         commit: Option<OffsetCommit>,
     },
+    /// Something of a consumer group.
+    Consumer {
+        /// The group.
+        group: Arc<str>,
+        /// What is said of it.
+        fact: ConsumerFact,
+    },
     /// Something of a group of another protocol: known by its key, and by as much of its value as its state needs.
     Foreign {
         /// The group.
@@ -134,6 +142,10 @@ pub enum DecodeRecordError {
 pub type RecordBytes = (Bytes, Option<Bytes>);
 
 impl Record {
+    pub(crate) fn is_of_consumers(&self) -> bool {
+        matches!(self, Record::Consumer { .. })
+    }
+
     /// The record as it is written into the log.
     pub fn encode(&self) -> Result<RecordBytes, EncodeError> {
         match self {
@@ -160,6 +172,7 @@ impl Record {
                     commit.as_ref().map(encode_offset).transpose()?,
                 ))
             }
+            Record::Consumer { group, fact } => consumer::record::encode(group, fact),
             // This crate only ever removes such records.
             Record::Foreign { key, .. } => Ok((key.clone(), None)),
         }
@@ -194,16 +207,17 @@ impl Record {
                     metadata,
                 })
             }
-            kind => decode_foreign(kind, key, value),
+            kind => consumer::record::decode(kind, key, value)?
+                .map_or_else(|| decode_foreign(kind, key, value), Ok),
         }
     }
 }
 
-fn text(text: &Arc<str>) -> Str {
+pub(crate) fn text(text: &Arc<str>) -> Str {
     Str::from(&**text)
 }
 
-fn shared(text: &Str) -> Arc<str> {
+pub(crate) fn shared(text: &Str) -> Arc<str> {
     Arc::from(&**text)
 }
 
@@ -301,7 +315,7 @@ fn decode_group(kind: i16, value: &Bytes) -> Result<GroupMetadata, DecodeRecordE
 }
 
 /// Reads a value of a version that is known.
-fn versioned<M: Message>(kind: i16, value: &Bytes) -> Result<M, DecodeRecordError> {
+pub(crate) fn versioned<M: Message>(kind: i16, value: &Bytes) -> Result<M, DecodeRecordError> {
     let version = Reader::new(value.clone()).read_i16()?;
     if M::form(version).is_none() {
         return Err(DecodeRecordError::Unknown { kind, version });
@@ -313,7 +327,6 @@ fn versioned<M: Message>(kind: i16, value: &Bytes) -> Result<M, DecodeRecordErro
 /// begins with the group's name, and every such value with the numbers that the group's state depends on.
 fn decode_foreign(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
     let group_type = match kind {
-        3..=8 | 16 => GroupType::Consumer,
         10..=15 => GroupType::Share,
         17..=23 => GroupType::Streams,
         _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
@@ -336,10 +349,10 @@ fn decode_fact(kind: i16, value: &Bytes) -> Result<ForeignFact, DecodeRecordErro
         return Err(DecodeRecordError::Unknown { kind, version });
     }
     Ok(match kind {
-        3 | 11 | 17 => ForeignFact::GroupEpoch(reader.read_i32()?),
-        6 | 12 | 20 => ForeignFact::TargetEpoch(reader.read_i32()?),
-        5 | 10 | 19 => ForeignFact::Member,
-        8 | 14 | 22 => {
+        11 | 17 => ForeignFact::GroupEpoch(reader.read_i32()?),
+        12 | 20 => ForeignFact::TargetEpoch(reader.read_i32()?),
+        10 | 19 => ForeignFact::Member,
+        14 | 22 => {
             let epoch = reader.read_i32()?;
             let _previous_epoch = reader.read_i32()?;
             let settled = reader.read_i8()? == 0;

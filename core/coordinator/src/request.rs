@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::Uuid;
+use model::{TopicPartition, Uuid};
 
+use crate::consumer::Membership;
 use crate::error::GroupError;
 use crate::ledger::GroupType;
 
@@ -203,6 +204,8 @@ pub struct CommitOffsets {
     pub member: Arc<str>,
     /// Its `group.instance.id`.
     pub instance: Option<Arc<str>>,
+    /// Whether the client can be told that its epoch is stale (KIP-848).
+    pub knows_member_epochs: bool,
     /// A retention of its own, from old clients.
     pub retention_ms: Option<i64>,
     /// What to keep.
@@ -239,8 +242,8 @@ pub struct TopicToFetch {
 pub struct FetchOffsets {
     /// The group.
     pub group: Arc<str>,
-    /// The member that asks, where the client says so. Only groups of other protocols look at it.
-    pub member: Option<Arc<str>>,
+    /// The member that asks and its epoch, where the client says so. Classic groups do not look at it.
+    pub member: Option<(Arc<str>, i32)>,
     /// The partitions; `None` for all that have offsets.
     pub topics: Option<Vec<TopicToFetch>>,
     /// Which offsets will do.
@@ -285,6 +288,20 @@ pub struct FetchedTopic {
     pub partitions: Vec<FetchedOffset>,
 }
 
+/// An administrator has a group forget offsets.
+#[derive(Clone, Debug)]
+pub struct DeleteOffsets {
+    /// The group.
+    pub group: Arc<str>,
+    /// Topics, and their partitions.
+    pub topics: Vec<(Arc<str>, Vec<i32>)>,
+}
+
+/// Members of the group read this topic, or may.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the group is subscribed to this topic")]
+pub struct SubscribedTopic;
+
 /// Which groups to list. Empty lists let all pass.
 #[derive(Clone, Debug, Default)]
 pub struct GroupFilter {
@@ -305,6 +322,17 @@ pub struct ListedGroup {
     pub state: &'static str,
     /// The kind of group.
     pub group_type: GroupType,
+}
+
+/// How far a group is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupStanding {
+    /// The group.
+    pub group: Arc<str>,
+    /// How many are in it.
+    pub members: usize,
+    /// The offsets it has committed.
+    pub offsets: Vec<(TopicPartition, i64)>,
 }
 
 /// A member as described.
@@ -342,12 +370,40 @@ pub struct DescribedGroup {
 pub enum Answer {
     /// To [`JoinGroup`].
     Join(Result<Joined, JoinRefused>),
+    /// To [`ConsumerHeartbeat`](crate::ConsumerHeartbeat).
+    Membership(Result<Membership, GroupError>),
     /// To [`SyncGroup`].
     Sync(Result<Synced, GroupError>),
     /// To [`LeaveGroup`]: one entry a member, in order.
     Leave(Result<Vec<LeftMember>, GroupError>),
     /// To [`CommitOffsets`]: one entry an offset, in order.
     Commit(Result<Vec<Result<(), MetadataTooLarge>>, GroupError>),
+    /// To [`GroupShard::mark`](crate::GroupShard::mark).
+    Marked(Result<(), GroupError>),
     /// To [`FetchOffsets`].
     Fetch(Result<Vec<FetchedTopic>, GroupError>),
+    /// To [`GroupShard::delete`](crate::GroupShard::delete).
+    Delete(Result<(), GroupError>),
+    /// To [`DeleteOffsets`]: one entry a topic, in order.
+    DeleteOffsets(Result<Vec<Result<(), SubscribedTopic>>, GroupError>),
+}
+
+impl Answer {
+    /// What is said instead when what it stands on was not written.
+    pub(crate) fn refused(&self, error: GroupError) -> Answer {
+        match self {
+            Answer::DeleteOffsets(_) => Answer::DeleteOffsets(Err(error)),
+            Answer::Delete(_) => Answer::Delete(Err(error)),
+            Answer::Membership(_) => Answer::Membership(Err(error)),
+            Answer::Join(_) => Answer::Join(Err(JoinRefused {
+                error,
+                member: Arc::default(),
+            })),
+            Answer::Sync(_) => Answer::Sync(Err(error)),
+            Answer::Leave(_) => Answer::Leave(Err(error)),
+            Answer::Commit(_) => Answer::Commit(Err(error)),
+            Answer::Marked(_) => Answer::Marked(Err(error)),
+            Answer::Fetch(_) => Answer::Fetch(Err(error)),
+        }
+    }
 }

@@ -26,19 +26,25 @@ impl<T> Group<T> {
     }
 
     /// Whether somebody may commit offsets. Of a member it is a sign of life.
-    pub(crate) fn judge_commit(&mut self, now: Now, request: &CommitOffsets) -> Result<(), GroupError> {
+    pub(crate) fn judge_commit(
+        &mut self,
+        now: Now,
+        request: &CommitOffsets,
+        in_transaction: bool,
+    ) -> Result<(), GroupError> {
         let empty = matches!(self.phase, Phase::Empty);
         if request.generation < 0 && empty {
             return Ok(());
         }
         if request.generation < 0 && request.member.is_empty() && request.instance.is_none() {
-            return Err(GroupError::UnknownMember);
+            // A producer of an older client does not say whose offsets it commits.
+            return in_transaction.then_some(()).ok_or(GroupError::UnknownMember);
         }
         self.identify(&request.member, request.instance.as_deref())?;
         if request.generation != self.generation {
             return Err(GroupError::IllegalGeneration);
         }
-        if matches!(self.phase, Phase::CompletingRebalance(_)) {
+        if matches!(self.phase, Phase::CompletingRebalance(_)) && !in_transaction {
             return Err(GroupError::RebalanceInProgress);
         }
         self.expect(&request.member, now);

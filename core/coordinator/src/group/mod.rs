@@ -23,13 +23,14 @@ pub(crate) use join::Replaced;
 use roster::{Member, Offer, Roster};
 pub(crate) use sync::Assigned;
 
+use crate::consumer::{ClassicOffer, Subscriber};
 use crate::record::{GroupMember, GroupMetadata};
 use crate::request::{DescribedGroup, DescribedMember, Protocol};
 use crate::shard::Context;
 use crate::time::Now;
 
 /// The type of protocol whose subscriptions Kafka's consumers write.
-const CONSUMER: &str = "consumer";
+pub(crate) const CONSUMER: &str = "consumer";
 
 /// Where the group is in its rebalance.
 #[derive(Debug)]
@@ -158,6 +159,11 @@ impl<T> Group<T> {
         matches!(self.phase, Phase::Empty) && self.pending.is_empty()
     }
 
+    /// Whoever was told to come back with an id comes as a stranger now.
+    pub(crate) fn forget_pending(&mut self) {
+        self.pending.clear();
+    }
+
     /// The log has forgotten the group. Where nobody is in, it begins anew.
     pub(crate) fn forget_generation(&mut self) {
         if matches!(self.phase, Phase::Empty) {
@@ -179,11 +185,16 @@ impl<T> Group<T> {
         self.roster.identify(member, instance)
     }
 
-    /// The topics the members of a stable consumer group subscribe to; `None` where the group is no such group or a
-    /// subscription cannot be read.
+    /// Whether its members say what they read in the way of Kafka's consumers.
+    pub(crate) fn is_of_consumers(&self) -> bool {
+        self.protocol_type.as_deref() == Some(CONSUMER)
+    }
+
+    /// The topics the members of a consumer group subscribe to; `None` where the group is no such group, has not agreed on
+    /// a protocol yet, or a subscription cannot be read.
     pub(crate) fn subscribed_topics(&self) -> Option<BTreeSet<Arc<str>>> {
         let protocol = self.protocol.as_ref()?;
-        if self.protocol_type.as_deref() != Some(CONSUMER) || !matches!(self.phase, Phase::Stable(_)) {
+        if !self.is_of_consumers() {
             return None;
         }
         let mut topics = BTreeSet::new();
@@ -216,6 +227,25 @@ impl<T> Group<T> {
             members: members.collect(),
             protocol: protocol.unwrap_or_default(),
         }
+    }
+
+    /// The members as a consumer group would have them, but for what their offers say; each with its assignment.
+    pub(crate) fn subscribers(&self) -> impl Iterator<Item = (&Arc<str>, Subscriber, &Bytes)> {
+        self.roster.iter().map(|(id, member)| {
+            let offer = member.offer();
+            let subscriber = Subscriber {
+                instance: member.instance.clone(),
+                client_id: offer.client_id,
+                client_host: offer.client_host,
+                rebalance_timeout_ms: offer.rebalance_timeout_ms,
+                classic: Some(ClassicOffer {
+                    session_timeout_ms: offer.session_timeout_ms,
+                    protocols: offer.protocols,
+                }),
+                ..Subscriber::default()
+            };
+            (id, subscriber, &member.assignment)
+        })
     }
 
     /// The record of the present generation, with these assignments.

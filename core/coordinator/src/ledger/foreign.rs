@@ -114,7 +114,7 @@ impl ForeignGroup {
         self.facts.keys()
     }
 
-    /// The state's name. A consumer group assigns until its target is of its own epoch, then reconciles until every
+    /// The state's name. A streams group assigns until its target is of its own epoch, then reconciles until every
     /// member has settled at that epoch.
     pub(crate) fn state(&self) -> &'static str {
         if self.is_empty() {

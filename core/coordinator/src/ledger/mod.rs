@@ -11,6 +11,7 @@ pub(crate) use foreign::ForeignGroup;
 pub use foreign::{ForeignFact, GroupType};
 pub(crate) use offsets::{CommittedOffset, RetentionFrom};
 
+use crate::consumer::Facts;
 use crate::record::{GroupMetadata, Record};
 use crate::shard::Marker;
 
@@ -19,6 +20,8 @@ use crate::shard::Marker;
 pub(crate) struct LedgerGroup {
     /// The classic group of that name.
     pub(crate) classic: Option<GroupMetadata>,
+    /// The consumer group of that name.
+    pub(crate) consumer: Option<Box<Facts>>,
     /// The group of another protocol of that name.
     pub(crate) foreign: Option<ForeignGroup>,
     /// Topic to partition to offset.
@@ -36,11 +39,32 @@ pub(crate) struct Ledger {
     groups: BTreeMap<Arc<str>, LedgerGroup>,
     /// Producer to the offsets that its open transaction wrote.
     pending: BTreeMap<i64, BTreeMap<OffsetPlace, CommittedOffset>>,
+    /// The weight of all offsets, those of open transactions too.
+    offset_bytes: usize,
+}
+
+/// About what an offset takes in memory.
+fn weight(offset: &CommittedOffset) -> usize {
+    160 + offset.commit.metadata.len()
+}
+
+/// The same of a group's map for one topic, however few offsets it has.
+fn topic_weight((group, topic, _): &OffsetPlace) -> usize {
+    1_536 + group.len() + topic.len()
+}
+
+/// An offset of an open transaction may have maps of its own.
+fn pending_weight(place: &OffsetPlace, offset: &CommittedOffset) -> usize {
+    topic_weight(place) + weight(offset)
 }
 
 impl LedgerGroup {
     fn is_vacant(&self) -> bool {
-        self.classic.is_none() && self.foreign.is_none() && self.offsets.is_empty() && self.open.is_empty()
+        self.classic.is_none()
+            && self.consumer.is_none()
+            && self.foreign.is_none()
+            && self.offsets.is_empty()
+            && self.open.is_empty()
     }
 
     /// Whether an open transaction may set the partition's offset.
@@ -56,6 +80,11 @@ impl LedgerGroup {
 }
 
 impl Ledger {
+    /// About what all offsets take in memory.
+    pub(crate) fn offset_bytes(&self) -> usize {
+        self.offset_bytes
+    }
+
     /// The groups by name.
     pub(crate) fn groups(&self) -> &BTreeMap<Arc<str>, LedgerGroup> {
         &self.groups
@@ -76,6 +105,10 @@ impl Ledger {
     pub(crate) fn apply(&mut self, offset: i64, producer: Option<i64>, record: Record) {
         match record {
             Record::Group { group, metadata } => self.entry(group, |entry| entry.classic = metadata),
+            Record::Consumer { group, fact } => self.entry(group, |entry| {
+                entry.consumer.get_or_insert_default().apply(fact);
+                entry.consumer.take_if(|facts| facts.is_vacant());
+            }),
             Record::Foreign {
                 group,
                 group_type,
@@ -118,6 +151,7 @@ impl Ledger {
     /// Ends the transaction of a producer: its offsets take effect, or are forgotten.
     pub(crate) fn apply_marker(&mut self, producer: i64, marker: Marker) {
         for (place, offset) in self.pending.remove(&producer).unwrap_or_default() {
+            self.offset_bytes -= pending_weight(&place, &offset);
             self.release(producer, &place);
             if marker == Marker::Commit {
                 self.put_if_newer(place, offset);
@@ -133,10 +167,18 @@ impl Ledger {
         }
     }
 
-    fn put(&mut self, (group, topic, partition): OffsetPlace, offset: CommittedOffset) {
-        self.entry(group, |entry| {
-            entry.offsets.entry(topic).or_default().insert(partition, offset);
-        });
+    fn put(&mut self, place: OffsetPlace, offset: CommittedOffset) {
+        let of_topic = topic_weight(&place);
+        let (group, topic, partition) = place;
+        let partitions = self
+            .groups
+            .entry(group)
+            .or_default()
+            .offsets
+            .entry(topic)
+            .or_default();
+        self.offset_bytes += weight(&offset) + if partitions.is_empty() { of_topic } else { 0 };
+        self.offset_bytes -= partitions.insert(partition, offset).as_ref().map_or(0, weight);
     }
 
     /// An offset committed after the transaction's record, but before its marker, is the newer one.
@@ -152,8 +194,14 @@ impl Ledger {
     }
 
     fn hold(&mut self, producer: i64, place: OffsetPlace, offset: CommittedOffset) {
-        let (group, topic, partition) = place.clone();
-        self.pending.entry(producer).or_default().insert(place, offset);
+        self.offset_bytes += pending_weight(&place, &offset);
+        let before = self
+            .pending
+            .entry(producer)
+            .or_default()
+            .insert(place.clone(), offset);
+        self.offset_bytes -= before.map_or(0, |before| pending_weight(&place, &before));
+        let (group, topic, partition) = place;
         self.entry(group, |entry| {
             entry.open.entry((topic, partition)).or_default().insert(producer);
         });
@@ -174,12 +222,14 @@ impl Ledger {
     /// A tombstone also forgets what open transactions wrote before it.
     fn remove(&mut self, place: OffsetPlace) {
         let (group, topic, partition) = &place;
+        let mut freed = 0;
         let mut producers = BTreeSet::new();
         self.entry(Arc::clone(group), |entry| {
             if let Some(partitions) = entry.offsets.get_mut(topic) {
-                partitions.remove(partition);
+                freed += partitions.remove(partition).as_ref().map_or(0, weight);
                 if partitions.is_empty() {
                     entry.offsets.remove(topic);
+                    freed += topic_weight(&place);
                 }
             }
             producers = entry
@@ -187,9 +237,11 @@ impl Ledger {
                 .remove(&(Arc::clone(topic), *partition))
                 .unwrap_or_default();
         });
+        self.offset_bytes -= freed;
         for producer in producers {
             if let Some(offsets) = self.pending.get_mut(&producer) {
-                offsets.remove(&place);
+                let gone = offsets.remove(&place);
+                self.offset_bytes -= gone.map_or(0, |gone| pending_weight(&place, &gone));
                 if offsets.is_empty() {
                     self.pending.remove(&producer);
                 }

@@ -47,7 +47,15 @@ impl<T> GroupShard<T> {
             if self.flights.concern(id) {
                 continue;
             }
-            if let Some(retention) = retention(entry, self.room.get(id)) {
+            let retention = match self.consumers.get(id) {
+                Some(group) => group.subscribed_topics().map(|subscribed| Retention {
+                    from: RetentionFrom::Commit,
+                    subscribed,
+                    empty: group.members() == 0,
+                }),
+                None => retention(entry, self.room.get(id)),
+            };
+            if let Some(retention) = retention {
                 let tombstones = self.expired(now, id, entry, &retention);
                 forget(id, tombstones, decision);
             }
@@ -76,6 +84,9 @@ impl<T> GroupShard<T> {
                     group: Arc::clone(id),
                     metadata: None,
                 });
+            }
+            if let Some(group) = self.consumers.get(id) {
+                tombstones.extend(group.tombstones());
             }
             if let Some(foreign) = &entry.foreign {
                 tombstones.extend(foreign_tombstones(id, foreign));
@@ -183,6 +194,9 @@ fn retention<T>(entry: &LedgerGroup, present: Option<&Group<T>>) -> Option<Reten
     if let Some(group) = present
         && !matches!(group.phase, Phase::Empty)
     {
+        let Phase::Stable(_) = group.phase else {
+            return None;
+        };
         let subscribed = group.subscribed_topics()?;
         return Some(Retention {
             from: RetentionFrom::Commit,
@@ -221,7 +235,7 @@ fn place_of(record: &Record) -> Option<OffsetPlace> {
     }
 }
 
-fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> Record {
+pub(super) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> Record {
     Record::Offset {
         group: Arc::clone(group),
         topic: Arc::clone(topic),
@@ -241,14 +255,20 @@ pub(super) fn foreign_tombstones(group: &Arc<str>, foreign: &ForeignGroup) -> Ve
     foreign.keys().map(tombstone).collect()
 }
 
-fn forget<T>(group: &Arc<str>, mut tombstones: Vec<Record>, decision: &mut Decision<T>) {
-    while !tombstones.is_empty() {
-        let rest = tombstones.split_off(tombstones.len().min(TOMBSTONES_A_BATCH));
-        let records = std::mem::replace(&mut tombstones, rest);
-        decision.writes.push(Proposal {
+fn forget<T>(group: &Arc<str>, tombstones: Vec<Record>, decision: &mut Decision<T>) {
+    decision
+        .writes
+        .extend(in_batches(tombstones).map(|records| Proposal {
             records,
             group: Arc::clone(group),
             completion: Completion::Forgotten,
-        });
-    }
+        }));
+}
+
+/// Tombstones as they fit into batches, in order.
+pub(super) fn in_batches(mut tombstones: Vec<Record>) -> impl Iterator<Item = Vec<Record>> {
+    std::iter::from_fn(move || {
+        let rest = tombstones.split_off(tombstones.len().min(TOMBSTONES_A_BATCH));
+        Some(std::mem::replace(&mut tombstones, rest)).filter(|batch| !batch.is_empty())
+    })
 }

@@ -4,10 +4,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use wire::records::EndTransactionMarker;
+
 use super::step::{Completion, Proposal, Write};
 use crate::error::{GroupError, WriteError};
 use crate::record::Record;
 use crate::request::{Answer, FetchOffsets};
+use crate::transaction::ProducerIdentity;
 
 /// One write.
 #[derive(Debug)]
@@ -15,6 +18,8 @@ struct Flight<T> {
     id: u64,
     group: Arc<str>,
     records: Arc<Vec<Record>>,
+    in_transaction: Option<ProducerIdentity>,
+    marker: Option<EndTransactionMarker>,
     /// Where the records begin; `None` until the log has them.
     first_offset: Option<i64>,
     /// `None` once the answer was given: too late, with an error. The records take effect all the same.
@@ -26,6 +31,10 @@ struct Flight<T> {
 pub(super) struct Arrival<T> {
     pub(super) group: Arc<str>,
     pub(super) records: Vec<(i64, Record)>,
+    /// Whose transaction they belong to.
+    pub(super) in_transaction: Option<ProducerIdentity>,
+    /// What ends it.
+    pub(super) marker: Option<EndTransactionMarker>,
     pub(super) completion: Option<Completion<T>>,
 }
 
@@ -69,15 +78,23 @@ impl<T> Flights<T> {
         self.next_id += 1;
         *self.groups.entry(Arc::clone(&proposal.group)).or_default() += 1;
         let records = Arc::new(proposal.records);
+        let (in_transaction, marker) = proposal.completion.transaction();
         self.flights.push_back(Flight {
             id,
             group: proposal.group,
             records: Arc::clone(&records),
+            in_transaction,
+            marker,
             first_offset: None,
             completion: Some(proposal.completion),
             deadline,
         });
-        Write { id, records }
+        Write {
+            records,
+            in_transaction,
+            marker,
+            id,
+        }
     }
 
     /// The log has a write.
@@ -89,14 +106,31 @@ impl<T> Flights<T> {
 
     /// The log did not take a write: it never was.
     pub(super) fn failed(&mut self, write: &Write) -> Option<(Arc<str>, Option<Completion<T>>)> {
-        let place = self.find(write)?;
+        self.take(self.find(write)?)
+    }
+
+    /// Takes back the next write of a group that the log does not have yet.
+    pub(super) fn withdraw(&mut self, group: &str) -> Option<(Arc<str>, Option<Completion<T>>)> {
+        let is_next = |flight: &Flight<T>| flight.first_offset.is_none() && *flight.group == *group;
+        self.take(self.flights.iter().position(is_next)?)
+    }
+
+    /// What follows the last write under way that changes a consumer group; `Some(None)` where that was given up.
+    pub(super) fn last_of_consumers(&mut self, group: &str) -> Option<Option<&mut Completion<T>>> {
+        self.groups.get(group)?;
+        let changes =
+            |it: &&mut Flight<T>| *it.group == *group && it.records.iter().any(Record::is_of_consumers);
+        Some(self.flights.iter_mut().rfind(changes)?.completion.as_mut())
+    }
+
+    fn take(&mut self, place: usize) -> Option<(Arc<str>, Option<Completion<T>>)> {
         let flight = self.flights.remove(place)?;
         self.given_up -= usize::from(place < self.given_up);
         self.landed(&flight.group);
         Some((flight.group, flight.completion))
     }
 
-    fn find(&self, write: &Write) -> Option<usize> {
+    pub(super) fn find(&self, write: &Write) -> Option<usize> {
         self.flights
             .binary_search_by_key(&write.id, |flight| flight.id)
             .ok()
@@ -105,7 +139,8 @@ impl<T> Flights<T> {
     /// The next write below the high watermark.
     pub(super) fn arrive(&mut self, high_watermark: i64) -> Option<Arrival<T>> {
         let end_offset = |flight: &Flight<T>| {
-            let count = i64::try_from(flight.records.len()).unwrap_or(i64::MAX);
+            let records = flight.records.len() + usize::from(flight.marker.is_some());
+            let count = i64::try_from(records).unwrap_or(i64::MAX);
             Some(flight.first_offset?.saturating_add(count))
         };
         let end_offset = self.flights.front().and_then(end_offset)?;
@@ -117,6 +152,8 @@ impl<T> Flights<T> {
         Some(Arrival {
             group: flight.group,
             records: (flight.first_offset.unwrap_or_default()..).zip(records).collect(),
+            in_transaction: flight.in_transaction,
+            marker: flight.marker,
             completion: flight.completion,
         })
     }
@@ -201,7 +238,8 @@ impl<T> Flights<T> {
         let writes = self
             .flights
             .drain(..)
-            .filter_map(|flight| flight.completion?.resign());
+            .filter_map(|flight| flight.completion)
+            .flat_map(Completion::resign);
         let fetches = self.fetches.drain(..);
         let refused = || Answer::Fetch(Err(GroupError::NotCoordinator));
         writes

@@ -3,9 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use model::TopicPartition;
+
 use super::GroupShard;
+use crate::consumer::ConsumerGroup;
+use crate::group::Group;
 use crate::ledger::{GroupType, LedgerGroup};
-use crate::request::{DescribedGroup, GroupFilter, ListedGroup};
+use crate::request::{DescribedGroup, GroupFilter, GroupStanding, ListedGroup};
 
 impl GroupFilter {
     fn lets_pass(&self, group: &ListedGroup) -> bool {
@@ -34,10 +38,38 @@ impl<T> GroupShard<T> {
             };
             groups.insert(id, listed);
         }
+        for (id, group) in self.consumers.iter() {
+            let listed = ListedGroup {
+                group: Arc::clone(id),
+                protocol_type: GroupType::Consumer.protocol_type().into(),
+                state: group.state(),
+                group_type: GroupType::Consumer,
+            };
+            groups.insert(id, listed);
+        }
         groups
             .into_values()
             .filter(|group| filter.lets_pass(group))
             .collect()
+    }
+
+    /// Every group with what it has committed.
+    pub fn standings(&self) -> Vec<GroupStanding> {
+        let standing = |(id, entry): (&Arc<str>, &LedgerGroup)| {
+            let offsets = entry.offsets.iter().flat_map(|(topic, partitions)| {
+                partitions.iter().map(|(partition, kept)| {
+                    let partition = TopicPartition::new(Arc::clone(topic), *partition);
+                    (partition, kept.commit.offset)
+                })
+            });
+            GroupStanding {
+                group: Arc::clone(id),
+                members: self.room.get(id).map_or(0, Group::members)
+                    + self.consumers.get(id).map_or(0, ConsumerGroup::members),
+                offsets: offsets.collect(),
+            }
+        };
+        self.ledger.groups().iter().map(standing).collect()
     }
 
     /// A classic group; `None` where there is none of that name.
@@ -45,7 +77,10 @@ impl<T> GroupShard<T> {
         if let Some(present) = self.room.get(group) {
             return Some(present.describe());
         }
-        let entry = self.ledger.group(group).filter(|entry| entry.foreign.is_none())?;
+        let entry = self
+            .ledger
+            .group(group)
+            .filter(|entry| entry.foreign.is_none() && self.consumers.get(group).is_none())?;
         Some(DescribedGroup {
             state: "Empty",
             protocol_type: protocol_type(entry),

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use super::{Completion, Context, Decision, GroupShard, Proposal, Step, refused_join};
 use crate::config::GroupConfig;
+use crate::consumer::ConsumerGroup;
 use crate::error::GroupError;
 use crate::group::Group;
 use crate::ledger::{GroupType, LedgerGroup};
 use crate::record::{GroupMetadata, Record};
-use crate::request::{Answer, Heartbeat, JoinGroup, LeaveGroup, LeftMember, SyncGroup};
+use crate::request::{Answer, Heartbeat, JoinGroup, JoinRefused, LeaveGroup, LeftMember, SyncGroup};
 use crate::time::Now;
 
 impl<T> GroupShard<T> {
@@ -26,6 +27,25 @@ impl<T> GroupShard<T> {
         request
             .protocols
             .retain(|protocol| names.insert(Arc::clone(&protocol.name)));
+        if self
+            .consumers
+            .get(&request.group)
+            .is_some_and(|group| group.members() > 0)
+        {
+            return self.ask_consumers(now, &request.group, token, |group, context| {
+                Answer::Join(
+                    group
+                        .classic_join(context, &request)
+                        .map_err(|error| JoinRefused {
+                            error,
+                            member: match error {
+                                GroupError::MemberIdRequired => request.new_member.clone(),
+                                _ => Arc::default(),
+                            },
+                        }),
+                )
+            });
+        }
         if self.room.get(&request.group).is_none() {
             return self.join_from_outside(now, request, token);
         }
@@ -37,10 +57,29 @@ impl<T> GroupShard<T> {
         decision
     }
 
+    /// Brings a request of the classic protocol to a consumer group that is known to be there.
+    fn ask_consumers(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        token: T,
+        act: impl FnOnce(&mut ConsumerGroup, &mut Context<'_, T>) -> Answer,
+    ) -> Decision<T> {
+        let mut decision = Decision::new();
+        let answer = self.with_consumers(now, id, &mut decision, act);
+        self.tell(id, token, answer.expect("the group was there"), &mut decision);
+        decision
+    }
+
     fn judge_join(&self, request: &JoinGroup) -> Result<(), GroupError> {
         check_name(&request.group)?;
         let protocols = request.protocols.iter().map(|protocol| &protocol.name);
-        let names = protocols.chain([&request.client_id, &request.new_member, &request.protocol_type]);
+        let names = protocols.chain([
+            &request.client_id,
+            &request.member,
+            &request.new_member,
+            &request.protocol_type,
+        ]);
         let too_long = |name: &Arc<str>| name.len() > GroupConfig::MAX_NAME_BYTES;
         if names.chain(&request.instance).any(too_long) {
             return Err(GroupError::NameTooLong);
@@ -64,11 +103,14 @@ impl<T> GroupShard<T> {
             return refuse_join(token, GroupError::UnknownMember, &request.member);
         }
         let id = Arc::clone(&request.group);
-        let mut group = match entry.and_then(|entry| entry.classic.as_ref()) {
+        let consumers = self.consumers.get(&id);
+        // Members that the ledger has and the room has not went into a consumer group, by a write that is under way.
+        let classic = entry.and_then(|entry| entry.classic.as_ref());
+        let mut group = match classic.filter(|metadata| metadata.members.is_empty()) {
             Some(metadata) => Group::restore(Arc::clone(&id), metadata, now),
             None => Group::new(Arc::clone(&id), now),
         };
-        let founding = founding_records(&id, entry, now);
+        let founding = founding_records(&id, entry, consumers, now);
         let mut decision = Decision::new();
         group.join(
             &mut Context {
@@ -106,6 +148,11 @@ impl<T> GroupShard<T> {
         if let Err(error) = check_name(&request.group) {
             return Decision::answered(token, Answer::Sync(Err(error)));
         }
+        if self.consumers.get(&request.group).is_some() {
+            return self.ask_consumers(now, &request.group, token, |group, context| {
+                Answer::Sync(group.classic_sync(context, &request))
+            });
+        }
         if self.room.get(&request.group).is_none() {
             return Decision::answered(token, Answer::Sync(Err(GroupError::UnknownMember)));
         }
@@ -120,6 +167,13 @@ impl<T> GroupShard<T> {
     /// Decides on a heartbeat.
     pub fn heartbeat(&mut self, now: Now, request: &Heartbeat) -> Result<(), GroupError> {
         check_name(&request.group)?;
+        let of_consumers =
+            self.with_consumers(now, &request.group, &mut Decision::new(), |group, context| {
+                group.classic_heartbeat(context, request)
+            });
+        if let Some(result) = of_consumers {
+            return result;
+        }
         let group = self
             .room
             .get_mut(&request.group)
@@ -137,6 +191,11 @@ impl<T> GroupShard<T> {
     fn decide_leave(&mut self, now: Now, request: LeaveGroup, token: T) -> Decision<T> {
         if let Err(error) = check_name(&request.group) {
             return Decision::answered(token, Answer::Leave(Err(error)));
+        }
+        if self.consumers.get(&request.group).is_some() {
+            return self.ask_consumers(now, &request.group, token, |group, context| {
+                Answer::Leave(Ok(group.remove(context, request.members)))
+            });
         }
         if self.room.get(&request.group).is_none() {
             let unknown = request.members.into_iter().map(|leaving| LeftMember {
@@ -172,7 +231,7 @@ fn refuse_join<T>(token: T, error: GroupError, member: &Arc<str>) -> Decision<T>
 }
 
 /// A group's name has 1 to 1024 bytes (bad input, row 43).
-fn check_name(group: &str) -> Result<(), GroupError> {
+pub(super) fn check_name(group: &str) -> Result<(), GroupError> {
     if group.is_empty() || group.len() > GroupConfig::MAX_GROUP_ID_BYTES {
         return Err(GroupError::InvalidGroupId);
     }
@@ -181,10 +240,17 @@ fn check_name(group: &str) -> Result<(), GroupError> {
 
 /// What makes a group in the log: the end of the deserted group of another protocol, if there was one, and a first,
 /// empty generation.
-fn founding_records(id: &Arc<str>, entry: Option<&LedgerGroup>, now: Now) -> Vec<Record> {
+fn founding_records(
+    id: &Arc<str>,
+    entry: Option<&LedgerGroup>,
+    consumers: Option<&ConsumerGroup>,
+    now: Now,
+) -> Vec<Record> {
     let mut records = Vec::new();
     if let Some(foreign) = entry.and_then(|entry| entry.foreign.as_ref()) {
         records.extend(super::expiry::foreign_tombstones(id, foreign));
+    } else if let Some(consumers) = consumers {
+        records.extend(consumers.tombstones());
     } else if entry.is_some() {
         return records; // Known, if only by its offsets.
     }

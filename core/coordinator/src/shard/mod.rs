@@ -1,24 +1,31 @@
 //! One partition of `__consumer_offsets`: its ledger (what is committed), its room (who is there now), and the writes
 //! between the two.
 
+mod consumers;
 mod expiry;
 mod flight;
 mod listing;
+mod machine;
 mod members;
 mod offsets;
+mod removal;
 mod room;
 mod step;
 
 use std::sync::Arc;
 
+use wire::records::{ControlRecordType, EndTransactionMarker};
+
 use expiry::Doomed;
 use flight::Flights;
+use removal::Removals;
 use room::Room;
-use step::refused_join;
 pub(crate) use step::{Completion, Context, Decision, Proposal};
 pub use step::{GroupEvent, Happening, Step, Write};
+use step::{refuse_all, refused_join};
 
 use crate::config::GroupConfig;
+use crate::consumer::{ConsumerFact, ConsumerGroup};
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
 use crate::ledger::Ledger;
@@ -35,18 +42,33 @@ pub enum Marker {
     Abort,
 }
 
+impl Marker {
+    fn of(marker: EndTransactionMarker) -> Marker {
+        match marker.kind {
+            ControlRecordType::Commit => Marker::Commit,
+            _ => Marker::Abort,
+        }
+    }
+}
+
 /// The coordinator of the groups of one partition. `T` is what an answer is addressed to.
 #[derive(Debug)]
 pub struct GroupShard<T> {
     config: GroupConfig,
     ledger: Ledger,
-    room: Room<T>,
+    room: Room<Group<T>>,
+    /// Every consumer group, as decided last.
+    consumers: Room<ConsumerGroup>,
     flights: Flights<T>,
+    removals: Removals<T>,
     /// Offsets of topics that are gone, until the log has been seen to have forgotten them.
     doomed: Doomed,
     next_sweep: Option<i64>,
     /// What the node's other shards hold.
     others_bytes: usize,
+    /// What their offsets take.
+    others_offset_bytes: usize,
+    has_told_full: bool,
     /// Everything below is committed, as far as the host has said.
     high_watermark: i64,
 }
@@ -58,10 +80,14 @@ impl<T> GroupShard<T> {
             config,
             ledger: Ledger::default(),
             room: Room::new(),
+            consumers: Room::new(),
             flights: Flights::new(),
+            removals: Removals::new(),
             doomed: Doomed::new(),
             next_sweep: None,
             others_bytes: 0,
+            others_offset_bytes: 0,
+            has_told_full: false,
             high_watermark: 0,
         }
     }
@@ -81,6 +107,11 @@ impl<T> GroupShard<T> {
     pub fn activate(&mut self, now: Now) -> Step<T> {
         let mut decision = Decision::new();
         for (id, entry) in self.ledger.groups() {
+            if let Some(facts) = &entry.consumer {
+                self.consumers
+                    .insert(ConsumerGroup::restore(Arc::clone(id), facts, now, &self.config));
+                continue;
+            }
             let Some(metadata) = entry
                 .classic
                 .as_ref()
@@ -109,6 +140,7 @@ impl<T> GroupShard<T> {
     /// The partition is led elsewhere from now on: everybody who waits is told so, and nothing is left.
     pub fn resign(&mut self) -> Vec<(T, Answer)> {
         let mut answers = self.flights.resign();
+        answers.extend(self.removals.resign());
         for mut group in self.room.drain() {
             let mut decision = Decision::new();
             let context = &mut Context {
@@ -126,7 +158,7 @@ impl<T> GroupShard<T> {
 
     /// What the members of all groups say and are assigned, in bytes.
     pub fn held_bytes(&self) -> usize {
-        self.room.held_bytes()
+        self.room.held_bytes() + self.consumers.held_bytes()
     }
 
     /// The other shards of the node hold so much, as of now.
@@ -143,6 +175,7 @@ impl<T> GroupShard<T> {
     pub fn next_deadline(&self) -> Option<i64> {
         [
             self.room.next_alarm(),
+            self.consumers.next_alarm(),
             self.flights.next_deadline(),
             self.next_sweep,
         ]
@@ -157,6 +190,9 @@ impl<T> GroupShard<T> {
         for group in self.room.due(now.steady_ms) {
             self.with_group(now, &group, &mut decision, |group, context| group.tick(context));
         }
+        for group in self.consumers.due(now.steady_ms) {
+            self.with_consumers(now, &group, &mut decision, |group, context| group.tick(context));
+        }
         while let Some(answer) = self.flights.expire_fetch(now.steady_ms) {
             decision.answers.push(answer);
         }
@@ -170,6 +206,7 @@ impl<T> GroupShard<T> {
             );
             self.forget_doomed(&mut decision);
             self.sweep(now, &mut decision);
+            self.has_told_full = false;
         }
         self.depart(now, decision)
     }
@@ -185,6 +222,9 @@ impl<T> GroupShard<T> {
     pub fn append_failed(&mut self, now: Now, write: Write, error: WriteError) -> Step<T> {
         let mut decision = Decision::new();
         if let Some(failed) = self.flights.failed(&write) {
+            if write.records.iter().any(Record::is_of_consumers) {
+                self.roll_back(now, &failed.0, error, &mut decision);
+            }
             // Tombstones that the log does not take wait for the next sweep.
             if !matches!(failed.1, Some(Completion::Forgotten)) {
                 self.forget_doomed(&mut decision);
@@ -204,8 +244,12 @@ impl<T> GroupShard<T> {
     fn land(&mut self, now: Now) -> Step<T> {
         let mut decision = Decision::new();
         while let Some(arrival) = self.flights.arrive(self.high_watermark) {
+            let producer = arrival.in_transaction.map(|producer| producer.id.0);
             for (offset, record) in arrival.records {
-                self.ledger.apply(offset, None, record);
+                self.ledger.apply(offset, producer, record);
+            }
+            if let (Some(producer), Some(marker)) = (producer, arrival.marker) {
+                self.ledger.apply_marker(producer, Marker::of(marker));
             }
             let completion = (Arc::clone(&arrival.group), arrival.completion);
             self.complete(now, completion, Ok(()), &mut decision);
@@ -220,6 +264,15 @@ impl<T> GroupShard<T> {
     /// From here on the writes of a decision are under way, and later decisions see them.
     fn depart(&mut self, now: Now, decision: Decision<T>) -> Step<T> {
         let deadline = now.after(self.config.commit_timeout_ms);
+        for record in decision.writes.iter().flat_map(|write| &write.records) {
+            if let Record::Consumer {
+                group,
+                fact: ConsumerFact::Epoch(None),
+            } = record
+            {
+                self.consumers.remove(group);
+            }
+        }
         let flights = &mut self.flights;
         let writes = decision.writes.into_iter();
         Step {
@@ -244,12 +297,15 @@ impl<T> GroupShard<T> {
         };
         let error = result.err().map(GroupError::Write);
         match (completion, error) {
+            (Completion::Told(answers), None) => decision.answers.extend(answers),
+            (Completion::Told(answers), Some(error)) => decision.answers.extend(refuse_all(answers, error)),
             (Completion::Forgotten, Some(_)) => {}
-            (Completion::Forgotten, None) => {
-                let forgotten = self.ledger.group(&id).is_none_or(|entry| entry.classic.is_none());
-                if forgotten && let Some(group) = self.room.get_mut(&id) {
-                    group.forget_generation();
+            (Completion::Forgotten, None) => self.forgotten(&id),
+            (Completion::Removed(number), error) => {
+                if error.is_none() {
+                    self.forgotten(&id);
                 }
+                decision.answers.extend(self.removals.complete(number, error));
             }
             // Late, but in the log: the group goes on.
             (Completion::Founded { answer }, None | Some(GroupError::Write(WriteError::TimedOut))) => {
@@ -273,7 +329,12 @@ impl<T> GroupShard<T> {
                 }
             }
             (Completion::Deserted { answer }, _) => decision.answers.extend(answer),
-            (Completion::Committed { token, results }, error) => {
+            (Completion::Marked { token, .. }, error) => {
+                decision
+                    .answers
+                    .push((token, Answer::Marked(error.map_or(Ok(()), Err))));
+            }
+            (Completion::Committed { token, results, .. }, error) => {
                 decision
                     .answers
                     .push((token, Answer::Commit(error.map_or(Ok(results), Err))));
@@ -290,6 +351,14 @@ impl<T> GroupShard<T> {
                     Some(error) => group.static_member_not_written(context, *replaced, error),
                 })
             }
+        }
+    }
+
+    /// The log has tombstones of a group: perhaps for all of it.
+    fn forgotten(&mut self, id: &str) {
+        let is_gone = self.ledger.group(id).is_none_or(|entry| entry.classic.is_none());
+        if is_gone && let Some(group) = self.room.get_mut(id) {
+            group.forget_generation();
         }
     }
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use model::Uuid;
+use wire::records::EndTransactionMarker;
 
-use super::{Completion, Decision, GroupShard, Proposal, Step};
+use super::{Completion, Decision, GroupEvent, GroupShard, Happening, Proposal, Step};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
 use crate::ledger::{CommittedOffset, LedgerGroup};
@@ -14,17 +15,68 @@ use crate::request::{
     OffsetToCommit, Stability, TopicToFetch, UnstableOffset,
 };
 use crate::time::Now;
+use crate::transaction::ProducerIdentity;
 
 impl<T> GroupShard<T> {
     /// Decides on an OffsetCommit. All offsets of the request are one batch (rule 139).
     pub fn commit(&mut self, now: Now, request: CommitOffsets, token: T) -> Step<T> {
-        let decision = self.decide_commit(now, request, token);
+        let decision = self.decide_commit(now, request, None, token);
         self.depart(now, decision)
     }
 
-    fn decide_commit(&mut self, now: Now, request: CommitOffsets, token: T) -> Decision<T> {
-        if let Err(error) = self.judge_commit(now, &request) {
+    /// Decides on a TxnOffsetCommit: its offsets take effect with the transaction of this producer (rule 140).
+    pub fn commit_in_transaction(
+        &mut self,
+        now: Now,
+        request: CommitOffsets,
+        producer: ProducerIdentity,
+        token: T,
+    ) -> Step<T> {
+        let decision = self.decide_commit(now, request, Some(producer), token);
+        self.depart(now, decision)
+    }
+
+    /// Ends the transaction of a producer, in the order of everything else that was decided.
+    pub fn mark(
+        &mut self,
+        now: Now,
+        producer: ProducerIdentity,
+        marker: EndTransactionMarker,
+        token: T,
+    ) -> Step<T> {
+        let mut decision = Decision::new();
+        decision.writes.push(Proposal {
+            records: Vec::new(),
+            group: Arc::default(),
+            completion: Completion::Marked {
+                token,
+                producer,
+                marker,
+            },
+        });
+        self.depart(now, decision)
+    }
+
+    fn decide_commit(
+        &mut self,
+        now: Now,
+        request: CommitOffsets,
+        in_transaction: Option<ProducerIdentity>,
+        token: T,
+    ) -> Decision<T> {
+        if let Err(error) = self.judge_commit(now, &request, in_transaction.is_some()) {
             return Decision::answered(token, Answer::Commit(Err(error)));
+        }
+        if !self.has_room(&request, in_transaction.is_some()) {
+            let mut decision = Decision::answered(token, Answer::Commit(Err(GroupError::OffsetsFull)));
+            if !std::mem::replace(&mut self.has_told_full, true) {
+                decision.events.push(GroupEvent {
+                    group: request.group,
+                    generation: request.generation,
+                    what: Happening::OffsetsFull,
+                });
+            }
+            return decision;
         }
         let limit = self.config.max_offset_metadata_units;
         let expire_timestamp_ms = request
@@ -46,19 +98,51 @@ impl<T> GroupShard<T> {
         decision.writes.push(Proposal {
             records,
             group: request.group,
-            completion: Completion::Committed { token, results },
+            completion: Completion::Committed {
+                token,
+                results,
+                in_transaction,
+            },
         });
         decision
     }
 
+    /// Who has offsets goes on when there is no room for others. Writes under way are not counted.
+    fn has_room(&self, request: &CommitOffsets, in_transaction: bool) -> bool {
+        let most = self.config.max_node_offset_bytes;
+        let taken = self
+            .ledger
+            .offset_bytes()
+            .saturating_add(self.others_offset_bytes);
+        if taken < most {
+            return true;
+        }
+        let may_grow = taken - most < most / 2;
+        let entry = self.ledger.group(&request.group);
+        request.offsets.iter().all(|offered| {
+            let kept = entry.and_then(|entry| entry.offsets.get(&offered.topic)?.get(&offered.partition));
+            kept.is_some_and(|kept| {
+                may_grow || (!in_transaction && offered.metadata.len() <= kept.commit.metadata.len())
+            })
+        })
+    }
+
     /// Who may commit (rules 136 and 137): members of the present generation, and anybody to a group that is empty.
     /// A commit is also a sign of life.
-    fn judge_commit(&mut self, now: Now, request: &CommitOffsets) -> Result<(), GroupError> {
+    fn judge_commit(
+        &mut self,
+        now: Now,
+        request: &CommitOffsets,
+        in_transaction: bool,
+    ) -> Result<(), GroupError> {
         if request.group.len() > GroupConfig::MAX_GROUP_ID_BYTES {
             return Err(GroupError::InvalidGroupId);
         }
         if let Some(group) = self.room.get_mut(&request.group) {
-            return group.judge_commit(now, request);
+            return group.judge_commit(now, request, in_transaction);
+        }
+        if let Some(group) = self.consumers.get(&request.group) {
+            return group.judge_commit(request, in_transaction);
         }
         let from_outside = request.generation < 0;
         match self.ledger.group(&request.group) {
@@ -103,9 +187,16 @@ impl<T> GroupShard<T> {
     /// What is committed now. A group nobody knows has no offsets; that is no error.
     fn fetch_committed(&self, request: &FetchOffsets) -> Result<Vec<FetchedTopic>, GroupError> {
         let entry = self.ledger.group(&request.group);
-        let claims_membership = request.member.as_ref().is_some_and(|member| !member.is_empty());
-        if claims_membership && entry.is_some_and(|entry| entry.foreign.is_some()) {
-            return Err(GroupError::UnknownMember);
+        if let Some((member, epoch)) = request
+            .member
+            .as_ref()
+            .filter(|(member, epoch)| !member.is_empty() || *epoch >= 0)
+        {
+            if let Some(group) = self.consumers.get(&request.group) {
+                group.judge_fetch(member, *epoch)?;
+            } else if entry.is_some_and(|entry| entry.foreign.is_some()) {
+                return Err(GroupError::UnknownMember);
+            }
         }
         Ok(match &request.topics {
             Some(topics) => topics

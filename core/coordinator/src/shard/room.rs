@@ -3,27 +3,64 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::consumer::ConsumerGroup;
 use crate::group::Group;
 use crate::ledger::Ledger;
 
+/// A group of any kind.
+pub(crate) trait Occupant {
+    fn id(&self) -> &Arc<str>;
+    /// When it must be looked at, by the steady clock.
+    fn wake(&self) -> Option<i64>;
+    fn held_bytes(&self) -> usize;
+}
+
+impl<T> Occupant for Group<T> {
+    fn id(&self) -> &Arc<str> {
+        &self.id
+    }
+
+    fn wake(&self) -> Option<i64> {
+        self.wake
+    }
+
+    fn held_bytes(&self) -> usize {
+        Group::held_bytes(self)
+    }
+}
+
+impl Occupant for ConsumerGroup {
+    fn id(&self) -> &Arc<str> {
+        &self.id
+    }
+
+    fn wake(&self) -> Option<i64> {
+        self.wake
+    }
+
+    fn held_bytes(&self) -> usize {
+        ConsumerGroup::held_bytes(self)
+    }
+}
+
 #[derive(Debug)]
-struct Seat<T> {
-    group: Group<T>,
+struct Seat<G> {
+    group: G,
     armed: Option<i64>,
     held_bytes: usize,
 }
 
-/// The volatile side of a shard. A group leaves the room when nobody is in it and the log says so too.
+/// The volatile side of a shard. A classic group leaves the room when nobody is in it and the log says so too.
 #[derive(Debug)]
-pub(crate) struct Room<T> {
-    seats: BTreeMap<Arc<str>, Seat<T>>,
+pub(crate) struct Room<G> {
+    seats: BTreeMap<Arc<str>, Seat<G>>,
     alarms: BTreeSet<(i64, Arc<str>)>,
     /// What all groups hold.
     held_bytes: usize,
 }
 
-impl<T> Room<T> {
-    pub(crate) fn new() -> Room<T> {
+impl<G: Occupant> Room<G> {
+    pub(crate) fn new() -> Room<G> {
         Room {
             seats: BTreeMap::new(),
             alarms: BTreeSet::new(),
@@ -31,20 +68,20 @@ impl<T> Room<T> {
         }
     }
 
-    pub(crate) fn get(&self, group: &str) -> Option<&Group<T>> {
+    pub(crate) fn get(&self, group: &str) -> Option<&G> {
         self.seats.get(group).map(|seat| &seat.group)
     }
 
-    pub(crate) fn get_mut(&mut self, group: &str) -> Option<&mut Group<T>> {
+    pub(crate) fn get_mut(&mut self, group: &str) -> Option<&mut G> {
         self.seats.get_mut(group).map(|seat| &mut seat.group)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Arc<str>, &Group<T>)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Arc<str>, &G)> {
         self.seats.iter().map(|(id, seat)| (id, &seat.group))
     }
 
-    pub(crate) fn insert(&mut self, group: Group<T>) {
-        let id = Arc::clone(&group.id);
+    pub(crate) fn insert(&mut self, group: G) {
+        let id = Arc::clone(group.id());
         self.remove(&id);
         let seat = Seat {
             group,
@@ -55,30 +92,13 @@ impl<T> Room<T> {
         self.arm(&id);
     }
 
-    pub(crate) fn remove(&mut self, group: &str) -> Option<Group<T>> {
+    pub(crate) fn remove(&mut self, group: &str) -> Option<G> {
         let seat = self.seats.remove(group)?;
         self.held_bytes -= seat.held_bytes;
         if let Some(armed) = seat.armed {
-            self.alarms.remove(&(armed, Arc::clone(&seat.group.id)));
+            self.alarms.remove(&(armed, Arc::clone(seat.group.id())));
         }
         Some(seat.group)
-    }
-
-    /// After a group changed of which nothing is under way: sets its alarm, or lets it go.
-    pub(crate) fn settle(&mut self, group: &str, ledger: &Ledger) {
-        let Some(seat) = self.seats.get(group) else { return };
-        if seat.group.is_deserted() {
-            let written = ledger.group(group).and_then(|entry| entry.classic.as_ref());
-            let agrees = match written {
-                Some(written) => written.members.is_empty() && written.generation == seat.group.generation,
-                None => seat.group.generation == 0,
-            };
-            if agrees {
-                self.remove(group);
-                return;
-            }
-        }
-        self.arm(group);
     }
 
     /// After a group changed: sets its alarm, and counts what it holds.
@@ -89,13 +109,13 @@ impl<T> Room<T> {
         self.held_bytes -= seat.held_bytes;
         seat.held_bytes = seat.group.held_bytes();
         self.held_bytes += seat.held_bytes;
-        if seat.armed != seat.group.wake {
+        if seat.armed != seat.group.wake() {
             if let Some(armed) = seat.armed {
-                self.alarms.remove(&(armed, Arc::clone(&seat.group.id)));
+                self.alarms.remove(&(armed, Arc::clone(seat.group.id())));
             }
-            seat.armed = seat.group.wake;
+            seat.armed = seat.group.wake();
             if let Some(wake) = seat.armed {
-                self.alarms.insert((wake, Arc::clone(&seat.group.id)));
+                self.alarms.insert((wake, Arc::clone(seat.group.id())));
             }
         }
     }
@@ -116,12 +136,31 @@ impl<T> Room<T> {
         due.map(|(_, group)| Arc::clone(group)).collect()
     }
 
-    pub(crate) fn drain(&mut self) -> Vec<Group<T>> {
+    pub(crate) fn drain(&mut self) -> Vec<G> {
         self.alarms.clear();
         self.held_bytes = 0;
         std::mem::take(&mut self.seats)
             .into_values()
             .map(|seat| seat.group)
             .collect()
+    }
+}
+
+impl<T> Room<Group<T>> {
+    /// After a group changed of which nothing is under way: sets its alarm, or lets it go.
+    pub(crate) fn settle(&mut self, group: &str, ledger: &Ledger) {
+        let Some(seat) = self.seats.get(group) else { return };
+        if seat.group.is_deserted() {
+            let written = ledger.group(group).and_then(|entry| entry.classic.as_ref());
+            let agrees = match written {
+                Some(written) => written.members.is_empty() && written.generation == seat.group.generation,
+                None => seat.group.generation == 0,
+            };
+            if agrees {
+                self.remove(group);
+                return;
+            }
+        }
+        self.arm(group);
     }
 }

@@ -3,32 +3,39 @@
 use std::fmt;
 use std::sync::Arc;
 
+use wire::records::EndTransactionMarker;
+
 use crate::config::GroupConfig;
 use crate::error::GroupError;
 use crate::group::{Assigned, Replaced};
 use crate::record::Record;
 use crate::request::{Answer, JoinRefused, MetadataTooLarge};
 use crate::time::Now;
+use crate::transaction::ProducerIdentity;
 
 /// The outcome of a request or of time passing.
 #[must_use = "writes must be appended and answers given"]
 #[derive(Debug)]
-pub struct Step<T> {
+pub struct Step<T, A = Answer, R = Record, E = GroupEvent> {
     /// Answers that can go out now.
-    pub answers: Vec<(T, Answer)>,
+    pub answers: Vec<(T, A)>,
     /// What to append, in order. Steps of a shard are appended in the order they came out of it.
-    pub writes: Vec<Write>,
-    /// What an operator may want to read of.
-    pub events: Vec<GroupEvent>,
+    pub writes: Vec<Write<R>>,
+    /// What an operator may want to read of, or the host has to do.
+    pub events: Vec<E>,
 }
 
 /// Records to append as one batch (rule 139).
 #[must_use = "a write must be appended, or reported as failed"]
 #[derive(Debug)]
-pub struct Write {
+pub struct Write<R = Record> {
     /// The records.
-    pub records: Arc<Vec<Record>>,
-    pub(super) id: u64,
+    pub records: Arc<Vec<R>>,
+    /// Whose transaction they belong to, if any.
+    pub in_transaction: Option<ProducerIdentity>,
+    /// Instead of records: the marker that ends that transaction.
+    pub marker: Option<EndTransactionMarker>,
+    pub(crate) id: u64,
 }
 
 /// What the rules decide: a step whose writes are not under way yet.
@@ -57,12 +64,20 @@ pub enum Happening {
     Rebalances,
     /// A generation began, of so many members.
     Gathered(usize),
+    /// So many members of a consumer group have new targets.
+    Assigned(usize),
+    /// They have not, for want of room.
+    NotAssigned,
+    /// The host is to run [`GroupShard::planning`](super::GroupShard::planning).
+    PlanningDue,
     /// Everybody has an assignment.
     Stable,
     /// The last member is gone.
     Empty,
     /// A member was not heard of in time.
     Expired(Arc<str>),
+    /// Offsets were refused for want of room. Told once between two sweeps.
+    OffsetsFull,
 }
 
 impl fmt::Display for GroupEvent {
@@ -71,6 +86,13 @@ impl fmt::Display for GroupEvent {
         match &self.what {
             Happening::Rebalances => f.write_str("rebalances"),
             Happening::Gathered(members) => write!(f, "gathered {members} members"),
+            Happening::Assigned(members) => write!(f, "assigned to {members} members"),
+            Happening::NotAssigned => f.write_str(
+                "is not assigned, for it or all groups here hold the memory they may: subscribe to fewer \
+                 topics, or add brokers",
+            ),
+            Happening::PlanningDue => f.write_str("is to be assigned"),
+            Happening::OffsetsFull => GroupError::OffsetsFull.fmt(f),
             Happening::Stable => f.write_str("stable"),
             Happening::Empty => f.write_str("empty"),
             Happening::Expired(member) => write!(f, "member {member:?} was not heard of in time"),
@@ -115,31 +137,67 @@ pub(crate) enum Completion<T> {
     Assigned(Assigned),
     /// A static member came back under a new id.
     Replaced(Box<Replaced>),
-    /// Offsets.
+    /// Offsets, at once or when a transaction is committed.
     Committed {
         token: T,
         results: Vec<Result<(), MetadataTooLarge>>,
+        in_transaction: Option<ProducerIdentity>,
     },
+    /// A transaction ended.
+    Marked {
+        token: T,
+        producer: ProducerIdentity,
+        marker: EndTransactionMarker,
+    },
+    /// A consumer group changed; with the answers that stand on that.
+    Told(Vec<(T, Answer)>),
     /// Tombstones.
     Forgotten,
+    /// Tombstones that somebody asked for: some of a removal, by its number.
+    Removed(u64),
 }
 
 impl<T> Completion<T> {
-    /// Gives up on the write of a shard that is no longer responsible.
-    pub(crate) fn resign(self) -> Option<(T, Answer)> {
+    /// Whose transaction the write belongs to, and what ends it.
+    pub(crate) fn transaction(&self) -> (Option<ProducerIdentity>, Option<EndTransactionMarker>) {
         match self {
+            Completion::Committed { in_transaction, .. } => (*in_transaction, None),
+            Completion::Marked { producer, marker, .. } => (Some(*producer), Some(*marker)),
+            _ => (None, None),
+        }
+    }
+
+    /// Gives up on the write of a shard that is no longer responsible.
+    pub(crate) fn resign(self) -> Vec<(T, Answer)> {
+        let answer = match self {
+            Completion::Told(answers) => return refuse_all(answers, GroupError::NotCoordinator),
             Completion::Deserted { answer } => {
                 answer.map(|(token, _)| (token, Answer::Leave(Err(GroupError::NotCoordinator))))
             }
             Completion::Committed { token, .. } => {
                 Some((token, Answer::Commit(Err(GroupError::NotCoordinator))))
             }
+            Completion::Marked { token, .. } => {
+                Some((token, Answer::Marked(Err(GroupError::NotCoordinator))))
+            }
             Completion::Founded { answer } => {
                 answer.map(|(token, _)| refused_join(token, GroupError::NotCoordinator, &Arc::default()))
             }
-            Completion::Assigned(_) | Completion::Replaced(_) | Completion::Forgotten => None,
-        }
+            Completion::Assigned(_)
+            | Completion::Replaced(_)
+            | Completion::Forgotten
+            | Completion::Removed(_) => None,
+        };
+        answer.into_iter().collect()
     }
+}
+
+/// What is said instead of answers whose write did not come through.
+pub(super) fn refuse_all<T>(answers: Vec<(T, Answer)>, error: GroupError) -> Vec<(T, Answer)> {
+    answers
+        .into_iter()
+        .map(|(token, answer)| (token, answer.refused(error)))
+        .collect()
 }
 
 /// The answer to a JoinGroup that is refused.

@@ -219,7 +219,7 @@ fn a_stable_consumer_group_keeps_the_offsets_of_the_topics_it_subscribes_to() {
     assert_eq!(stage.output, ["ok", "log: g unused-0 gone", "ok"]);
 }
 
-fn subscription_bytes(topic: &str) -> Bytes {
+pub(crate) fn subscription_bytes(topic: &str) -> Bytes {
     // -1 is no UTF-8, so the text of a script cannot carry it.
     let mut bytes = BytesMut::new();
     bytes.put_i16(1);
@@ -366,6 +366,7 @@ impl Written {
             generation: -1,
             member: "".into(),
             instance: None,
+            knows_member_epochs: true,
             retention_ms: None,
             offsets: vec![commit],
         };

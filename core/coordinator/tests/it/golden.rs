@@ -96,8 +96,8 @@ fn a_deserted_group_of_another_protocol_makes_room_for_a_classic_one_and_keeps_i
         &[
             "a: UnknownMember somebody",
             "a: joined 1 range leader=a2 [a2]",
-            "log: golden-next consumer 3 gone",
-            "log: golden-next consumer 6 gone",
+            "log: golden-next TargetEpoch(None)",
+            "log: golden-next Epoch(None)",
             "log: golden-next 0 []",
             "log: golden-next 1 [a2=x]",
             "a: synced \"x\" consumer range",
@@ -128,14 +128,14 @@ fn offsets_of_a_deserted_group_of_another_protocol_expire_with_the_group() {
             "log: golden-group plain-1 gone",
             "log: golden-group gone",
             "log: golden-next codec-lz4-0 gone",
-            "log: golden-next consumer 3 gone",
-            "log: golden-next consumer 6 gone",
+            "log: golden-next TargetEpoch(None)",
+            "log: golden-next Epoch(None)",
         ]
     );
 }
 
 #[test]
-fn while_somebody_is_in_a_group_of_another_protocol_it_is_left_alone() {
+fn a_consumer_group_of_kafkas_keeps_its_member_and_knows_no_stranger() {
     let mut shard = GroupShard::new(GroupConfig::default());
     // The batches up to the one in which the member left.
     let batches = golden();
@@ -145,7 +145,7 @@ fn while_somebody_is_in_a_group_of_another_protocol_it_is_left_alone() {
     let mut stage = Stage::with_shard(GroupConfig::default(), shard);
     for line in [
         "list types=consumer",
-        "a: join g=golden-next",
+        "a: join v3 g=golden-next",
         "a: commit g=golden-next codec-lz4-0=1",
         "a: fetch m=somebody g=golden-next",
         "heartbeat somebody 2 g=golden-next",

@@ -310,6 +310,7 @@ impl World {
             generation,
             member,
             instance,
+            knows_member_epochs: true,
             retention_ms: None,
             offsets: vec![offset],
         };
@@ -425,6 +426,7 @@ impl World {
     fn hear(&mut self, token: &Token, answer: Answer) {
         let client = &mut self.clients[token.client];
         match answer {
+            Answer::Membership(_) => unreachable!("nobody here speaks the consumer protocol"),
             Answer::Join(Err(refused)) if refused.error == GroupError::MemberIdRequired => {
                 client.member = refused.member
             }
@@ -477,6 +479,9 @@ impl World {
                 }
             }
             Answer::Sync(Err(_)) | Answer::Leave(_) | Answer::Fetch(_) => {}
+            Answer::Marked(_) | Answer::Delete(_) | Answer::DeleteOffsets(_) => {
+                unreachable!("nobody deletes here")
+            }
         }
     }
 

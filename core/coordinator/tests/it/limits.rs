@@ -1,6 +1,6 @@
 //! What a group may grow to (bad input, row 45; case 43).
 
-use coordinator::GroupConfig;
+use coordinator::{GroupConfig, Machine};
 
 use crate::stage::{Stage, check_with};
 
@@ -239,4 +239,32 @@ fn five_hundred_members_join_at_once() {
         stage.run(&format!("heartbeat m{member}1 1"));
         assert_eq!(stage.output, ["ok"]);
     }
+}
+
+#[test]
+fn what_all_offsets_take_is_bounded_and_who_has_some_goes_on() {
+    let config = GroupConfig::default();
+    let mut stage = Stage::new(config.clone());
+    stage.run("a: commit t-0=5");
+    let one = stage.shard.offset_bytes();
+    stage
+        .shard
+        .others_offsets_take(config.max_node_offset_bytes - one);
+    stage.output.clear();
+    for line in ["a: commit t-1=5", "a: commit t-0=5 g=h", "a: commit t-0=6"] {
+        stage.run(line);
+    }
+    assert_eq!(
+        stage.output,
+        ["a: OffsetsFull", "a: OffsetsFull", "log: g t-0=6", "a: ok"]
+    );
+    for end in ["end 7 abort", "end 7 commit"] {
+        stage.run("transact 7 t-0=8");
+        stage.run("transact 7 t-0=9");
+        assert!(stage.shard.offset_bytes() > one);
+        stage.run(end);
+        assert_eq!(stage.shard.offset_bytes(), one);
+    }
+    stage.advance(2 * config.offsets_retention_ms);
+    assert_eq!(stage.shard.offset_bytes(), 0);
 }

@@ -3,6 +3,8 @@
 #![expect(clippy::unwrap_used, reason = "a script that does not parse is a failed test")]
 
 mod commits;
+mod consumers;
+mod consumers_by_seed;
 mod expiry;
 mod golden;
 mod invariants;
@@ -11,8 +13,10 @@ mod leave;
 mod limits;
 mod listing;
 mod loading;
+mod removal;
 mod stage;
 mod static_members;
 mod sync;
 mod timers;
+mod transactional_ids;
 mod transactions;

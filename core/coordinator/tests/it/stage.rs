@@ -20,9 +20,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use coordinator::{
-    Answer, CommitOffsets, FetchOffsets, FetchedTopic, GroupConfig, GroupFilter, GroupShard, Heartbeat,
-    JoinGroup, Joined, LeaveGroup, LeavingMember, Marker, Newcomers, Now, OffsetCommit, OffsetToCommit,
-    Protocol, Record, Rejoins, Stability, Step, SyncGroup, TopicToFetch, Write, WriteError,
+    Answer, CommitOffsets, DeleteOffsets, FetchOffsets, FetchedTopic, GroupConfig, GroupFilter, GroupShard,
+    Heartbeat, JoinGroup, Joined, LeaveGroup, LeavingMember, Marker, Newcomers, Now, OffsetCommit,
+    OffsetToCommit, Protocol, Record, Rejoins, Stability, Step, SyncGroup, TopicToFetch, Write, WriteError,
 };
 use model::Uuid;
 
@@ -286,6 +286,22 @@ impl Stage {
             "commit" => self.commit(label, &args),
             "fetch" => self.fetch(label, &args),
             "list" => self.list(&args),
+            "delete" => {
+                let step = self.shard.delete(self.now, &args.group(), label);
+                self.take(step);
+            }
+            "forget" => {
+                let topics = args.words.iter().map(|word| {
+                    let (topic, partition) = word.rsplit_once('-').unwrap();
+                    (topic.into(), vec![partition.parse().unwrap()])
+                });
+                let request = DeleteOffsets {
+                    group: args.group(),
+                    topics: topics.collect(),
+                };
+                let step = self.shard.delete_offsets(self.now, &request, label);
+                self.take(step);
+            }
             "describe" => {
                 let described = self.shard.describe(&args.text(0));
                 self.output.push(show_described(described));
@@ -416,6 +432,7 @@ impl Stage {
             generation,
             member,
             instance: args.get("i"),
+            knows_member_epochs: true,
             retention_ms: args.options.get("retention").map(|ms| ms.parse().unwrap()),
             offsets: offsets.collect(),
         };
@@ -435,7 +452,7 @@ impl Stage {
         }
         let request = FetchOffsets {
             group: args.group(),
-            member: args.get("m"),
+            member: args.get("m").map(|member| (member, -1)),
             topics: (!topics.is_empty()).then_some(topics),
             stability: if args.has("stable") {
                 Stability::Required
@@ -636,8 +653,20 @@ fn show_answer(answer: &Answer) -> String {
             results.collect::<Vec<_>>().join(" ")
         }
         Answer::Fetch(Ok(topics)) if topics.is_empty() => "nothing".into(),
+        Answer::Membership(result) => format!("{result:?}"),
+        Answer::Marked(result) => format!("marked {result:?}"),
         Answer::Fetch(Ok(topics)) => topics.iter().map(show_fetched).collect::<Vec<_>>().join(" "),
-        Answer::Sync(Err(error))
+        Answer::Delete(Ok(())) => "gone".into(),
+        Answer::DeleteOffsets(Ok(topics)) => {
+            let topics = topics.iter().map(|topic| match topic {
+                Ok(()) => "gone".to_owned(),
+                Err(error) => format!("{error:?}"),
+            });
+            topics.collect::<Vec<_>>().join(" ")
+        }
+        Answer::Delete(Err(error))
+        | Answer::DeleteOffsets(Err(error))
+        | Answer::Sync(Err(error))
         | Answer::Leave(Err(error))
         | Answer::Commit(Err(error))
         | Answer::Fetch(Err(error)) => show_error(error),
@@ -727,6 +756,7 @@ fn show_record(record: &Record) -> String {
             Some(commit) => format!("{group} {topic}-{partition}={}", commit.offset),
             None => format!("{group} {topic}-{partition} gone"),
         },
+        Record::Consumer { group, fact } => format!("{group} {fact:?}"),
         Record::Foreign {
             group,
             group_type,

@@ -1,0 +1,300 @@
+//! When the targets are computed, and from what. A [`Planning`] shares nothing that changes with its group: a small one is run
+//! on the spot, any other by the host, outside the shard's lock.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::assignor::{Assignor, Candidate, Pool};
+use super::facts::{ENTRY_BYTES, names_bytes};
+use super::{ConsumerFact, ConsumerGroup, Facts, GroupEpoch, Partitions, Resolved, TargetEpoch, TopicNames};
+use crate::catalog::{Catalog, TopicShape};
+use crate::config::GroupConfig;
+use crate::shard::{Context, Happening};
+
+/// Up to so many members, subscriptions and partitions together, assigning takes about a millisecond.
+const SMALL: usize = 4_000;
+
+/// A plan for which there was no room is made again after this.
+const FULL_MS: i32 = 30_000;
+
+/// What a group remembers of its plans.
+#[derive(Debug, Default)]
+pub(super) struct Schedule {
+    /// The catalog's version that the last one saw.
+    version: Option<i64>,
+    /// When the targets last changed, by the steady clock.
+    pub(super) assigned_at: Option<i64>,
+    /// Of the one that the host is to run. A group that was rebuilt since has another, or none.
+    ticket: Option<Arc<()>>,
+}
+
+/// A group as it was at one moment, to be assigned.
+#[derive(Debug)]
+pub struct Planning {
+    group: Arc<str>,
+    ticket: Arc<()>,
+    facts: Facts,
+    assignor: Assignor,
+    catalog: Arc<dyn Catalog>,
+    max_bytes: usize,
+}
+
+/// What came of a [`Planning`].
+#[derive(Debug)]
+pub struct Plan {
+    of: Planning,
+    version: i64,
+    topics_hash: i64,
+    patterns: BTreeMap<Arc<str>, TopicNames>,
+    /// One a member, in their order; `None` where the present ones hold.
+    targets: Option<Vec<Partitions>>,
+}
+
+impl Plan {
+    /// About how many bytes more its group will hold; a partition is in a target, and then in a holding.
+    fn growth(&self) -> usize {
+        let facts = &self.of.facts;
+        let then: usize = self.targets.iter().flatten().map(Partitions::len).sum();
+        let now: usize = facts.targets.iter().map(|(_, target)| target.len()).sum();
+        let matched: usize = self.patterns.values().map(names_bytes).sum();
+        let known: usize = facts.patterns.iter().map(|(_, it)| names_bytes(&it.topics)).sum();
+        then.saturating_sub(now) * 2 * ENTRY_BYTES + matched.saturating_sub(known)
+    }
+
+    pub(crate) fn group(&self) -> &Arc<str> {
+        &self.of.group
+    }
+}
+
+impl Planning {
+    /// Matches patterns, looks topics up, and assigns if anything has changed. It may take seconds.
+    pub fn run(self) -> Plan {
+        // First, so that what changes from here on leads to another plan.
+        let version = self.catalog.version();
+        let facts = &self.facts;
+        let patterns = self.match_patterns();
+        let pools = self.pools(&patterns);
+        let topics = pools.iter().flat_map(|pool| &pool.topics);
+        let topics_hash = topics.fold(0_i64, |sum, topic| sum.wrapping_add(hash(topic)));
+        let is_as_before = |(pattern, topics): (&Arc<str>, &TopicNames)| {
+            facts
+                .patterns
+                .get(pattern)
+                .map_or(topics.is_empty(), |before| before.topics == *topics)
+        };
+        let has_changed = facts.group_epoch() > facts.assignment_epoch()
+            || topics_hash != facts.topics_hash()
+            || !patterns.iter().all(is_as_before);
+        let targets = has_changed.then(|| {
+            let candidates = facts.members.iter().map(|(id, member)| Candidate {
+                instance: member.instance.clone(),
+                before: facts.target(id),
+            });
+            self.assignor.assign(&candidates.collect::<Vec<_>>(), pools)
+        });
+        Plan {
+            of: self,
+            version,
+            topics_hash,
+            patterns,
+            targets,
+        }
+    }
+
+    /// Patterns that come when the others have matched all that a group may hold match nothing.
+    fn match_patterns(&self) -> BTreeMap<Arc<str>, TopicNames> {
+        let mut patterns = BTreeMap::new();
+        let mut bytes = 0;
+        for (_, member) in self.facts.members.iter().filter(|(_, it)| !it.pattern.is_empty()) {
+            patterns.entry(member.pattern.clone()).or_insert_with(|| {
+                let mut topics = TopicNames::new();
+                if bytes < self.max_bytes {
+                    topics.extend(self.catalog.matching(&member.pattern));
+                }
+                bytes += names_bytes(&topics);
+                topics
+            });
+        }
+        patterns
+    }
+
+    /// Members are taken by their subscriptions, so that a thousand with the same cost no more than one.
+    fn pools(&self, patterns: &BTreeMap<Arc<str>, TopicNames>) -> Vec<Pool> {
+        let mut by_names: BTreeMap<&TopicNames, Vec<usize>> = BTreeMap::new();
+        let mut by_pattern: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for (place, (_, member)) in self.facts.members.iter().enumerate() {
+            by_names.entry(&member.topics).or_default().push(place);
+            by_pattern.entry(&member.pattern).or_default().push(place);
+        }
+        let matched = by_pattern
+            .into_iter()
+            .filter_map(|(it, members)| Some((patterns.get(it)?, members)));
+        let mut circles: Vec<Arc<[usize]>> = Vec::new();
+        let mut readers: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for (topics, members) in by_names.into_iter().chain(matched) {
+            for topic in topics {
+                readers.entry(topic).or_default().push(circles.len());
+            }
+            circles.push(members.into());
+        }
+        let mut pools: BTreeMap<Vec<usize>, Vec<TopicShape>> = BTreeMap::new();
+        for (name, readers) in readers {
+            if let Some(topic) = self.catalog.topic(name) {
+                pools.entry(readers).or_default().push(topic);
+            }
+        }
+        let pool = |(readers, topics): (Vec<usize>, _)| Pool {
+            circles: readers.iter().map(|circle| circles[*circle].clone()).collect(),
+            topics,
+        };
+        pools.into_iter().map(pool).collect()
+    }
+
+    fn is_small(&self) -> bool {
+        let mut size = 0;
+        let mut names = BTreeSet::new();
+        for (_, member) in self.facts.members.iter() {
+            size += 1 + member.topics.len();
+            if size > SMALL || !member.pattern.is_empty() {
+                return false;
+            }
+            names.extend(member.topics.iter());
+        }
+        let topics = names.into_iter().filter_map(|name| self.catalog.topic(name));
+        size + topics.map(|topic| topic.partitions as usize).sum::<usize>() <= SMALL
+    }
+}
+
+/// FNV-1a. Apache Kafka hashes otherwise: whoever takes over from the other assigns once more, and nothing moves.
+fn hash(topic: &TopicShape) -> i64 {
+    let bytes = topic.partitions.to_be_bytes().into_iter().chain(topic.id.0);
+    let mix = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+    bytes.fold(0xcbf2_9ce4_8422_2325, mix).cast_signed()
+}
+
+impl ConsumerGroup {
+    /// Whether other targets may be about to come.
+    pub(super) fn awaits_plan(&self) -> bool {
+        self.is_assigning() || self.schedule.version.is_none()
+    }
+
+    /// Has the targets computed, if they may be out of date and their time has come.
+    pub(super) fn plan<T>(&mut self, context: &mut Context<'_, T>) {
+        let catalog = &context.config.catalog;
+        let is_matched = self.index.patterns.0.len() <= self.facts.patterns.len();
+        self.schedule
+            .version
+            .take_if(|seen| *seen != catalog.version() || !is_matched);
+        if !self.awaits_plan() || self.members() == 0 || self.schedule.ticket.is_some() {
+            return;
+        }
+        let interval_ms = i64::from(catalog.timing(&self.id).assignment_interval_ms);
+        let due = self.schedule.assigned_at.map(|at| at.saturating_add(interval_ms));
+        if let Some(due) = due.filter(|due| *due > context.now.steady_ms) {
+            return self.wake_by(due);
+        }
+        self.schedule.ticket = Some(Arc::new(()));
+        match self.planning(context.config).filter(Planning::is_small) {
+            Some(planning) => self.planned(context, planning.run()),
+            None => context.tell(&self.id, self.facts.group_epoch(), Happening::PlanningDue),
+        }
+    }
+
+    /// What is to be run, if anything.
+    pub(crate) fn planning(&self, config: &GroupConfig) -> Option<Planning> {
+        Some(Planning {
+            ticket: self.schedule.ticket.clone()?,
+            group: self.id.clone(),
+            facts: self.facts.clone(),
+            assignor: self.assignor(config),
+            catalog: config.catalog.clone(),
+            max_bytes: config.max_group_bytes / 2,
+        })
+    }
+
+    /// The one that most members would like; of equals, the first that the broker names.
+    pub(super) fn assignor(&self, config: &GroupConfig) -> Assignor {
+        let votes = |assignor: &Assignor| {
+            let members = self.facts.members.iter();
+            members
+                .filter(|(_, it)| it.assignor.as_deref() == Some(assignor.name()))
+                .count()
+        };
+        config
+            .assignors
+            .iter()
+            .rev()
+            .copied()
+            .max_by_key(votes)
+            .unwrap_or(Assignor::Uniform)
+    }
+
+    /// Takes a plan. Members may have come and gone since: then it counts for the epoch it was made of, and another follows.
+    pub(crate) fn planned<T>(&mut self, context: &mut Context<'_, T>, plan: Plan) {
+        if self
+            .schedule
+            .ticket
+            .take_if(|it| Arc::ptr_eq(it, &plan.of.ticket))
+            .is_none()
+        {
+            return;
+        }
+        let mut epoch = plan.of.facts.group_epoch();
+        if epoch < self.facts.group_epoch() {
+            self.wake_by(context.now.steady_ms);
+        }
+        if plan.targets.is_some() && epoch <= self.facts.assignment_epoch() {
+            // Only topics had changed. That takes an epoch, unless members have taken the next one.
+            if epoch < self.facts.group_epoch() {
+                return;
+            }
+            epoch = epoch.saturating_add(1);
+        }
+        if plan.growth() > self.free_bytes(context) {
+            self.schedule.assigned_at = Some(context.now.after(FULL_MS));
+            return context.tell(&self.id, epoch, Happening::NotAssigned);
+        }
+        self.record_plan(context, plan, epoch);
+    }
+
+    fn record_plan<T>(&mut self, context: &mut Context<'_, T>, plan: Plan, epoch: i32) {
+        let (version, timestamp_ms) = (plan.version, context.now.wall_ms);
+        self.schedule.version = Some(version);
+        for (pattern, topics) in plan.patterns {
+            let is_known = self
+                .facts
+                .patterns
+                .get(&pattern)
+                .is_some_and(|it| it.topics == topics);
+            if !is_known && self.index.patterns.of(&pattern) > 0 {
+                let resolved = Resolved {
+                    topics,
+                    version,
+                    timestamp_ms,
+                };
+                self.record(ConsumerFact::Pattern(pattern, Some(Arc::new(resolved))));
+            }
+        }
+        let Some(targets) = plan.targets else { return };
+        let group_epoch = Some(GroupEpoch {
+            epoch: epoch.max(self.facts.group_epoch()),
+            topics_hash: plan.topics_hash,
+        });
+        if group_epoch != self.facts.epoch {
+            self.record(ConsumerFact::Epoch(group_epoch));
+        }
+        for ((id, member), target) in plan.of.facts.members.iter().zip(targets) {
+            let id = self.place_of(id, member.instance.as_deref());
+            let is_known = self.facts.targets.get(&id).is_some_and(|it| **it == target);
+            if !is_known && self.facts.members.contains_key(&id) {
+                self.record(ConsumerFact::Target(id, Some(Arc::new(target))));
+            }
+        }
+        self.record(ConsumerFact::TargetEpoch(Some(TargetEpoch {
+            epoch,
+            timestamp_ms,
+        })));
+        self.schedule.assigned_at = Some(context.now.steady_ms);
+        context.tell(&self.id, epoch, Happening::Assigned(plan.of.facts.members.len()));
+    }
+}

@@ -1,0 +1,275 @@
+//! The facts of consumer groups from and to Apache Kafka's bytes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use wire::internal::consumer_groups::{
+    ClassicMemberMetadata, ClassicProtocol, ConsumerGroupCurrentMemberAssignmentKey as HoldingKey,
+    ConsumerGroupCurrentMemberAssignmentValue as HoldingValue, ConsumerGroupMemberMetadataKey as MemberKey,
+    ConsumerGroupMemberMetadataValue as MemberValue, ConsumerGroupMetadataKey as EpochKey,
+    ConsumerGroupMetadataValue as EpochValue, ConsumerGroupPartitionMetadataKey as TopicsKey,
+    ConsumerGroupPartitionMetadataValue as TopicsValue, ConsumerGroupRegularExpressionKey as PatternKey,
+    ConsumerGroupRegularExpressionValue as PatternValue, ConsumerGroupTargetAssignmentMemberKey as TargetKey,
+    ConsumerGroupTargetAssignmentMemberValue as TargetValue,
+    ConsumerGroupTargetAssignmentMetadataKey as TargetEpochKey,
+    ConsumerGroupTargetAssignmentMetadataValue as TargetEpochValue, TopicPartition, TopicPartitions,
+};
+use wire::internal::{from_key_bytes, to_key_bytes, to_versioned_bytes};
+use wire::{EncodeError, Keyed, Message};
+
+use super::facts::{
+    ClassicOffer, ConsumerFact, GroupEpoch, Holding, MemberState, PartitionId, Partitions, Resolved,
+    Subscriber, TargetEpoch, by_topic,
+};
+use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text, versioned};
+use crate::request::Protocol;
+
+fn write(key: &impl Keyed, value: Option<impl Message>) -> Result<RecordBytes, EncodeError> {
+    let value = value.map(|value| to_versioned_bytes(&value, 0)).transpose()?;
+    Ok((to_key_bytes(key)?, value))
+}
+
+fn read<K: Keyed, V: Message>(
+    key: &Bytes,
+    value: Option<&Bytes>,
+) -> Result<(K, Option<V>), DecodeRecordError> {
+    let value = value.map(|value| versioned(K::KEY, value)).transpose()?;
+    Ok((from_key_bytes(key.clone())?, value))
+}
+
+pub(crate) fn encode(group: &Arc<str>, fact: &ConsumerFact) -> Result<RecordBytes, EncodeError> {
+    let group_id = text(group);
+    match fact {
+        ConsumerFact::Epoch(it) => {
+            let value = it.map(|it| EpochValue {
+                epoch: it.epoch,
+                metadata_hash: it.topics_hash,
+            });
+            write(&EpochKey { group_id }, value)
+        }
+        ConsumerFact::TargetEpoch(it) => {
+            let value = it.map(|it| TargetEpochValue {
+                assignment_epoch: it.epoch,
+                assignment_timestamp: it.timestamp_ms,
+            });
+            write(&TargetEpochKey { group_id }, value)
+        }
+        ConsumerFact::Topics(it) => write(&TopicsKey { group_id }, it.map(|()| TopicsValue::default())),
+        ConsumerFact::Member(id, it) => {
+            let member_id = text(id);
+            write(
+                &MemberKey { group_id, member_id },
+                it.as_deref().map(member_value),
+            )
+        }
+        ConsumerFact::Target(id, it) => {
+            let member_id = text(id);
+            write(
+                &TargetKey { group_id, member_id },
+                it.as_deref().map(target_value),
+            )
+        }
+        ConsumerFact::Holding(id, it) => {
+            let member_id = text(id);
+            write(
+                &HoldingKey { group_id, member_id },
+                it.as_deref().map(holding_value),
+            )
+        }
+        ConsumerFact::Pattern(pattern, it) => {
+            let key = PatternKey {
+                group_id,
+                regular_expression: text(pattern),
+            };
+            let value = it.as_ref().map(|it| PatternValue {
+                topics: it.topics.iter().map(text).collect(),
+                version: it.version,
+                timestamp: it.timestamp_ms,
+            });
+            write(&key, value)
+        }
+    }
+}
+
+/// `None` for a kind of record that is no consumer group's.
+pub(crate) fn decode(
+    kind: i16,
+    key: &Bytes,
+    value: Option<&Bytes>,
+) -> Result<Option<Record>, DecodeRecordError> {
+    let (group, fact) = match kind {
+        EpochKey::KEY => {
+            let (key, it) = read::<EpochKey, EpochValue>(key, value)?;
+            let it = it.map(|it| GroupEpoch {
+                epoch: it.epoch,
+                topics_hash: it.metadata_hash,
+            });
+            (key.group_id, ConsumerFact::Epoch(it))
+        }
+        TargetEpochKey::KEY => {
+            let (key, it) = read::<TargetEpochKey, TargetEpochValue>(key, value)?;
+            let it = it.map(|it| TargetEpoch {
+                epoch: it.assignment_epoch,
+                timestamp_ms: it.assignment_timestamp,
+            });
+            (key.group_id, ConsumerFact::TargetEpoch(it))
+        }
+        TopicsKey::KEY => {
+            let (key, it) = read::<TopicsKey, TopicsValue>(key, value)?;
+            (key.group_id, ConsumerFact::Topics(it.map(drop)))
+        }
+        MemberKey::KEY => {
+            let (key, it) = read::<MemberKey, _>(key, value)?;
+            (
+                key.group_id,
+                ConsumerFact::Member(shared(&key.member_id), it.map(member)),
+            )
+        }
+        TargetKey::KEY => {
+            let (key, it) = read::<TargetKey, _>(key, value)?;
+            (
+                key.group_id,
+                ConsumerFact::Target(shared(&key.member_id), it.map(target)),
+            )
+        }
+        HoldingKey::KEY => {
+            let (key, it) = read::<HoldingKey, _>(key, value)?;
+            (
+                key.group_id,
+                ConsumerFact::Holding(shared(&key.member_id), it.map(holding)),
+            )
+        }
+        PatternKey::KEY => {
+            let (key, it) = read::<PatternKey, PatternValue>(key, value)?;
+            let it = it.map(|it| Resolved {
+                topics: it.topics.iter().map(shared).collect(),
+                version: it.version,
+                timestamp_ms: it.timestamp,
+            });
+            (
+                key.group_id,
+                ConsumerFact::Pattern(shared(&key.regular_expression), it.map(Arc::new)),
+            )
+        }
+        _ => return Ok(None),
+    };
+    let group = shared(&group);
+    Ok(Some(Record::Consumer { group, fact }))
+}
+
+fn member_value(member: &Subscriber) -> MemberValue {
+    let protocol = |it: &Protocol| ClassicProtocol {
+        name: text(&it.name),
+        metadata: it.metadata.clone(),
+    };
+    MemberValue {
+        instance_id: member.instance.as_ref().map(text),
+        rack_id: member.rack.as_ref().map(text),
+        client_id: text(&member.client_id),
+        client_host: text(&member.client_host),
+        subscribed_topic_names: member.topics.iter().map(text).collect(),
+        subscribed_topic_regex: Some(text(&member.pattern)),
+        rebalance_timeout_ms: member.rebalance_timeout_ms,
+        server_assignor: member.assignor.as_ref().map(text),
+        classic_member_metadata: member.classic.as_ref().map(|offer| ClassicMemberMetadata {
+            session_timeout_ms: offer.session_timeout_ms,
+            supported_protocols: offer.protocols.iter().map(protocol).collect(),
+        }),
+    }
+}
+
+fn member(value: MemberValue) -> Arc<Subscriber> {
+    let protocol = |it: &ClassicProtocol| Protocol {
+        name: shared(&it.name),
+        metadata: Bytes::copy_from_slice(&it.metadata),
+    };
+    let classic = value.classic_member_metadata.map(|it| ClassicOffer {
+        session_timeout_ms: it.session_timeout_ms,
+        protocols: it.supported_protocols.iter().map(protocol).collect(),
+    });
+    Arc::new(Subscriber {
+        instance: value.instance_id.as_ref().map(shared),
+        rack: value.rack_id.as_ref().map(shared),
+        client_id: shared(&value.client_id),
+        client_host: shared(&value.client_host),
+        topics: Arc::new(value.subscribed_topic_names.iter().map(shared).collect()),
+        pattern: value
+            .subscribed_topic_regex
+            .as_ref()
+            .map(shared)
+            .unwrap_or_default(),
+        rebalance_timeout_ms: value.rebalance_timeout_ms,
+        assignor: value.server_assignor.as_ref().map(shared),
+        // A field that was left out reads as an offer of nothing.
+        classic: classic.filter(|offer| !offer.protocols.is_empty()),
+    })
+}
+
+fn target_value(target: &Partitions) -> TargetValue {
+    let topic = |(topic_id, partitions)| TopicPartition { topic_id, partitions };
+    TargetValue {
+        topic_partitions: by_topic(target).into_iter().map(topic).collect(),
+    }
+}
+
+fn target(value: TargetValue) -> Arc<Partitions> {
+    let topics = value.topic_partitions.iter();
+    Arc::new(
+        topics
+            .flat_map(|it| it.partitions.iter().map(|index| (it.topic_id, *index)))
+            .collect(),
+    )
+}
+
+fn holding_value(holding: &Holding) -> HoldingValue {
+    let topics = |held: &BTreeMap<PartitionId, i32>| {
+        let mut epochs = held.values().copied();
+        let topics = by_topic(held.keys())
+            .into_iter()
+            .map(|(topic_id, partitions)| TopicPartitions {
+                assignment_epochs: Some(epochs.by_ref().take(partitions.len()).collect()),
+                topic_id,
+                partitions,
+            });
+        topics.collect()
+    };
+    HoldingValue {
+        member_epoch: holding.epoch,
+        previous_member_epoch: holding.previous_epoch,
+        state: holding.state as i8,
+        assigned_partitions: topics(&holding.assigned),
+        partitions_pending_revocation: topics(&holding.revoking),
+    }
+}
+
+fn holding(value: HoldingValue) -> Arc<Holding> {
+    let held = |topics: &[TopicPartitions]| {
+        let mut held = BTreeMap::new();
+        for topic in topics {
+            // Older brokers kept no epochs.
+            let kept = topic.assignment_epochs.iter().flatten().copied();
+            let epochs = kept.chain(std::iter::repeat(value.member_epoch.max(0)));
+            held.extend(
+                topic
+                    .partitions
+                    .iter()
+                    .map(|index| (topic.topic_id, *index))
+                    .zip(epochs),
+            );
+        }
+        held
+    };
+    Arc::new(Holding {
+        epoch: value.member_epoch,
+        previous_epoch: value.previous_member_epoch,
+        state: match value.state {
+            0 => MemberState::Stable,
+            2 => MemberState::UnreleasedPartitions,
+            // Of a state that only a later Kafka knows, the most careful is assumed.
+            _ => MemberState::UnrevokedPartitions,
+        },
+        assigned: held(&value.assigned_partitions),
+        revoking: held(&value.partitions_pending_revocation),
+    })
+}

@@ -1,0 +1,305 @@
+//! What each request makes of a transaction: nothing here changes anything.
+
+use std::collections::BTreeSet;
+
+use model::{ProducerEpoch, ProducerId};
+
+use super::{
+    AddPartitions, EndTransaction, InitProducer, ProducerIdentity, Transaction, TransactionError,
+    TransactionState, TransactionVersion,
+};
+
+/// The last epoch that a producer gets. One more is left to shut it out.
+const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
+
+/// What a request comes to.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// This, once it is durable.
+    Becomes(Transaction),
+    /// It is so already.
+    Stands(ProducerIdentity),
+    /// The open transaction is aborted first: whoever asked comes again.
+    Aborts(Transaction),
+}
+
+fn after(epoch: ProducerEpoch) -> ProducerEpoch {
+    ProducerEpoch(epoch.0.saturating_add(1))
+}
+
+impl Transaction {
+    /// An id that nobody has used.
+    pub(super) fn unused(id: ProducerId) -> Transaction {
+        Transaction {
+            producer: ProducerIdentity {
+                id,
+                epoch: ProducerEpoch::NONE,
+            },
+            last_epoch: ProducerEpoch::NONE,
+            previous_id: ProducerId::NONE,
+            next_id: ProducerId::NONE,
+            timeout_ms: 0,
+            state: TransactionState::Empty,
+            partitions: BTreeSet::new(),
+            started_ms: -1,
+            updated_ms: -1,
+            version: TransactionVersion::V0,
+        }
+    }
+
+    fn next_epoch(&self) -> ProducerEpoch {
+        after(self.producer.epoch)
+    }
+
+    /// The producer as its client gets to know it.
+    pub(super) fn visible(&self) -> ProducerIdentity {
+        match self.next_id {
+            ProducerId::NONE => self.producer,
+            id => ProducerIdentity {
+                id,
+                epoch: ProducerEpoch(0),
+            },
+        }
+    }
+
+    /// Whether somebody with this name may go on as this producer.
+    fn is_continued_by(&self, expected: ProducerIdentity) -> bool {
+        self.producer.epoch == ProducerEpoch::NONE
+            || expected.id == self.producer.id
+            || expected == self.visible()
+            || (expected.id == self.previous_id && expected.epoch >= LAST_EPOCH)
+    }
+
+    pub(super) fn init(&self, request: &InitProducer, now_ms: i64) -> Result<Verdict, TransactionError> {
+        if !request
+            .expected
+            .is_none_or(|expected| self.is_continued_by(expected))
+        {
+            return Err(TransactionError::Fenced);
+        }
+        match self.state {
+            TransactionState::PrepareCommit | TransactionState::PrepareAbort => {
+                return Err(TransactionError::Concurrent);
+            }
+            TransactionState::Ongoing => return Ok(Verdict::Aborts(self.fenced(now_ms))),
+            TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort => {}
+        }
+        let epoch = self.producer.epoch;
+        let expected = request.expected.map(|expected| expected.epoch);
+        let begun = Transaction {
+            next_id: ProducerId::NONE,
+            timeout_ms: request.timeout_ms,
+            state: TransactionState::Empty,
+            partitions: BTreeSet::new(),
+            started_ms: -1,
+            updated_ms: now_ms,
+            ..self.clone()
+        };
+        let producer = match expected {
+            Some(expected) if expected != epoch && epoch != ProducerEpoch::NONE => {
+                // The answer got lost.
+                return match expected == self.last_epoch {
+                    true => Ok(Verdict::Stands(self.producer)),
+                    false => Err(TransactionError::Fenced),
+                };
+            }
+            _ if epoch >= LAST_EPOCH => {
+                return Ok(Verdict::Becomes(Transaction {
+                    producer: ProducerIdentity {
+                        id: request.fresh_id.ok_or(TransactionError::NeedsProducerId)?,
+                        epoch: ProducerEpoch(0),
+                    },
+                    last_epoch: if expected.is_some() {
+                        epoch
+                    } else {
+                        ProducerEpoch::NONE
+                    },
+                    previous_id: self.producer.id,
+                    ..begun
+                }));
+            }
+            _ => ProducerIdentity {
+                epoch: self.next_epoch(),
+                ..self.producer
+            },
+        };
+        Ok(Verdict::Becomes(Transaction {
+            producer,
+            last_epoch: if expected.is_some() {
+                epoch
+            } else {
+                ProducerEpoch::NONE
+            },
+            ..begun
+        }))
+    }
+
+    /// Aborted by the coordinator: its producer is shut out by a new epoch.
+    pub(super) fn fenced(&self, now_ms: i64) -> Transaction {
+        Transaction {
+            producer: ProducerIdentity {
+                epoch: self.next_epoch(),
+                ..self.producer
+            },
+            last_epoch: match self.version {
+                TransactionVersion::V2 => self.producer.epoch,
+                TransactionVersion::V0 | TransactionVersion::V1 => ProducerEpoch::NONE,
+            },
+            state: TransactionState::PrepareAbort,
+            updated_ms: now_ms,
+            ..self.clone()
+        }
+    }
+
+    /// Whether this is the producer as the end of its transaction has named it, while the markers are still written.
+    fn is_early(&self, producer: ProducerIdentity) -> bool {
+        self.state.is_prepared() && producer == self.visible()
+    }
+
+    /// Whether this is the producer, and may write.
+    fn check(&self, producer: ProducerIdentity) -> Result<(), TransactionError> {
+        if self.is_early(producer) {
+            return Err(TransactionError::Concurrent);
+        }
+        match (
+            producer.id == self.producer.id,
+            producer.epoch == self.producer.epoch,
+        ) {
+            (false, _) => Err(TransactionError::InvalidMapping),
+            (true, false) => Err(TransactionError::Fenced),
+            (true, true) => Ok(()),
+        }
+    }
+
+    /// Whether a partition is part of the open transaction.
+    pub(super) fn verify(&self, request: &AddPartitions) -> Result<Vec<bool>, TransactionError> {
+        self.check(request.producer)?;
+        if self.state.is_prepared() {
+            return Err(TransactionError::Concurrent);
+        }
+        let is_in = |place| self.state == TransactionState::Ongoing && self.partitions.contains(place);
+        Ok(request.partitions.iter().map(is_in).collect())
+    }
+
+    pub(super) fn add(&self, request: &AddPartitions, now_ms: i64) -> Result<Verdict, TransactionError> {
+        self.check(request.producer)?;
+        if self.state.is_prepared() {
+            return Err(TransactionError::Concurrent);
+        }
+        let is_ongoing = self.state == TransactionState::Ongoing;
+        let is_known = |place| self.partitions.contains(place);
+        if is_ongoing && request.partitions.iter().all(is_known) {
+            return Ok(Verdict::Stands(self.producer));
+        }
+        let mut partitions = match is_ongoing {
+            true => self.partitions.clone(),
+            false => BTreeSet::new(),
+        };
+        partitions.extend(request.partitions.iter().cloned());
+        Ok(Verdict::Becomes(Transaction {
+            state: TransactionState::Ongoing,
+            partitions,
+            started_ms: if is_ongoing { self.started_ms } else { now_ms },
+            updated_ms: now_ms,
+            version: request.version,
+            ..self.clone()
+        }))
+    }
+
+    pub(super) fn end(&self, request: &EndTransaction, now_ms: i64) -> Result<Verdict, TransactionError> {
+        let is_v2 = request.version == TransactionVersion::V2;
+        if is_v2 && self.is_early(request.producer) {
+            return Err(TransactionError::Concurrent);
+        }
+        let ProducerIdentity { id, epoch } = request.producer;
+        // With V2 each end begins an epoch: who asks again for the same end comes with the one before.
+        let begins_anew = id == self.previous_id && epoch == LAST_EPOCH && self.producer.epoch.0 == 0;
+        let asks_again = is_v2 && (begins_anew || after(epoch) == self.producer.epoch);
+        if id != self.producer.id && !(asks_again && begins_anew) {
+            return Err(TransactionError::InvalidMapping);
+        }
+        let is_current = epoch == self.producer.epoch;
+        let is_valid = match self.state {
+            TransactionState::Empty | TransactionState::Ongoing => is_current,
+            TransactionState::PrepareCommit | TransactionState::PrepareAbort if is_v2 => asks_again,
+            _ => is_current || asks_again,
+        };
+        if !is_valid {
+            return Err(TransactionError::Fenced);
+        }
+        match (self.state, request.commit) {
+            (TransactionState::Ongoing, _) => self.ending(request, now_ms).map(Verdict::Becomes),
+            (TransactionState::PrepareCommit, true) | (TransactionState::PrepareAbort, false) => {
+                Err(TransactionError::Concurrent)
+            }
+            (TransactionState::CompleteCommit, true) | (TransactionState::CompleteAbort, false)
+                if asks_again || !is_v2 =>
+            {
+                Ok(Verdict::Stands(self.producer))
+            }
+            // With V2 there may be nothing to abort: the client cannot know whether its first record arrived.
+            (
+                TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort,
+                false,
+            ) if is_v2 && !asks_again => {
+                let nothing = Transaction {
+                    partitions: BTreeSet::new(),
+                    started_ms: now_ms,
+                    ..self.clone()
+                };
+                nothing.ending(request, now_ms).map(Verdict::Becomes)
+            }
+            _ => Err(TransactionError::InvalidState),
+        }
+    }
+
+    fn ending(&self, request: &EndTransaction, now_ms: i64) -> Result<Transaction, TransactionError> {
+        let state = match request.commit {
+            true => TransactionState::PrepareCommit,
+            false => TransactionState::PrepareAbort,
+        };
+        let ending = Transaction {
+            state,
+            updated_ms: now_ms,
+            version: request.version,
+            ..self.clone()
+        };
+        if request.version != TransactionVersion::V2 {
+            return Ok(ending);
+        }
+        let is_last = self.producer.epoch >= LAST_EPOCH;
+        let next_id = match is_last {
+            true => request.fresh_id.ok_or(TransactionError::NeedsProducerId)?,
+            false => ProducerId::NONE,
+        };
+        Ok(Transaction {
+            producer: ProducerIdentity {
+                epoch: self.next_epoch(),
+                ..self.producer
+            },
+            last_epoch: self.producer.epoch,
+            next_id,
+            ..ending
+        })
+    }
+
+    /// All markers are written.
+    pub(super) fn completed(&self, now_ms: i64) -> Transaction {
+        let previous_id = match self.next_id {
+            ProducerId::NONE => self.previous_id,
+            _ => self.producer.id,
+        };
+        Transaction {
+            producer: self.visible(),
+            previous_id,
+            next_id: ProducerId::NONE,
+            state: match self.state {
+                TransactionState::PrepareCommit => TransactionState::CompleteCommit,
+                _ => TransactionState::CompleteAbort,
+            },
+            partitions: BTreeSet::new(),
+            updated_ms: now_ms,
+            ..self.clone()
+        }
+    }
+}

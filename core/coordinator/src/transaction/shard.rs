@@ -1,0 +1,440 @@
+//! One partition of `__transaction_state`: what is committed of each id, and the one step of it that may be under way.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use model::Uuid;
+use wire::records::{Batch, DecompressionLimit, RecordError};
+
+use super::rules::Verdict;
+use super::{
+    AddPartitions, EndTransaction, Ending, InitProducer, Transaction, TransactionAnswer, TransactionConfig,
+    TransactionError, TransactionEvent, TransactionRecord, TransactionState,
+};
+use crate::batch::{EncodeBatchError, Passed, encode_records};
+use crate::error::WriteError;
+use crate::machine::Machine;
+use crate::shard::{Step, Write};
+use crate::time::Now;
+
+type Outcome<T> = Step<T, TransactionAnswer, TransactionRecord, TransactionEvent>;
+
+/// The longest id that a record can hold.
+const ID_MAX: usize = i16::MAX as usize;
+
+/// About what an id takes in memory, with its place in a map.
+fn weight(id: &str, transaction: &Transaction) -> usize {
+    let partitions = transaction.partitions.iter().map(|(topic, _)| 64 + topic.len());
+    256 + id.len() + partitions.sum::<usize>()
+}
+
+/// The transactional ids of one partition. `T` is what an answer is addressed to.
+#[derive(Debug)]
+pub struct TransactionShard<T> {
+    config: TransactionConfig,
+    coordinator_epoch: i32,
+    known: BTreeMap<Arc<str>, Transaction>,
+    /// In the order they were decided, which is that of their offsets; of one id at most one.
+    flights: VecDeque<Flight<T>>,
+    under_way: BTreeMap<Arc<str>, u64>,
+    next_flight: u64,
+    /// So many of the first have had their answer.
+    given_up: usize,
+    high_watermark: i64,
+    next_check: Option<i64>,
+    /// The weight of what is known and of what is under way.
+    held_bytes: usize,
+    others_bytes: usize,
+    has_told_full: bool,
+}
+
+/// A step that is decided and not committed yet.
+#[derive(Debug)]
+struct Flight<T> {
+    id: u64,
+    record: TransactionRecord,
+    /// `None` until the log has it.
+    offset: Option<i64>,
+    answer_to: Option<T>,
+    deadline: i64,
+    bytes: usize,
+}
+
+impl<T> TransactionShard<T> {
+    /// Decides who may write under a transactional id from now on. Whoever could until now is shut out.
+    pub fn init(&mut self, now: Now, request: &InitProducer, token: T) -> Outcome<T> {
+        let allowed = 1..=self.config.max_timeout_ms;
+        let verdict = if request.id.is_empty() || request.id.len() > ID_MAX {
+            Err(TransactionError::InvalidId)
+        } else if !allowed.contains(&request.timeout_ms) {
+            Err(TransactionError::InvalidTimeout)
+        } else if self.under_way.contains_key(&request.id) {
+            Err(TransactionError::Concurrent)
+        } else {
+            match (self.known.get(&request.id), request.fresh_id) {
+                (Some(known), _) => known.init(request, now.wall_ms),
+                (None, Some(fresh)) => Transaction::unused(fresh).init(request, now.wall_ms),
+                (None, None) => Err(TransactionError::NeedsProducerId),
+            }
+        };
+        self.follow(now, &request.id, verdict, token)
+    }
+
+    /// Adds partitions to a transaction. It must be durable before they are written to.
+    pub fn add(&mut self, now: Now, request: &AddPartitions, token: T) -> Outcome<T> {
+        let verdict = self
+            .at_rest(&request.id)
+            .and_then(|known| known.add(request, now.wall_ms));
+        self.follow(now, &request.id, verdict, token)
+    }
+
+    /// Whether partitions are part of a producer's open transaction, in their order.
+    pub fn verify(&self, request: &AddPartitions) -> Result<Vec<bool>, TransactionError> {
+        self.known(&request.id)?.verify(request)
+    }
+
+    /// Decides how a transaction ends. The answer comes when that is durable, before the markers are written.
+    pub fn end(&mut self, now: Now, request: &EndTransaction, token: T) -> Outcome<T> {
+        let verdict = self
+            .at_rest(&request.id)
+            .and_then(|known| known.end(request, now.wall_ms));
+        self.follow(now, &request.id, verdict, token)
+    }
+
+    /// All markers of an ending are written.
+    pub fn marked(&mut self, now: Now, ending: &Ending, token: T) -> Outcome<T> {
+        let verdict = match self.awaits(ending) {
+            true => self.at_rest(&ending.id),
+            false => Err(TransactionError::InvalidState),
+        };
+        let verdict = verdict.map(|known| Verdict::Becomes(known.completed(now.wall_ms)));
+        self.follow(now, &ending.id, verdict, token)
+    }
+
+    /// Whether this very ending is still to be carried out, by this coordinator.
+    pub fn awaits(&self, ending: &Ending) -> bool {
+        self.known.get(&ending.id).is_some_and(|known| {
+            known.state.is_prepared()
+                && (known.state == TransactionState::PrepareCommit) == ending.commit
+                && known.producer == ending.producer
+                && known.updated_ms == ending.decided_ms
+                && self.coordinator_epoch == ending.coordinator_epoch
+        })
+    }
+
+    /// What is known of an id.
+    pub fn describe(&self, id: &str) -> Option<&Transaction> {
+        self.known.get(id)
+    }
+
+    /// All ids.
+    pub fn list(&self) -> impl Iterator<Item = (&Arc<str>, &Transaction)> {
+        self.known.iter()
+    }
+
+    fn known(&self, id: &str) -> Result<&Transaction, TransactionError> {
+        self.known.get(id).ok_or(TransactionError::InvalidMapping)
+    }
+
+    /// An id of which no step is under way. Until then nobody is judged: the step may change who its producer is.
+    fn at_rest(&self, id: &str) -> Result<&Transaction, TransactionError> {
+        match self.under_way.contains_key(id) {
+            true => Err(TransactionError::Concurrent),
+            false => self.known(id),
+        }
+    }
+
+    fn follow(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        verdict: Result<Verdict, TransactionError>,
+        token: T,
+    ) -> Outcome<T> {
+        let mut step = empty();
+        match verdict {
+            Ok(Verdict::Becomes(transaction)) if !self.has_room(id, &transaction) => {
+                if !std::mem::replace(&mut self.has_told_full, true) {
+                    step.events.push(TransactionEvent::Full);
+                }
+                step.answers.push((token, Err(TransactionError::Full)));
+            }
+            Ok(Verdict::Becomes(transaction)) => {
+                step.writes
+                    .push(self.depart(now, id, Some(transaction), Some(token)));
+            }
+            Ok(Verdict::Aborts(transaction)) => {
+                step.writes.push(self.depart(now, id, Some(transaction), None));
+                step.answers.push((token, Err(TransactionError::Concurrent)));
+            }
+            Ok(Verdict::Stands(producer)) => step.answers.push((token, Ok(producer))),
+            Err(error) => step.answers.push((token, Err(error))),
+        }
+        step
+    }
+
+    /// Only what grows is refused: a transaction can always end.
+    fn has_room(&self, id: &str, becomes: &Transaction) -> bool {
+        let most = self.config.max_node_bytes;
+        let most = match self.known.get(id) {
+            None => most,
+            Some(known) if becomes.partitions.len() > known.partitions.len() => most.saturating_add(most / 2),
+            Some(_) => return true,
+        };
+        self.others_bytes
+            .saturating_add(self.held_bytes + weight(id, becomes))
+            <= most
+    }
+
+    /// Takes a committed record in.
+    fn apply(&mut self, TransactionRecord { id, transaction }: TransactionRecord) {
+        let before = match transaction {
+            Some(transaction) => {
+                self.held_bytes += weight(&id, &transaction);
+                self.known.insert(Arc::clone(&id), transaction)
+            }
+            None => self.known.remove(&id),
+        };
+        self.held_bytes -= before.map_or(0, |before| weight(&id, &before));
+    }
+
+    fn depart(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        transaction: Option<Transaction>,
+        answer_to: Option<T>,
+    ) -> Write<TransactionRecord> {
+        let flight = self.next_flight;
+        self.next_flight += 1;
+        self.under_way.insert(Arc::clone(id), flight);
+        let bytes = transaction.as_ref().map_or(0, |becomes| weight(id, becomes));
+        self.held_bytes += bytes;
+        let record = TransactionRecord {
+            id: Arc::clone(id),
+            transaction,
+        };
+        self.flights.push_back(Flight {
+            id: flight,
+            record: record.clone(),
+            offset: None,
+            answer_to,
+            deadline: now.after(self.config.write_timeout_ms),
+            bytes,
+        });
+        Write {
+            records: Arc::new(vec![record]),
+            in_transaction: None,
+            marker: None,
+            id: flight,
+        }
+    }
+
+    fn find(&self, write: u64) -> Option<usize> {
+        self.flights.binary_search_by_key(&write, |flight| flight.id).ok()
+    }
+
+    fn land(&mut self) -> Outcome<T> {
+        let mut step = empty();
+        let high_watermark = self.high_watermark;
+        let is_committed =
+            |flight: &mut Flight<T>| flight.offset.is_some_and(|offset| offset < high_watermark);
+        while let Some(flight) = self.flights.pop_front_if(is_committed) {
+            self.given_up = self.given_up.saturating_sub(1);
+            self.held_bytes -= flight.bytes;
+            self.under_way.remove(&flight.record.id);
+            if let Some(transaction) = &flight.record.transaction {
+                if let Some(token) = flight.answer_to {
+                    step.answers.push((token, Ok(transaction.visible())));
+                }
+                if transaction.state.is_prepared() {
+                    self.ended(&flight.record.id, transaction, &mut step);
+                }
+            }
+            self.apply(flight.record);
+        }
+        step
+    }
+
+    /// The end of a transaction is durable: what is left to do.
+    fn ended(&self, id: &Arc<str>, transaction: &Transaction, step: &mut Outcome<T>) {
+        step.events.push(TransactionEvent::Ended(Ending {
+            id: Arc::clone(id),
+            producer: transaction.producer,
+            commit: transaction.state == TransactionState::PrepareCommit,
+            coordinator_epoch: self.coordinator_epoch,
+            decided_ms: transaction.updated_ms,
+            partitions: transaction.partitions.clone(),
+            version: transaction.version,
+        }));
+    }
+
+    /// Aborts what takes too long, and forgets what nobody uses.
+    fn check(&mut self, now: Now, step: &mut Outcome<T>) {
+        self.has_told_full = false;
+        let mut due = Vec::new();
+        for (id, transaction) in &self.known {
+            if self.under_way.contains_key(id) {
+                continue;
+            }
+            let timeout_ms = i64::from(transaction.timeout_ms);
+            match transaction.state {
+                TransactionState::Ongoing
+                    if transaction.started_ms.saturating_add(timeout_ms) < now.wall_ms =>
+                {
+                    step.events.push(TransactionEvent::TimedOut(Arc::clone(id)));
+                    due.push((Arc::clone(id), Some(transaction.fenced(now.wall_ms))));
+                }
+                TransactionState::Empty
+                | TransactionState::CompleteCommit
+                | TransactionState::CompleteAbort
+                    if transaction
+                        .updated_ms
+                        .saturating_add(self.config.id_expiration_ms)
+                        <= now.wall_ms =>
+                {
+                    due.push((Arc::clone(id), None));
+                }
+                _ => {}
+            }
+        }
+        for (id, becomes) in due {
+            let write = self.depart(now, &id, becomes, None);
+            step.writes.push(write);
+        }
+    }
+}
+
+fn empty<T>() -> Outcome<T> {
+    Step {
+        answers: Vec::new(),
+        writes: Vec::new(),
+        events: Vec::new(),
+    }
+}
+
+impl<T> Machine<T> for TransactionShard<T> {
+    type Config = TransactionConfig;
+    type Answer = TransactionAnswer;
+    type Record = TransactionRecord;
+    type Event = TransactionEvent;
+
+    fn new(config: TransactionConfig, coordinator_epoch: i32) -> TransactionShard<T> {
+        TransactionShard {
+            config,
+            coordinator_epoch,
+            known: BTreeMap::new(),
+            flights: VecDeque::new(),
+            under_way: BTreeMap::new(),
+            next_flight: 0,
+            given_up: 0,
+            high_watermark: 0,
+            next_check: None,
+            held_bytes: 0,
+            others_bytes: 0,
+            has_told_full: false,
+        }
+    }
+
+    fn load_batch(&mut self, batch: &Batch) -> Result<Vec<Passed>, RecordError> {
+        let mut passed = Vec::new();
+        if batch.header().attributes.is_control() {
+            return Ok(passed);
+        }
+        for record in batch.records(DecompressionLimit::default())? {
+            let record = record?;
+            match TransactionRecord::decode(record.key.as_ref(), record.value.as_ref()) {
+                Ok(record) => self.apply(record),
+                Err(error) => passed.push((record.offset.0, error)),
+            }
+        }
+        Ok(passed)
+    }
+
+    /// Ends that were decided by another coordinator are carried out by this one.
+    fn activate(&mut self, now: Now) -> Outcome<T> {
+        let mut step = empty();
+        for (id, transaction) in self.known.iter().filter(|(_, known)| known.state.is_prepared()) {
+            self.ended(id, transaction, &mut step);
+        }
+        self.next_check = Some(now.after(self.config.check_interval_ms));
+        step
+    }
+
+    fn resign(&mut self) -> Vec<(T, TransactionAnswer)> {
+        self.under_way.clear();
+        self.given_up = 0;
+        let waiting = self.flights.drain(..).filter_map(|flight| flight.answer_to);
+        waiting
+            .map(|token| (token, Err(TransactionError::NotCoordinator)))
+            .collect()
+    }
+
+    fn next_deadline(&self) -> Option<i64> {
+        let write = self.flights.get(self.given_up).map(|flight| flight.deadline);
+        write.into_iter().chain(self.next_check).min()
+    }
+
+    fn tick(&mut self, now: Now) -> Outcome<T> {
+        let mut step = empty();
+        while let Some(flight) = self.flights.get_mut(self.given_up)
+            && flight.deadline <= now.steady_ms
+        {
+            // The step stays under way: it is in the log, and may still become durable.
+            self.given_up += 1;
+            let late = TransactionError::Write(WriteError::TimedOut);
+            step.answers
+                .extend(flight.answer_to.take().map(|token| (token, Err(late))));
+        }
+        if self.next_check.is_some_and(|at| at <= now.steady_ms) {
+            self.next_check = Some(now.after(self.config.check_interval_ms));
+            self.check(now, &mut step);
+        }
+        step
+    }
+
+    fn encode(write: &Write<TransactionRecord>, wall_ms: i64) -> Result<Bytes, EncodeBatchError> {
+        encode_records(write.records.iter().map(TransactionRecord::encode), None, wall_ms)
+    }
+
+    fn appended(&mut self, _: Now, write: Write<TransactionRecord>, first_offset: i64) -> Outcome<T> {
+        if let Some(flight) = self.find(write.id).and_then(|place| self.flights.get_mut(place)) {
+            flight.offset = Some(first_offset);
+        }
+        self.land()
+    }
+
+    fn append_failed(&mut self, _: Now, write: Write<TransactionRecord>, error: WriteError) -> Outcome<T> {
+        let mut step = self.land();
+        let Some(place) = self.find(write.id) else {
+            return step;
+        };
+        if let Some(flight) = self.flights.remove(place) {
+            self.given_up -= usize::from(place < self.given_up);
+            self.held_bytes -= flight.bytes;
+            self.under_way.remove(&flight.record.id);
+            let refused = |token| (token, Err(TransactionError::Write(error)));
+            step.answers.extend(flight.answer_to.map(refused));
+        }
+        step
+    }
+
+    fn committed(&mut self, _: Now, high_watermark: i64) -> Outcome<T> {
+        self.high_watermark = self.high_watermark.max(high_watermark);
+        self.land()
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.held_bytes
+    }
+
+    fn others_hold(&mut self, bytes: usize) {
+        self.others_bytes = bytes;
+    }
+
+    /// The host sees that there is nothing left to mark.
+    fn topic_deleted(&mut self, _: Now, _: &Arc<str>, _: Uuid) -> Outcome<T> {
+        empty()
+    }
+}
