@@ -1,20 +1,76 @@
-//! Runs seeds: `gracchus-sim [--seeds N] [--from N] [--steps N] [--plant no-sync|reuse-early|no-checksums|window-of-four]`.
+//! Runs seeds, and says what they came to: see [`HELP`].
 //!
 //! Every hundredth seed is run twice and has to be the same both times. Ends with failure at the first violation, or,
-//! with a planted fault, when no seed finds it.
+//! with planted faults, when no seed finds one of them.
+
+#![expect(
+    clippy::disallowed_types,
+    reason = "how long a search took is for people, and decides nothing"
+)]
 
 use std::process::ExitCode;
+use std::time::Instant;
 
-use sim::{Options, Plant, Report, run};
+use sim::{Options, Place, Plant, Report, Violation, cluster, run};
+
+const HELP: &str = "gracchus-sim [OPTIONS]
+
+  --seeds N          how many (default 1000)
+  --from N           the first (default 0)
+  --steps N          what happens in one, with a node alone
+  --cluster NODES    several nodes
+  --seconds N        for how long things fail in a cluster
+  --plant FAULT      with a fault that has to be found
+  --plants           with each fault in turn, where it can show; --seeds says within how many (default 30000)
+";
+
+/// Seeds within which each fault has to be found, unless the arguments say.
+const SEEDS_FOR_A_PLANT: u64 = 30_000;
 
 struct Arguments {
-    seeds: u64,
+    seeds: Option<u64>,
     from: u64,
     options: Options,
+    /// `None` for a node alone.
+    cluster: Option<i32>,
+    seconds: u32,
+    all_plants: bool,
+}
+
+impl Arguments {
+    fn run(&self, seed: u64) -> Result<Report, Violation> {
+        match self.cluster {
+            None => run(seed, self.options),
+            Some(nodes) => cluster::run(seed, self.of_cluster(nodes)),
+        }
+    }
+
+    fn of_cluster(&self, nodes: i32) -> cluster::Options {
+        cluster::Options {
+            nodes,
+            seconds: self.seconds,
+            planted: self.options.planted,
+            is_told: self.seeds == Some(1),
+        }
+    }
+
+    /// The arguments that run a seed again.
+    fn again(&self) -> String {
+        match self.cluster {
+            None => format!("--steps {}", self.options.steps),
+            Some(nodes) => format!("--cluster {nodes} --seconds {}", self.seconds),
+        }
+    }
 }
 
 fn main() -> ExitCode {
-    match arguments(std::env::args().skip(1)) {
+    let words: Vec<String> = std::env::args().skip(1).collect();
+    if words.iter().any(|word| word == "--help" || word == "-h") {
+        print!("{HELP}");
+        return ExitCode::SUCCESS;
+    }
+    match arguments(words.into_iter()) {
+        Ok(arguments) if arguments.all_plants => plant_all(arguments),
         Ok(arguments) => campaign(&arguments),
         Err(problem) => {
             eprintln!("gracchus-sim: {problem}");
@@ -25,11 +81,18 @@ fn main() -> ExitCode {
 
 fn arguments(mut words: impl Iterator<Item = String>) -> Result<Arguments, String> {
     let mut arguments = Arguments {
-        seeds: 1_000,
+        seeds: None,
         from: 0,
         options: Options::default(),
+        cluster: None,
+        seconds: cluster::Options::default().seconds,
+        all_plants: false,
     };
     while let Some(word) = words.next() {
+        if word == "--plants" {
+            arguments.all_plants = true;
+            continue;
+        }
         let value = words.next().ok_or_else(|| format!("{word} needs a value"))?;
         let number = || {
             value
@@ -37,11 +100,11 @@ fn arguments(mut words: impl Iterator<Item = String>) -> Result<Arguments, Strin
                 .map_err(|_| format!("{word} needs a number, not {value}"))
         };
         match word.as_str() {
-            "--seeds" => arguments.seeds = number()?,
+            "--seeds" => arguments.seeds = Some(number()?),
             "--from" => arguments.from = number()?,
-            "--steps" => {
-                arguments.options.steps = u32::try_from(number()?).map_err(|error| error.to_string())?
-            }
+            "--steps" => arguments.options.steps = small(number()?)?,
+            "--cluster" => arguments.cluster = Some(small(number()?)?),
+            "--seconds" => arguments.seconds = small(number()?)?,
             "--plant" => arguments.options.planted = Some(plant(&value)?),
             _ => return Err(format!("no option {word}")),
         }
@@ -49,24 +112,24 @@ fn arguments(mut words: impl Iterator<Item = String>) -> Result<Arguments, Strin
     Ok(arguments)
 }
 
+fn small<T: TryFrom<u64, Error = std::num::TryFromIntError>>(number: u64) -> Result<T, String> {
+    T::try_from(number).map_err(|error| error.to_string())
+}
+
 fn plant(name: &str) -> Result<Plant, String> {
-    match name {
-        "no-sync" => Ok(Plant::NoSync),
-        "reuse-early" => Ok(Plant::ReuseEarly),
-        "no-checksums" => Ok(Plant::NoChecksums),
-        "window-of-four" => Ok(Plant::WindowOfFour),
-        _ => Err(format!(
-            "no fault {name}: there are no-sync, reuse-early, no-checksums, window-of-four"
-        )),
-    }
+    let found = Plant::ALL.iter().find(|(known, _)| *known == name);
+    found.map(|(_, plant)| *plant).ok_or_else(|| {
+        let all: Vec<_> = Plant::ALL.iter().map(|(name, _)| *name).collect();
+        format!("no fault {name}: there are {}", all.join(", "))
+    })
 }
 
 fn campaign(arguments: &Arguments) -> ExitCode {
-    let Arguments { seeds, from, options } = *arguments;
+    let (seeds, from) = (arguments.seeds.unwrap_or(1_000), arguments.from);
     let mut sum = Report::default();
     for seed in from..from.saturating_add(seeds) {
-        let outcome = run(seed, options);
-        if seed % 100 == 0 && outcome != run(seed, options) {
+        let outcome = arguments.run(seed);
+        if seed % 100 == 0 && outcome != arguments.run(seed) {
             println!("seed {seed} differs from run to run");
             return ExitCode::FAILURE;
         }
@@ -76,14 +139,16 @@ fn campaign(arguments: &Arguments) -> ExitCode {
                 sum.power_cuts += report.power_cuts;
                 sum.kills += report.kills;
                 sum.stops += report.stops;
+                sum.elections += report.elections;
+                sum.cuts += report.cuts;
             }
             Err(violation) => {
-                println!("seed {seed}: {violation}");
                 println!(
-                    "again: cargo xtask sim --from {seed} --seeds 1 --steps {}",
-                    options.steps
+                    "again: cargo xtask sim --from {seed} --seeds 1 {}",
+                    arguments.again()
                 );
-                let Some(plant) = options.planted else {
+                println!("seed {seed}: {violation}");
+                let Some(plant) = arguments.options.planted else {
                     return ExitCode::FAILURE;
                 };
                 println!("the planted fault {plant:?} was found by seed {seed}");
@@ -91,14 +156,53 @@ fn campaign(arguments: &Arguments) -> ExitCode {
             }
         }
     }
+    let of_cluster = match arguments.cluster {
+        Some(_) => format!(", {} leaders, {} logs cut", sum.elections, sum.cuts),
+        None => String::new(),
+    };
     println!(
-        "{seeds} seeds from {from}: {} records acknowledged, {} power cuts, {} kills, {} stops",
+        "{seeds} seeds from {from}: {} records acknowledged, {} power cuts, {} kills, {} stops{of_cluster}",
         sum.acknowledged, sum.power_cuts, sum.kills, sum.stops
     );
-    match options.planted {
+    match arguments.options.planted {
         None => ExitCode::SUCCESS,
         Some(plant) => {
             println!("the planted fault {plant:?} was not found");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Looks for each fault until it is found. Rows for a ledger begin with a tab.
+fn plant_all(mut arguments: Arguments) -> ExitCode {
+    let most = arguments.seeds.unwrap_or(SEEDS_FOR_A_PLANT);
+    let mut missed = 0;
+    println!("the fault, what became of it, seeds, seconds, and what was noticed");
+    for (name, plant) in Plant::ALL {
+        arguments.options.planted = Some(*plant);
+        arguments.cluster = match plant.place() {
+            Place::Node => None,
+            Place::Cluster => Some(arguments.cluster.unwrap_or(cluster::Options::default().nodes)),
+        };
+        let start = Instant::now();
+        let mut seeds = arguments.from..arguments.from.saturating_add(most);
+        let found = seeds.find_map(|seed| Some((seed, arguments.run(seed).err()?)));
+        let seconds = start.elapsed().as_secs();
+        match found {
+            Some((seed, violation)) => {
+                let needed = seed - arguments.from + 1;
+                println!("\t{name}\tfound\t{needed} seeds\t{seconds} s\t{violation}");
+            }
+            None => {
+                println!("\t{name}\tmissed\t{most} seeds\t{seconds} s\t-");
+                missed += 1;
+            }
+        }
+    }
+    match missed {
+        0 => ExitCode::SUCCESS,
+        _ => {
+            println!("{missed} faults were not found");
             ExitCode::FAILURE
         }
     }

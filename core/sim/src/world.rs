@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use coordinator::{Answer, FetchOffsets, Stability};
 use model::{Offset, TopicPartition};
 use replication::FetchRefused;
-use storage::{CleanupPolicy, LogConfig, Random, SimDisk, SimFaults};
+use storage::{LogConfig, Random, SimDisk, SimFaults};
 use wire::records::{DecompressionLimit, batches};
 
-use crate::clients::{DATA, Fault, GROUP, Member, Producer, number_of};
+use crate::clients::{DATA, FLEETING, Fault, GROUP, Member, Producer, number_of};
+use crate::halt::Halt;
 use crate::history::{History, RecordNumber, Violation, must};
-use crate::node::{Effect, Halt, Node, Plant, Planted, Start};
+use crate::logs::log_config;
+use crate::node::{Effect, Node, Start};
+use crate::plant::Planted;
 
 /// How a seed is run.
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +48,10 @@ pub struct Report {
     pub kills: u32,
     /// Times the node was stopped in order.
     pub stops: u32,
+    /// Leaders of partitions, and logs that had to be cut behind them.
+    pub elections: usize,
+    /// See above.
+    pub cuts: u32,
 }
 
 /// Runs a seed to its end.
@@ -94,8 +101,6 @@ struct World {
 const PRODUCERS: u64 = 5;
 const MEMBERS: u64 = 3;
 const PARTITIONS: i32 = 4;
-/// A topic that is deleted and made again, with a producer of its own.
-const FLEETING: &str = "fleeting";
 
 impl World {
     fn new(seed: u64, options: Options) -> World {
@@ -133,10 +138,10 @@ impl World {
             350..=499 => self.begin_sync(),
             500..=669 => self.with_node(|world, node| Ok(node.end_sync(world.now_ms)?)),
             670..=749 => self.read_some(),
-            750..=769 => self.with_node(|_, node| Ok(node.flush()?)),
+            750..=769 => self.with_node(|_, node| Ok(node.logs.flush()?)),
             770..=899 => self.let_member_act(),
             900..=939 => self.let_time_pass(),
-            940..=949 => self.with_node(|_, node| Ok(node.checkpoint()?)),
+            940..=949 => self.with_node(|_, node| Ok(node.logs.checkpoint()?)),
             950..=959 => self.change_topics(),
             960..=969 => self.lose_a_connection(),
             970..=974 => self.see_commits(),
@@ -206,7 +211,7 @@ impl World {
 
     fn begin_sync(&mut self) -> Result<(), Fault> {
         if let Some(node) = &mut self.node {
-            node.begin_sync();
+            node.logs.begin_sync();
         }
         Ok(())
     }
@@ -533,7 +538,7 @@ impl World {
                 member.act(node, &mut world.history, world.now_ms)?;
             }
             node.tick(world.now_ms)?;
-            node.begin_sync();
+            node.logs.begin_sync();
             Ok(node.end_sync(world.now_ms)?)
         })?;
         self.hear()?;
@@ -570,24 +575,6 @@ fn producers() -> Vec<Producer> {
 
 /// The token of who only looks at committed offsets.
 const COMMITS_TOKEN: u64 = 0;
-
-fn log_config(segment_bytes: u32, planted: Planted) -> LogConfig {
-    let mut config = LogConfig {
-        segment_bytes,
-        segment_index_bytes: 240,
-        index_interval_bytes: 300,
-        retention_ms: None,
-        cleanup: CleanupPolicy {
-            delete: false,
-            compact: false,
-        },
-        timestamp_after_max_ms: i64::MAX,
-        ..LogConfig::default()
-    };
-    config.planted.recovery_skips_checksums = planted == Some(Plant::NoChecksums);
-    config.planted.dedupe_window_of_four = planted == Some(Plant::WindowOfFour);
-    config
-}
 
 /// Reads one fetch's worth; the offset to go on from, or `None` at the end.
 fn read_from(
@@ -663,6 +650,7 @@ fn read_whole(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plant::Plant;
 
     #[test]
     fn some_seeds_are_clean() {

@@ -11,8 +11,9 @@ use model::Uuid;
 
 use super::DATA;
 use super::producer::Fault;
+use crate::halt::Halt;
 use crate::history::{History, Violation, must};
-use crate::node::{Halt, Node};
+use crate::node::Node;
 
 /// The group of all members.
 pub(crate) const GROUP: &str = "group";
@@ -154,6 +155,7 @@ impl Member {
             generation,
             member: self.id.clone(),
             instance: None,
+            knows_member_epochs: true,
             retention_ms: None,
             offsets: vec![OffsetToCommit {
                 topic: DATA.into(),

@@ -2,9 +2,13 @@
 
 mod member;
 mod producer;
+mod records;
 
 pub(crate) use member::{GROUP, Member};
-pub(crate) use producer::{Fault, Producer, number_of};
+pub(crate) use producer::{Fault, Producer};
+pub(crate) use records::{Numbered, number_of, numbered};
 
 /// The topic that producers write to and members share.
 pub(crate) const DATA: &str = "data";
+/// A topic that is deleted and made again, with a producer of its own.
+pub(crate) const FLEETING: &str = "fleeting";

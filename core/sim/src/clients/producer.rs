@@ -4,13 +4,14 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use model::{Offset, ProducerEpoch, ProducerId, TopicPartition};
+use model::{Offset, ProducerId, TopicPartition};
 use replication::ProduceOutcome;
 use storage::Random;
-use wire::records::{BatchBuilder, Producer as ProducerFields};
 
+use super::records::Numbered;
+use crate::halt::Halt;
 use crate::history::{History, RecordNumber, Violation, must};
-use crate::node::{Halt, Node, Produced};
+use crate::node::{Node, Produced};
 
 /// `max.in.flight.requests.per.connection` of an idempotent producer.
 const IN_FLIGHT: usize = 5;
@@ -26,11 +27,9 @@ struct Sent {
 
 /// See the module.
 pub(crate) struct Producer {
-    number: u64,
+    records: Numbered,
     tp: TopicPartition,
     id: Option<ProducerId>,
-    sequence: i32,
-    next_index: u64,
     next_token: u64,
     in_flight: VecDeque<Sent>,
 }
@@ -38,11 +37,9 @@ pub(crate) struct Producer {
 impl Producer {
     pub(crate) fn new(number: u64, topic: &str, partition: i32) -> Producer {
         Producer {
-            number,
+            records: Numbered::new(number),
             tp: TopicPartition::new(topic, partition),
             id: None,
-            sequence: 0,
-            next_index: 0,
             next_token: number << 32,
             in_flight: VecDeque::new(),
         }
@@ -55,10 +52,7 @@ impl Producer {
 
     /// The number of its next record.
     pub(crate) fn next(&self) -> RecordNumber {
-        RecordNumber {
-            producer: self.number,
-            index: self.next_index,
-        }
+        self.records.next()
     }
 
     /// Its topic is deleted: what is under way does not matter any more.
@@ -125,29 +119,9 @@ impl Producer {
     }
 
     fn new_batch(&mut self, id: ProducerId, random: &mut Random, now_ms: i64) -> Sent {
-        let fields = ProducerFields {
-            id,
-            epoch: ProducerEpoch(0),
-            base_sequence: self.sequence,
-        };
-        let mut builder = BatchBuilder::new().with_producer(fields);
-        let mut numbers = Vec::new();
-        for _ in 0..random.between(1, 4) {
-            let number = RecordNumber {
-                producer: self.number,
-                index: self.next_index,
-            };
-            let value = value_of(number, random.below(200));
-            builder
-                .append(now_ms, Some(b"key"), Some(&value), &[])
-                .expect("a small record fits");
-            numbers.push(number);
-            self.next_index += 1;
-            self.sequence += 1;
-        }
+        let (bytes, numbers) = self.records.next_batch(id, random, now_ms);
         let token = self.next_token;
         self.next_token += 1;
-        let bytes = builder.build().expect("the batch is not empty");
         Sent {
             token,
             bytes,
@@ -196,22 +170,6 @@ impl Producer {
         let Some(first) = sent.first else { return Ok(()) };
         history.acknowledge(&self.tp, first, &sent.numbers)
     }
-}
-
-fn value_of(number: RecordNumber, padding: u64) -> Vec<u8> {
-    let mut value = [number.producer.to_be_bytes(), number.index.to_be_bytes()].concat();
-    value.extend((0..padding).map(|at| at.to_le_bytes()[0]));
-    value
-}
-
-/// The number in a record's value.
-pub(crate) fn number_of(value: &[u8]) -> Option<RecordNumber> {
-    let (producer, rest) = value.split_first_chunk::<8>()?;
-    let (index, _) = rest.split_first_chunk::<8>()?;
-    Some(RecordNumber {
-        producer: u64::from_be_bytes(*producer),
-        index: u64::from_be_bytes(*index),
-    })
 }
 
 /// What ends an action: the node stopped, or something is wrong.

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::controller::{
-    BrokerRegistration, Context, CreatePartitions, CreateTopic, Decision, Entropy, Mode, PreviousShutdown,
-    TopicReference, allocate_producer_ids, bootstrap_records, create_partitions, create_topics,
+    BrokerRegistration, BrokerSessions, Context, CreatePartitions, CreateTopic, Decision, Entropy, KeptLogs,
+    Mode, TopicReference, allocate_producer_ids, bootstrap_records, create_partitions, create_topics,
     delete_topics, register_broker, start_broker, stop_broker,
 };
 use metadata::image::supported_features;
@@ -14,7 +14,9 @@ use model::{CONSUMER_OFFSETS, ProducerId, Uuid};
 use quorum::{Bootstrap, OpenQuorum, Opened, QuorumConfig, Voter};
 use storage::{Disk, LastShutdown};
 
-use super::{DIR, DIRECTORY_ID, Halt, ID, Node, halt, is_clean};
+use super::{DIRECTORY_ID, ID, Node, is_clean};
+use crate::halt::{Halt, halt};
+use crate::logs::DIR;
 
 /// Partitions of `__consumer_offsets`.
 const OFFSETS_PARTITIONS: i32 = 2;
@@ -54,20 +56,36 @@ impl Node {
     /// Registers this node, fenced, before it opens its partitions.
     pub(super) fn register(&mut self, last: LastShutdown, now_ms: i64) -> Result<(), Halt> {
         let before = self.replay.image().cluster.broker(ID).map(|broker| broker.epoch);
-        let previous = match is_clean(last, before) {
-            true => PreviousShutdown::Clean,
-            false => PreviousShutdown::Unclean,
+        // Every topic here is durable: a crash costs nothing that counted.
+        let kept = match is_clean(last, before) {
+            true => KeptLogs::since(before),
+            false => KeptLogs {
+                kept_broker_epoch: before,
+                ..KeptLogs::default()
+            },
         };
+        let mut incarnation_id = DIRECTORY_ID;
+        let drawn = self.logs.entropy.fork().bits().to_be_bytes();
+        incarnation_id
+            .0
+            .iter_mut()
+            .zip(drawn)
+            .for_each(|(to, from)| *to = from);
         let registration = BrokerRegistration {
             id: ID,
-            incarnation_id: Uuid([7; 16]),
+            incarnation_id,
             endpoints: Vec::new(),
             features: supported_features(),
             rack: None,
             log_dirs: vec![DIRECTORY_ID],
+            kept,
         };
+        let mut sessions = BrokerSessions::new(i64::MAX);
+        if let Some(before) = before {
+            sessions.end(ID, before);
+        }
         let registered = self.decide(
-            |context, _| register_broker(context, &registration, previous),
+            |context, _| register_broker(context, &mut sessions, now_ms, &registration),
             now_ms,
         )?;
         self.epoch = registered.map_err(halt)?;
@@ -126,7 +144,7 @@ impl Node {
             assignments: None,
         };
         let reply = self.decide_and_act(
-            |context, entropy| create_partitions(context, &[wanted], Mode::Commit, entropy),
+            |context, _| create_partitions(context, &[wanted], Mode::Commit),
             now_ms,
         )?;
         Ok(reply.iter().all(|(_, result)| result.is_ok()))
@@ -178,7 +196,7 @@ impl Node {
         decide: impl FnOnce(&Context<'_>, Entropy<'_>) -> Decision<R>,
         now_ms: i64,
     ) -> Result<R, Halt> {
-        let mut random = self.entropy.fork();
+        let mut random = self.logs.entropy.fork();
         let decision = decide(&self.context(), &mut || random.bits());
         self.write(&decision.records, now_ms)?;
         Ok(decision.reply)

@@ -7,7 +7,8 @@ use model::{CONSUMER_OFFSETS, Offset, TopicPartition, Uuid, partition_for_id};
 use storage::{FirstBatch, Origin};
 use wire::records::batches;
 
-use super::{Effect, Halt, Node, halt};
+use super::{Effect, Node};
+use crate::halt::{Halt, halt};
 
 fn now(now_ms: i64) -> Now {
     Now {
@@ -40,7 +41,7 @@ impl Node {
         let tp = partition(index);
         let mut next = Offset::ZERO;
         while next < self.shared_log_end(&tp) {
-            let Some(hosted) = self.partitions.get(&tp) else {
+            let Some(hosted) = self.logs.partitions.get(&tp) else {
                 break;
             };
             let end = hosted.replica.log().log_end_offset();

@@ -3,15 +3,18 @@
 
 use std::path::Path;
 
-use model::TopicPartition;
+use model::{Offset, TopicPartition};
+use replication::CutLoss;
 use storage::{Journal, JournalKey, Takes};
 
-use super::{DIR, Dirty, Halt, Node, Plant, halt};
+use super::{DIR, Dirty, Logs};
+use crate::halt::{Halt, halt};
+use crate::plant::Plant;
 
 /// A file of the journal: so small that it is full after a few rounds.
 const BYTES: u64 = 12 << 10;
 
-impl Node {
+impl Logs {
     fn journal_key(&self, tp: &TopicPartition) -> Option<JournalKey> {
         Some(JournalKey {
             topic_id: self.partitions.get(tp)?.topic_id,
@@ -95,9 +98,7 @@ impl Node {
                 if self.journal_key(&key.topic_partition).as_ref() == Some(&key)
                     && let Some(hosted) = self.partitions.get_mut(&key.topic_partition)
                 {
-                    let mut woken = Vec::new();
-                    hosted.replica.synced(&unsynced, &mut woken);
-                    self.wake(woken);
+                    hosted.replica.synced(&unsynced, &mut self.woken);
                 }
             }
         }
@@ -127,4 +128,51 @@ impl Node {
         }
         Ok(())
     }
+
+    /// Cuts a log where its leader's has gone another way, or begins it anew. Yields what was committed and is gone.
+    pub(crate) fn cut(
+        &mut self,
+        tp: &TopicPartition,
+        cut: Cut,
+        now_ms: i64,
+    ) -> Result<Option<CutLoss>, Halt> {
+        // A sync and a cut wait for each other.
+        self.syncing.retain(|(other, _)| other != tp);
+        loop {
+            let Some(hosted) = self.partitions.get_mut(tp) else {
+                return Ok(None);
+            };
+            let replica = &mut hosted.replica;
+            let offset = match cut {
+                Cut::At(offset) => offset,
+                Cut::RestartAt(_) => replica.log().log_start_offset(),
+            };
+            let removes = replica.log().log_end_offset() > offset;
+            let announced = replica.announce_cut(offset).map_err(halt)?;
+            let kept = self.planted == Some(Plant::KeepInJournal);
+            let journal = self.journal.as_mut().filter(|_| !kept);
+            let ticket = self.dir.begin_cut(journal, || Ok(announced));
+            if let Some(ticket) = ticket.map_err(halt)? {
+                self.cuts += u32::from(removes);
+                return match cut {
+                    Cut::At(_) => replica.truncate(ticket, now_ms, &mut self.woken).map_err(halt),
+                    Cut::RestartAt(offset) => {
+                        let restarted = replica.restart_at(ticket, offset, now_ms, &mut self.woken);
+                        restarted.map(|()| None).map_err(halt)
+                    }
+                };
+            }
+            self.begin_flush();
+            self.end_flush()?;
+        }
+    }
+}
+
+/// What is to become of a log that its leader's does not go on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cut {
+    /// Everything from an offset on goes.
+    At(Offset),
+    /// Everything goes, and the log begins anew there.
+    RestartAt(Offset),
 }

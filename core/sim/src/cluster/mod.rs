@@ -1,0 +1,120 @@
+//! Several nodes, each broker and controller, on simulated disks, a simulated network and one clock, by seed.
+//!
+//! First nodes are killed, lose power, stand still and are cut off while clients write; then nothing fails any more, and
+//! everything has to come to rest: every replica in sync, every log the same, every record that was acknowledged in its
+//! place. What must hold meanwhile is `witness.rs`.
+
+mod messages;
+mod network;
+mod node;
+mod producer;
+mod setup;
+mod witness;
+mod world;
+
+use crate::history::Violation;
+use crate::plant::Planted;
+use crate::world::Report;
+use world::World;
+
+/// How a seed is run.
+#[derive(Clone, Copy, Debug)]
+pub struct Options {
+    /// How many nodes.
+    pub nodes: i32,
+    /// For how long things fail, in seconds of the simulated clock.
+    pub seconds: u32,
+    /// A fault that has to be found.
+    pub planted: Planted,
+    /// Whether what happens is told on standard error: for one seed that found something.
+    pub is_told: bool,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options {
+            nodes: 3,
+            seconds: 8,
+            planted: None,
+            is_told: false,
+        }
+    }
+}
+
+/// Runs a seed to its end.
+///
+/// # Errors
+/// What went wrong, when something did.
+pub fn run(seed: u64, options: Options) -> Result<Report, Violation> {
+    World::new(seed, options).run()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plant::Plant;
+
+    fn some_seeds(nodes: i32, seeds: std::ops::Range<u64>) -> Report {
+        let options = Options {
+            nodes,
+            ..Options::default()
+        };
+        let mut sum = Report::default();
+        for seed in seeds {
+            match run(seed, options) {
+                Ok(report) => {
+                    sum.acknowledged += report.acknowledged;
+                    sum.power_cuts += report.power_cuts;
+                    sum.elections += report.elections;
+                    sum.cuts += report.cuts;
+                }
+                Err(violation) => panic!("seed {seed} of {nodes} nodes: {violation}"),
+            }
+        }
+        sum
+    }
+
+    #[test]
+    fn three_nodes_lose_nothing_whatever_fails() {
+        let sum = some_seeds(3, 0..40);
+        let happened =
+            sum.acknowledged > 1_000 && sum.power_cuts > 50 && sum.elections > 100 && sum.cuts > 10;
+        assert!(happened, "{sum:?}");
+    }
+
+    #[test]
+    fn neither_do_five_nor_one() {
+        some_seeds(5, 0..10);
+        some_seeds(1, 0..20);
+    }
+
+    #[test]
+    fn one_seed_run_twice_gives_equal_traces() {
+        for seed in [3, 14, 15] {
+            assert_eq!(
+                run(seed, Options::default()),
+                run(seed, Options::default()),
+                "seed {seed}"
+            );
+        }
+    }
+
+    /// Each is found by few seeds; the other plants take more than a test has time for.
+    #[test]
+    fn what_the_model_of_replication_found_is_found_when_planted() {
+        let plants = [
+            Plant::CountTheCache,
+            Plant::CountUncompared,
+            Plant::CommitAlone,
+            Plant::ActOnOldMetadata,
+            Plant::CutAtWatermark,
+        ];
+        for plant in plants {
+            let options = Options {
+                planted: Some(plant),
+                ..Options::default()
+            };
+            assert!((0..150).any(|seed| run(seed, options).is_err()), "{plant:?}");
+        }
+    }
+}

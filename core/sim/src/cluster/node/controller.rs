@@ -1,0 +1,234 @@
+//! A node's part in the quorum, and its decisions while it leads it: what `crates/broker/src/controller/host.rs` does.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use ::controller::{
+    Context, Decision, Mode, Settings, TopicError, TopicReference, alter_partition, assign_replicas_to_dirs,
+    create_topics, delete_topics, heartbeat, register_broker,
+};
+use metadata::image::ConfigKind;
+use model::{BrokerId, Offset, Uuid};
+use quorum::raft::{Input, Node as Peer, RaftConfig, ReplicaKey, VoterNode, VoterSet};
+use quorum::{OpenMember, QuorumConfig, Voter};
+use quorum_controller::{Happening, QuorumController, Refused, Turn, Undecided, Upkeep};
+use storage::Disk;
+use wire::internal::metadata_log::ConfigRecord;
+
+use super::super::messages::Change;
+use super::registration::voter_id;
+use super::{Alarm, Answer, Flight, Node, Order, Pause, Question, Start, Ticket};
+use crate::halt::{Halt, halt};
+use crate::logs::DIR;
+use crate::plant::{Plant, Planted};
+
+/// `broker.session.timeout.ms`.
+pub(super) const SESSION_MS: i64 = 2_000;
+
+/// An answer that waits for its offset to be committed.
+pub(super) struct Held {
+    at: Offset,
+    ticket: Ticket,
+    answer: Answer,
+}
+
+/// Opens the metadata log.
+pub(super) fn open(
+    disk: &Arc<dyn Disk>,
+    start: &mut Start<'_>,
+    now_ms: i64,
+) -> Result<QuorumController, Halt> {
+    let voter = |id: i32| VoterNode {
+        key: ReplicaKey {
+            id: BrokerId(id),
+            directory_id: voter_id(BrokerId(id)),
+        },
+        node: Peer {
+            id: BrokerId(id),
+            endpoints: Arc::new([]),
+        },
+    };
+    let opened = OpenMember {
+        disk: disk.clone(),
+        log_dir: PathBuf::from(DIR),
+        voter: Voter {
+            id: start.id.0,
+            directory_id: voter_id(start.id),
+            endpoints: Vec::new(),
+        },
+        configured: VoterSet((1..=start.nodes).map(voter).collect()),
+        bootstrap: Vec::new(),
+        times: RaftConfig {
+            election_timeout_ms: 500,
+            fetch_timeout_ms: 1_000,
+            request_timeout_ms: 1_000,
+            retry_backoff_ms: 100,
+            ..RaftConfig::default()
+        },
+        config: QuorumConfig {
+            bytes_between_snapshots: 3_000,
+            segment_bytes: 2_000,
+            retention_bytes: Some(4_000),
+            ..QuorumConfig::default()
+        },
+        random: start.entropy.fork(),
+    }
+    .open(now_ms)
+    .map_err(halt)?;
+    if let Some(warning) = opened.warnings.first() {
+        return Err(Halt(format!(
+            "a metadata log that nothing happened to: {warning}"
+        )));
+    }
+    let settings = Settings {
+        min_insync_replicas: start.config.min_insync_replicas,
+        ..Settings::default()
+    };
+    let upkeep = Upkeep {
+        session_timeout_ms: SESSION_MS,
+        balance_every_ms: Some(start.config.balance_every_ms),
+    };
+    Ok(QuorumController::new(opened, settings, upkeep))
+}
+
+impl Node {
+    pub(super) fn step(&mut self, input: Input, now_ms: i64) -> Result<(), Halt> {
+        let happened = self.quorum.step(now_ms, input).map_err(halt)?;
+        self.take_happenings(happened)
+    }
+
+    fn take_happenings(&mut self, happened: Vec<Happening>) -> Result<(), Halt> {
+        self.has_stepped = true;
+        for happening in happened {
+            match happening {
+                Happening::Send(flight, to, request) => {
+                    let (flight, question) = (Flight::Quorum(flight), Question::Quorum(request));
+                    self.orders.push(Order::Ask(to.id, flight, question));
+                }
+                Happening::Reply(ticket, response) => self.answer(ticket.0, Answer::Quorum(response)),
+                Happening::Committed(committed) => {
+                    if self.to_load.is_empty() {
+                        self.orders.push(Order::Wake(Alarm::Load, Pause::Loader));
+                    }
+                    self.to_load.push_back(committed);
+                }
+                Happening::Begun(epoch) => self.orders.push(Order::Leads(epoch)),
+                Happening::Resigned => {
+                    for held in std::mem::take(&mut self.held) {
+                        self.answer(held.ticket, Answer::NotController);
+                    }
+                }
+                // Whether they do lack some is for the witness to say.
+                Happening::Unclean(_) => {}
+                Happening::Warning(what) => return Err(Halt(what)),
+            }
+        }
+        let end = self.quorum.committed_end();
+        while let Some(held) = self.held.pop_front_if(|held| held.at <= end) {
+            self.answer(held.ticket, held.answer);
+        }
+        Ok(())
+    }
+
+    /// Decides, if this node does. The answer waits until what it tells of is committed.
+    pub(super) fn decide(&mut self, ticket: Ticket, question: Question, now_ms: i64) -> Result<(), Halt> {
+        let (mut random, planted) = (self.logs.entropy.fork(), self.config.planted);
+        let decided = self.quorum.decide(now_ms, |turn| {
+            let Turn {
+                context,
+                sessions,
+                now_ms,
+            } = turn;
+            match question {
+                Question::Register(asked) => answer_with(
+                    register_broker(&context, sessions, now_ms, &asked),
+                    Answer::Registered,
+                ),
+                Question::Beat(asked) => {
+                    answer_with(heartbeat(&context, sessions, now_ms, &asked), Answer::Beat)
+                }
+                Question::Alter { id, epoch, proposals } => {
+                    answer_with(alter_partition(&context, id, epoch, &proposals), Answer::Altered)
+                }
+                Question::Place { id, epoch, replicas } => {
+                    answer_with(assign_replicas_to_dirs(&context, id, epoch, &replicas), |_| {
+                        Answer::Placed
+                    })
+                }
+                Question::Administer(Change::CreateTopic(wanted)) => {
+                    let made = create_topics(&context, &[*wanted], Mode::Commit, &mut || random.bits());
+                    answer_with(made, |reply| {
+                        let is_there =
+                            |made: &Result<_, TopicError>| matches!(made, Ok(_) | Err(TopicError::Exists(_)));
+                        Answer::Administered(reply.iter().all(|(_, made)| is_there(made)))
+                    })
+                }
+                Question::Administer(Change::DeleteTopic(name)) => {
+                    let topic = TopicReference {
+                        name: Some(name.into()),
+                        id: Uuid::ZERO,
+                    };
+                    answer_with(delete_topics(&context, &[topic]), |_| Answer::Administered(true))
+                }
+                Question::Administer(Change::Minimum(minimum)) => set_minimum(&context, minimum, planted),
+                Question::Administer(Change::Durability(topic, value)) => set_durability(topic, value),
+                _ => Decision::without_records(Answer::NotController),
+            }
+        });
+        match decided {
+            Ok(decided) => self.held.push_back(Held {
+                at: decided.at,
+                ticket,
+                answer: decided.reply,
+            }),
+            Err(Refused {
+                why: Undecided::NotActive,
+                ..
+            }) => self.answer(ticket, Answer::NotController),
+            Err(refused) => return Err(halt(refused.why)),
+        }
+        let happened = self.quorum.flush(now_ms).map_err(halt)?;
+        self.take_happenings(happened)
+    }
+}
+
+fn answer_with<R>(decision: Decision<R>, answer: impl FnOnce(R) -> Answer) -> Decision<Answer> {
+    Decision {
+        records: decision.records,
+        reply: answer(decision.reply),
+    }
+}
+
+fn set_durability(topic: &str, value: &str) -> Decision<Answer> {
+    let setting = ConfigRecord {
+        resource_type: ConfigKind::TOPIC.0,
+        resource_name: topic.into(),
+        name: "durability".into(),
+        value: Some(value.into()),
+    };
+    Decision {
+        records: vec![setting.into()],
+        reply: Answer::Administered(true),
+    }
+}
+
+/// Another `min.insync.replicas` for all topics, with what it takes along.
+fn set_minimum(context: &Context<'_>, minimum: usize, planted: Planted) -> Decision<Answer> {
+    let setting = ConfigRecord {
+        resource_type: ConfigKind::BROKER.0,
+        resource_name: wire::Str::new(),
+        name: "min.insync.replicas".into(),
+        value: Some(minimum.to_string().into()),
+    };
+    let follows = match planted {
+        Some(Plant::KeepEligible) => Ok(Vec::new()),
+        _ => context.follow_min_insync_replicas(std::slice::from_ref(&setting)),
+    };
+    match follows {
+        Ok(follows) => Decision {
+            records: [vec![setting.into()], follows].concat(),
+            reply: Answer::Administered(true),
+        },
+        Err(_) => Decision::without_records(Answer::Administered(false)),
+    }
+}

@@ -1,0 +1,426 @@
+//! Who sees everything, and what must hold whatever happens.
+//!
+//! - What was once below a watermark is the same below every watermark, and in the log of every later leader.
+//! - Whoever may be elected has it too, and on stable storage where that is promised.
+//! - A log knows the epoch of each of its records.
+//! - A partition has one leader in an epoch, the quorum too: one process, not one node.
+//! - A watermark never goes back as long as its leader leads.
+//!
+//! Where a topic allows unclean elections, what the new leader lacks is given up, and with it what older leaders say. From the
+//! moment it serves, the first holds again for what it has.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use metadata::Image;
+use metadata::image::{LeaderRecovery, Partition};
+use model::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use storage::{FirstBatch, JournalKey, Log};
+use wire::records::{DecompressionLimit, batches};
+
+use super::node::Node;
+use super::setup::Setup;
+use crate::clients::number_of;
+use crate::history::{RecordNumber, Violation, must};
+use crate::logs::Hosted;
+
+/// One process of a node.
+type Process = (BrokerId, u64);
+
+/// A record, as it stands in a log.
+type Stored = (LeaderEpoch, RecordNumber);
+
+/// A record that was committed, and the epoch of the leader who first said so.
+#[derive(Clone, Copy, Debug)]
+struct Committed {
+    stored: Stored,
+    said_in: LeaderEpoch,
+    /// Where the log of that leader began then.
+    log_start: usize,
+}
+
+/// What was seen of a replica last.
+#[derive(Clone, Copy, Debug, Default)]
+struct Seen {
+    /// The epoch it leads in.
+    leads: Option<LeaderEpoch>,
+    high_watermark: Offset,
+    /// So many committed records were compared with its log.
+    compared: usize,
+}
+
+/// What was agreed to be lost of a partition.
+#[derive(Debug, Default)]
+struct Consent {
+    /// Since this epoch; `None` where nothing was.
+    since: Option<LeaderEpoch>,
+    /// How much it is says the log of the leader, once that serves.
+    is_open: bool,
+}
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(super) struct Witness {
+    committed: BTreeMap<JournalKey, Vec<Committed>>,
+    /// What unclean elections have cost; `None` where there must be none.
+    consents: Option<BTreeMap<JournalKey, Consent>>,
+    /// The newest metadata that was seen, and what it says of partitions.
+    learned: Offset,
+    states: BTreeMap<JournalKey, Arc<Partition>>,
+    leaders: BTreeMap<(JournalKey, LeaderEpoch), Process>,
+    controllers: BTreeMap<LeaderEpoch, Process>,
+    seen: BTreeMap<Process, BTreeMap<JournalKey, Seen>>,
+    /// Whether changes are told on standard error.
+    is_told: bool,
+}
+
+impl Witness {
+    pub(super) fn new(setup: Setup, is_told: bool) -> Witness {
+        Witness {
+            consents: (setup == Setup::Unclean).then(BTreeMap::new),
+            is_told,
+            ..Witness::default()
+        }
+    }
+
+    /// A node decides from now on.
+    pub(super) fn decides(&mut self, process: Process, epoch: LeaderEpoch) -> Result<(), Violation> {
+        let other = self.controllers.insert(epoch, process);
+        must!(
+            other.is_none_or(|other| other == process),
+            "{other:?} and {process:?} both lead the quorum in epoch {epoch}"
+        );
+        Ok(())
+    }
+
+    /// Takes note of unclean elections.
+    fn learn(&mut self, image: &Image) {
+        let is_of_interest = self.is_told || self.consents.is_some();
+        if !is_of_interest || image.position.offset <= self.learned {
+            return;
+        }
+        self.learned = image.position.offset;
+        for (topic, index, partition) in image.topics.partitions() {
+            let key = JournalKey {
+                topic_id: topic.id,
+                topic_partition: TopicPartition::new(topic.name.clone(), index),
+            };
+            let before = self.states.insert(key.clone(), partition.clone());
+            if self.is_told && before.as_ref() != Some(partition) {
+                let (isr, eligible) = (&partition.isr, &partition.eligible_leader_replicas);
+                let (leader, last) = (partition.leader, &partition.last_known_elr);
+                eprintln!(
+                    "        metadata up to {}: {}-{index} is led by {leader:?} in {}, {isr:?} in sync, {eligible:?} eligible, \
+                     last known {last:?}",
+                    image.position.offset, topic.name, partition.leader_epoch
+                );
+            }
+            // Elected once more it has to have what it had. It may be gone again in the same image.
+            let could_lead = |leader: &BrokerId| {
+                before.as_ref().is_some_and(|before| {
+                    before.isr.contains(leader) || before.eligible_leader_replicas.contains(leader)
+                })
+            };
+            if let Some(consents) = &mut self.consents
+                && partition.leader_recovery == LeaderRecovery::Recovering
+                && !partition
+                    .isr
+                    .iter()
+                    .chain(&partition.eligible_leader_replicas)
+                    .all(could_lead)
+            {
+                let consent = consents.entry(key).or_default();
+                consent.since = Some(partition.leader_epoch);
+                consent.is_open = true;
+            }
+        }
+    }
+
+    /// Whether anything was given up of a partition.
+    fn is_excused(&self, key: &JournalKey) -> bool {
+        let consents = self.consents.as_ref();
+        consents.is_some_and(|all| all.get(key).is_some_and(|consent| consent.since.is_some()))
+    }
+
+    /// Whether a replica is held to what was committed. The first leader that serves after an unclean election says what
+    /// that is from now on.
+    fn is_judged(&mut self, key: &JournalKey, hosted: &Hosted) -> bool {
+        let consents = self.consents.as_mut();
+        let Some(consent) = consents.and_then(|all| all.get_mut(key)) else {
+            return true;
+        };
+        let Some(since) = consent.since else { return true };
+        let replica = &hosted.replica;
+        if replica.leader_epoch().is_none_or(|epoch| epoch < since) || replica.is_recovering() {
+            return false;
+        }
+        if std::mem::take(&mut consent.is_open)
+            && let Some(committed) = self.committed.get_mut(key)
+        {
+            let start = index(replica.log().log_start_offset());
+            let there = stored(hosted, start, committed.len());
+            let known = committed.iter().skip(start).map(|it| it.stored);
+            let kept = known.zip(there).take_while(|(known, there)| known == there);
+            committed.truncate(start + kept.count());
+        }
+        true
+    }
+
+    /// Looks at what changed in the replicas of a node.
+    pub(super) fn look(&mut self, process: Process, node: &Node) -> Result<(), Violation> {
+        self.learn(&node.image);
+        let mut seen = self.seen.remove(&process).unwrap_or_default();
+        for (tp, hosted) in &node.logs.partitions {
+            let key = &JournalKey {
+                topic_id: hosted.topic_id,
+                topic_partition: tp.clone(),
+            };
+            let before = seen.get(key).copied().unwrap_or_default();
+            let mut now = Seen {
+                leads: hosted.replica.leader_epoch(),
+                high_watermark: hosted.replica.high_watermark(),
+                compared: before.compared,
+            };
+            let is_new_leader = now.leads != before.leads;
+            if self.is_told && (is_new_leader || now.high_watermark != before.high_watermark) {
+                let log = hosted.replica.log();
+                let (start, durable) = (log.log_start_offset(), log.synced_offset());
+                let (end, epoch) = (log.log_end_offset(), log.latest_epoch());
+                eprintln!("        {process:?} {tp}: {now:?}, {start}..{durable}..{end}, newest {epoch:?}");
+            }
+            if let Some(epoch) = now.leads.filter(|_| is_new_leader) {
+                now.compared = 0;
+                let other = self.leaders.insert((key.clone(), epoch), process);
+                must!(
+                    other.is_none_or(|other| other == process),
+                    "{other:?} and {process:?} both lead {tp} in epoch {epoch}"
+                );
+            }
+            must!(
+                is_new_leader || now.leads.is_none() || now.high_watermark >= before.high_watermark,
+                "the watermark of {tp} went back from {} to {} at {process:?}",
+                before.high_watermark,
+                now.high_watermark
+            );
+            let known = self.committed.get(key).map_or(0, Vec::len);
+            let has_moved = now.high_watermark > before.high_watermark;
+            let is_to_compare = has_moved || (now.leads.is_some() && now.compared < known);
+            if is_to_compare && self.is_judged(key, hosted) {
+                now.compared = self.compare(process, (key, hosted), now)?;
+            }
+            match seen.get_mut(key) {
+                Some(seen) => *seen = now,
+                None => drop(seen.insert(key.clone(), now)),
+            }
+        }
+        self.seen.insert(process, seen);
+        Ok(())
+    }
+
+    /// Compares a log with what was committed, from where that was done before; what is committed anew is noted. Yields how
+    /// far.
+    fn compare(
+        &mut self,
+        process: Process,
+        (key, hosted): (&JournalKey, &Hosted),
+        now: Seen,
+    ) -> Result<usize, Violation> {
+        let tp = &key.topic_partition;
+        let committed = self.committed.entry(key.clone()).or_default();
+        let high_watermark = index(now.high_watermark);
+        let epoch = match (now.leads, hosted.replica.following()) {
+            (Some(epoch), _) => epoch,
+            (None, Some(following)) => following.leader_epoch,
+            (None, None) => LeaderEpoch::NONE,
+        };
+        // A leader has everything that was committed before its epoch; others have what is below their own watermark.
+        let due = committed.iter().take_while(|it| it.said_in <= epoch).count();
+        let upto = high_watermark.max(if now.leads.is_some() { due } else { 0 });
+        let start = index(hosted.replica.log().log_start_offset());
+        let mut at = now.compared.max(start);
+        for stored in stored(hosted, at, upto) {
+            let noted = hosted.replica.log().epoch_of(offset(at));
+            must!(
+                noted == Some(stored.0),
+                "{process:?} has {stored:?} at offset {at} of {tp}, and takes it for one of epoch {noted:?}"
+            );
+            match committed.get(at) {
+                Some(known) => must!(
+                    known.stored == stored,
+                    "{process:?} has {stored:?} at offset {at} of {tp} in epoch {epoch}, where {known:?} was committed"
+                ),
+                None => committed.push(Committed {
+                    stored,
+                    said_in: epoch,
+                    log_start: start,
+                }),
+            }
+            at += 1;
+        }
+        must!(
+            at >= upto,
+            "{process:?} has {at} records of {tp} in epoch {epoch}, where {upto} were committed"
+        );
+        Ok(at)
+    }
+
+    /// How many records were committed, of all partitions.
+    pub(super) fn all_committed(&self) -> usize {
+        self.committed.values().map(Vec::len).sum()
+    }
+
+    /// Where the newest metadata lets a process be elected, it has all that was committed: a loss shows here when it becomes
+    /// possible, not only in the rare seed that goes on to elect it.
+    pub(super) fn check_candidate(&self, node: &Node, newest: &Image) -> Result<(), Violation> {
+        if self.consents.is_some() || !node.is_registered_in(newest) {
+            return Ok(());
+        }
+        for (key, committed) in &self.committed {
+            let tp = &key.topic_partition;
+            let state = newest
+                .topics
+                .by_id(key.topic_id)
+                .and_then(|it| it.partition(tp.partition));
+            let may_lead = state.is_some_and(|state| {
+                state.isr.contains(&node.id) || state.eligible_leader_replicas.contains(&node.id)
+            });
+            let Some(last) = committed.last().filter(|_| may_lead) else {
+                continue;
+            };
+            let hosted = node
+                .logs
+                .partitions
+                .get(tp)
+                .filter(|it| it.topic_id == key.topic_id);
+            let log = hosted.map(|hosted| hosted.replica.log());
+            let end = log.map_or(Offset::ZERO, |log| match node.promises_stable_storage() {
+                true => log.synced_offset(),
+                false => log.log_end_offset(),
+            });
+            // A leader of before may lack the record, and would have it cut.
+            let follows = hosted.and_then(|hosted| hosted.replica.following());
+            must!(
+                follows.is_none_or(|it| it.leader_epoch >= last.said_in),
+                "node {} has counted for {tp} in epoch {}, and still goes by {follows:?}",
+                node.id,
+                last.said_in
+            );
+            // One epoch has one leader: logs that agree in the epoch of a record agree up to there.
+            let at = offset(committed.len() - 1);
+            let agrees = |log: &Log| at < log.log_start_offset() || log.epoch_of(at) == Some(last.stored.0);
+            must!(
+                at < end && log.is_some_and(agrees),
+                "node {} may lead {tp} with a log that counts up to {end}, but lacks {:?}, committed at {at}",
+                node.id,
+                last.stored
+            );
+        }
+        Ok(())
+    }
+
+    /// A client was told that its records are stored.
+    pub(super) fn acknowledged(
+        &self,
+        key: &JournalKey,
+        first: Offset,
+        numbers: &[RecordNumber],
+    ) -> Result<(), Violation> {
+        if self.is_excused(key) {
+            return Ok(());
+        }
+        let found = self.records(key).skip(index(first));
+        must!(
+            found.take(numbers.len()).eq(numbers.iter().copied()),
+            "{numbers:?} was acknowledged at offset {first} of {}, and is not committed there",
+            key.topic_partition
+        );
+        Ok(())
+    }
+
+    /// A client read something.
+    pub(super) fn read(&self, key: &JournalKey, records: &[(i64, RecordNumber)]) -> Result<(), Violation> {
+        if self.is_excused(key) {
+            return Ok(());
+        }
+        for (offset, number) in records {
+            must!(
+                self.records(key).nth(index(Offset(*offset))) == Some(*number),
+                "{} shows {number:?} at offset {offset}, which is not committed",
+                key.topic_partition
+            );
+        }
+        Ok(())
+    }
+
+    /// Nothing is there twice, and each producer's records are in the order in which it sent them. Whose records have left
+    /// the log already may be unknown to a replica that began behind them: as with Apache Kafka, a late retry is new there.
+    pub(super) fn check_order(&self) -> Result<(), Violation> {
+        for (key, committed) in &self.committed {
+            let mut last: BTreeMap<u64, (u64, usize)> = BTreeMap::new();
+            for (at, it) in committed.iter().enumerate() {
+                let (number, log_start) = (it.stored.1, it.log_start);
+                let before = last.insert(number.producer, (number.index, at));
+                must!(
+                    before.is_none_or(|(before, at)| before < number.index || at < log_start),
+                    "{} has {number:?} at offset {at}, after number {before:?} of the same producer",
+                    key.topic_partition
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Everything committed of a partition, by offset.
+    pub(super) fn records(&self, key: &JournalKey) -> impl Iterator<Item = RecordNumber> {
+        let committed = self.committed.get(key).map_or(&[][..], Vec::as_slice);
+        committed.iter().map(|it| it.stored.1)
+    }
+
+    /// How many leaders there were, of all partitions.
+    pub(super) fn elections(&self) -> usize {
+        self.leaders.len()
+    }
+}
+
+/// The place of an offset among the records.
+fn index(offset: Offset) -> usize {
+    usize::try_from(offset.0).unwrap_or(0)
+}
+
+fn offset(index: usize) -> Offset {
+    Offset(i64::try_from(index).unwrap_or(i64::MAX))
+}
+
+/// The records of a log between two offsets.
+fn stored(hosted: &Hosted, from: usize, upto: usize) -> Vec<Stored> {
+    let log = hosted.replica.log();
+    let (mut next, upto) = (offset(from), offset(upto).min(log.log_end_offset()));
+    let mut all = Vec::new();
+    while next < upto {
+        let read = log.read(next, 1 << 16, log.log_end_offset(), FirstBatch::Whole);
+        let Some(bytes) = read.ok().and_then(|read| read.records.to_bytes().ok()) else {
+            break;
+        };
+        let before = next;
+        for batch in batches(&bytes).map_while(Result::ok) {
+            let Ok(records) = batch.records(DecompressionLimit::default()) else {
+                break;
+            };
+            for record in records
+                .map_while(Result::ok)
+                .filter(|record| record.offset >= next)
+            {
+                let number = record.value.as_deref().and_then(number_of);
+                let (Some(number), true) = (number, record.offset < upto) else {
+                    return all;
+                };
+                all.push((batch.header().leader_epoch, number));
+            }
+            next = batch.header().next_offset();
+        }
+        if next == before {
+            break;
+        }
+    }
+    all
+}

@@ -1,0 +1,284 @@
+//! What fails, and when: now and then; and in half of the seeds, again and again, right after something of one kind has
+//! happened, when a fault does the most harm.
+
+use model::{BrokerId, Offset};
+use storage::{JournalKey, Random, SimDisk, SimFaults};
+
+use super::super::node::Moment;
+use super::super::setup::{Setup, one_of};
+use super::{Answer, Event, World};
+use crate::clients::numbered;
+use crate::history::Violation;
+
+/// How a process ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum End {
+    /// With the machine.
+    PowerCut,
+    /// Alone: what was written stays in the cache.
+    Kill,
+    /// With the machine, which gets a new disk for its records.
+    NewDisk,
+}
+
+/// What is done to a node to which something has happened, or because of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Strike {
+    Kill,
+    PowerCut,
+    /// Most nodes lose power.
+    PowerCutOfMost,
+    /// All others end.
+    Isolate,
+    /// The network takes it out.
+    CutOff,
+    /// It does not hear another node any more, or that one does not hear it.
+    CutBetween,
+    /// It stands still, or is slow.
+    Slow,
+    /// It is asked to stop in order: others lead at once, and it goes on until they know.
+    Stop,
+}
+
+/// What a seed lies in wait for.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Ambush {
+    moment: Moment,
+    strike: Strike,
+    /// It strikes once in so many times.
+    one_in: u64,
+    /// So soon after.
+    within_ms: u64,
+}
+
+impl Ambush {
+    /// In half of the seeds there is one.
+    pub(super) fn draw(random: &mut Random) -> Option<Ambush> {
+        const MOMENTS: [Moment; 5] = [
+            Moment::Joined,
+            Moment::Led,
+            Moment::Cut,
+            Moment::Altered,
+            Moment::Acknowledged,
+        ];
+        const STRIKES: [Strike; 8] = [
+            Strike::Kill,
+            Strike::PowerCut,
+            Strike::PowerCutOfMost,
+            Strike::Isolate,
+            Strike::CutOff,
+            Strike::CutBetween,
+            Strike::Slow,
+            Strike::Stop,
+        ];
+        let mut drawn = |among: usize| usize::try_from(random.below(among as u64)).unwrap_or(0);
+        let (moment, strike) = (drawn(MOMENTS.len()), drawn(STRIKES.len()));
+        let ambush = Ambush {
+            moment: *MOMENTS.get(moment)?,
+            strike: *STRIKES.get(strike)?,
+            one_in: one_of(random, [1, 3, 12]),
+            within_ms: one_of(random, [5, 40, 400]),
+        };
+        random.one_in(2).then_some(ambush)
+    }
+}
+
+impl World {
+    /// A fault, or the end of one.
+    pub(super) fn disturb(&mut self) -> Result<(), Violation> {
+        if self.rests {
+            return Ok(());
+        }
+        let pause = if self.random.one_in(5) { 3_000 } else { 500 };
+        let pause = i64::try_from(self.random.below(pause)).unwrap_or(0);
+        self.post(pause, Event::Disturb);
+        let Some(id) = self.any_node() else {
+            return Ok(());
+        };
+        if self.config.setup == Setup::NewDisks && self.random.one_in(10) {
+            self.harm(id, End::NewDisk);
+            return Ok(());
+        }
+        let fault = self.random.below(100);
+        self.tell(|| format!("fault {fault} at node {id}"));
+        match fault {
+            0..=14 => self.harm(id, End::Kill),
+            15..=29 => self.harm(id, End::PowerCut),
+            30..=34 => self.cut_power_of_most(),
+            35..=44 => self.network.cut_off(id.0, self.options.nodes, &mut self.random),
+            45..=54 => self.cut_between(id),
+            55..=69 => self.network.heal_cuts(),
+            70..=74 => self.network.lose(&mut self.random),
+            75..=84 => self.slow_down(id),
+            85..=89 => self.let_stop(id)?,
+            _ => self.read(id)?,
+        }
+        Ok(())
+    }
+
+    /// Something happened to a node.
+    pub(super) fn lie_in_wait(&mut self, id: BrokerId, moment: Moment) {
+        let Some(ambush) = self.ambush.filter(|ambush| ambush.moment == moment) else {
+            return;
+        };
+        if !self.rests && self.random.one_in(ambush.one_in) {
+            let after_ms = i64::try_from(self.random.below(ambush.within_ms)).unwrap_or(0);
+            self.post(after_ms, Event::Strike(id));
+        }
+    }
+
+    pub(super) fn strike(&mut self, id: BrokerId) -> Result<(), Violation> {
+        let Some(ambush) = self.ambush.filter(|_| !self.rests) else {
+            return Ok(());
+        };
+        self.tell(|| format!("{ambush:?} strikes at node {id}"));
+        match ambush.strike {
+            Strike::Kill => self.harm(id, End::Kill),
+            Strike::PowerCut => self.harm(id, End::PowerCut),
+            Strike::PowerCutOfMost => self.cut_power_of_most(),
+            Strike::Isolate => {
+                for other in self.ids().into_iter().filter(|other| *other != id) {
+                    self.harm(other, End::PowerCut);
+                }
+            }
+            Strike::CutOff => self.network.cut_off(id.0, self.options.nodes, &mut self.random),
+            Strike::CutBetween => self.cut_between(id),
+            Strike::Slow => self.slow_down(id),
+            Strike::Stop => self.let_stop(id)?,
+        }
+        Ok(())
+    }
+
+    pub(super) fn ids(&self) -> Vec<BrokerId> {
+        self.hosts.keys().copied().collect()
+    }
+
+    fn cut_power_of_most(&mut self) {
+        for id in self.ids() {
+            if !self.random.one_in(4) {
+                self.harm(id, End::PowerCut);
+            }
+        }
+    }
+
+    /// One node does not hear another any more.
+    fn cut_between(&mut self, id: BrokerId) {
+        if let Some(other) = self.any_node() {
+            match self.random.one_in(2) {
+                true => self.network.cut_between(id.0, other.0),
+                false => self.network.cut_between(other.0, id.0),
+            }
+        }
+    }
+
+    /// Has a process end, where the cluster promises to outlive that.
+    pub(super) fn harm(&mut self, id: BrokerId, end: End) {
+        let takes_records = self.config.setup == Setup::PageCache || end == End::NewDisk;
+        if !takes_records || self.can_spare(id) {
+            self.lose(id, end);
+        }
+    }
+
+    /// Whether somebody else has every record that a node has and that was committed, and the newest metadata knows: those that
+    /// may lead run, as the processes that are registered, and there is another one.
+    fn can_spare(&self, id: BrokerId) -> bool {
+        let newest = &self.metadata;
+        let serves = |id: &BrokerId| {
+            let node = self.hosts.get(id).and_then(|host| host.node.as_ref());
+            node.is_some_and(|node| node.serves_in(newest))
+        };
+        newest.topics.partitions().all(|(.., partition)| {
+            let may_lead = || partition.isr.iter().chain(&partition.eligible_leader_replicas);
+            // Who has just lost its records, and is not fenced yet, may still be proposed for what it had fetched.
+            let may_join = partition
+                .replicas
+                .iter()
+                .filter(|it| newest.cluster.is_active(**it));
+            may_lead().chain(may_join).all(serves) && may_lead().any(|other| *other != id)
+        })
+    }
+
+    /// A process ends, alone or with its machine; the node is started again some time.
+    pub(super) fn lose(&mut self, id: BrokerId, end: End) {
+        self.tell(|| format!("node {id} is lost: {end:?}"));
+        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.node.is_some()) else {
+            return;
+        };
+        self.report.cuts += host.node.take().map_or(0, |node| node.logs.cuts);
+        host.paused_until = 0;
+        host.heal();
+        match end {
+            End::PowerCut | End::NewDisk => {
+                host.disks().for_each(SimDisk::crash);
+                self.report.power_cuts += 1;
+            }
+            End::Kill => {
+                host.disks().for_each(SimDisk::restart);
+                self.report.kills += 1;
+                // Whoever waits for it hears that the connection is gone.
+                let waits = self.asked.iter().filter(|(_, asked)| asked.to == id);
+                for ticket in waits.map(|(ticket, _)| *ticket).collect::<Vec<_>>() {
+                    self.post(1, Event::Answer(ticket, None::<Box<Answer>>));
+                }
+            }
+        }
+        if end == End::NewDisk
+            && let Some(host) = self.hosts.get_mut(&id)
+        {
+            host.disk = SimDisk::new(self.random.bits());
+        }
+        self.start_later(id);
+    }
+
+    /// A node gets slow in one way, or its disk fails; or it is as fast as it was.
+    fn slow_down(&mut self, id: BrokerId) {
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return;
+        };
+        match self.random.below(5) {
+            // A disk that fails ends the process, and with it the cache.
+            4 if self.config.setup != Setup::PageCache => {
+                let mut rate = || u32::try_from(self.random.below(10_000)).unwrap_or(0);
+                let faults = SimFaults {
+                    read_errors: rate(),
+                    write_errors: rate(),
+                    sync_errors: rate(),
+                    ..SimFaults::default()
+                };
+                host.faults = Some(faults);
+                host.disk.set_faults(faults);
+            }
+            0 => host.paused_until = self.now_ms + i64::try_from(self.random.below(5_000)).unwrap_or(0),
+            1 => host.disk_ms = 3_000,
+            2 => host.loader_ms = 5_000,
+            _ => (host.disk_ms, host.loader_ms) = host.usual_ms,
+        }
+    }
+
+    fn let_stop(&mut self, id: BrokerId) -> Result<(), Violation> {
+        let life = self.hosts.get(&id).map_or(0, |host| host.life);
+        self.with_node(id, life, |node, _| {
+            node.leave();
+            Ok(())
+        })
+    }
+
+    /// A reader reads a little from any replica, from anywhere.
+    fn read(&mut self, id: BrokerId) -> Result<(), Violation> {
+        let Some(node) = self.hosts.get(&id).and_then(|host| host.node.as_ref()) else {
+            return Ok(());
+        };
+        for (tp, hosted) in &node.logs.partitions {
+            let end = hosted.replica.high_watermark().0.unsigned_abs();
+            let from = Offset(i64::try_from(self.random.below(end + 1)).unwrap_or(0));
+            if let Some(records) = node.read(tp, from) {
+                let key = JournalKey {
+                    topic_id: hosted.topic_id,
+                    topic_partition: tp.clone(),
+                };
+                self.witness.read(&key, &numbered(&records))?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,88 @@
+//! The end of a seed: nothing fails any more, and everything has to come to rest, and to be the same everywhere.
+
+use storage::JournalKey;
+
+use super::faults::End;
+use super::{Producer, World};
+use crate::history::{Violation, must};
+
+/// How long everything may take to come to rest once nothing fails any more.
+const REST_MS: i64 = 60_000;
+
+impl World {
+    pub(super) fn come_to_rest(&mut self) -> Result<(), Violation> {
+        self.rests = true;
+        self.network.heal();
+        // What failed may come to light later.
+        let faulty = self.hosts.iter().filter(|(_, host)| host.faults.is_some());
+        for id in faulty.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.lose(id, End::PowerCut);
+        }
+        for host in self.hosts.values_mut() {
+            host.paused_until = 0;
+            (host.disk_ms, host.loader_ms) = (self.pace.disk_ms, self.pace.loader_ms);
+        }
+        let until = self.now_ms + REST_MS;
+        while let Some(why) = self.unrest() {
+            must!(
+                self.now_ms < until,
+                "things do not come to rest although nothing fails: {why}"
+            );
+            for _ in 0..50 {
+                self.next()?;
+            }
+        }
+        self.check_everything()
+    }
+
+    /// What is not as it should be when nothing fails.
+    fn unrest(&self) -> Option<String> {
+        for (id, host) in &self.hosts {
+            let Some(node) = host.node.as_ref().filter(|node| node.serves()) else {
+                return Some(format!("node {id} does not serve"));
+            };
+            for (topic, index, partition) in node.image.topics.partitions() {
+                if partition.leader.is_none() || partition.isr.len() < partition.replicas.len() {
+                    return Some(format!("{}-{index} is {partition:?} to node {id}", topic.name));
+                }
+            }
+            for (tp, hosted) in &node.logs.partitions {
+                let (end, committed) = (
+                    hosted.replica.log().log_end_offset(),
+                    hosted.replica.high_watermark(),
+                );
+                if committed < end {
+                    return Some(format!(
+                        "{tp} ends at {end}, and is committed up to {committed} at node {id}"
+                    ));
+                }
+            }
+        }
+        let all_are_served = self.producers.iter().all(Producer::is_idle);
+        (!all_are_served).then(|| "a producer waits".to_owned())
+    }
+
+    /// Every log has what was committed and nothing else, and every node the same metadata.
+    fn check_everything(&mut self) -> Result<(), Violation> {
+        self.witness.check_order()?;
+        let nodes = || self.hosts.values().filter_map(|host| host.node.as_ref());
+        for node in nodes() {
+            for (tp, hosted) in &node.logs.partitions {
+                let key = JournalKey {
+                    topic_id: hosted.topic_id,
+                    topic_partition: tp.clone(),
+                };
+                let (end, committed) = (
+                    hosted.replica.log().log_end_offset(),
+                    self.witness.records(&key).count(),
+                );
+                must!(
+                    usize::try_from(end.0) == Ok(committed),
+                    "{tp} ends at {end} at node {}, where {committed} records are committed",
+                    node.id
+                );
+            }
+        }
+        Ok(())
+    }
+}
