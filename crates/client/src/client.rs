@@ -88,12 +88,16 @@ struct Inner {
 impl Client {
     /// A client; connects when it is first used.
     pub fn new(config: ClientConfig) -> Result<Client, ClientError> {
-        if config.bootstrap_servers.is_empty() {
+        if config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty() {
             return Err(ClientError::refused(
                 "bootstrap.servers is empty; name at least one broker as host:port",
             ));
         }
-        for address in &config.bootstrap_servers {
+        for address in config
+            .bootstrap_servers
+            .iter()
+            .chain(&config.bootstrap_controllers)
+        {
             let port = address.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
             if !matches!(port, Some(Ok(_))) {
                 return Err(ClientError::refused(format!(
@@ -236,8 +240,16 @@ impl Client {
         Ok(self.metadata().brokers.clone())
     }
 
+    /// The brokers of the cluster, asked for anew when one is missing among those that are known.
+    pub(crate) async fn brokers_with(&self, id: i32) -> Result<BTreeMap<i32, Broker>, ClientError> {
+        if !self.metadata().brokers.contains_key(&id) {
+            self.refresh_topics(&[""; 0], WhenMissing::Fail).await?;
+        }
+        Ok(self.metadata().brokers.clone())
+    }
+
     /// A connection to an address, opened where there is none.
-    async fn to_address(&self, address: &str, usage: Use) -> Result<Connection, ClientError> {
+    pub(crate) async fn to_address(&self, address: &str, usage: Use) -> Result<Connection, ClientError> {
         let slot = self
             .inner
             .slots
@@ -268,6 +280,11 @@ impl Client {
             Err(_) => {}
         }
         opened
+    }
+
+    /// Whether it was given controllers and no brokers.
+    pub(crate) fn asks_controllers(&self) -> bool {
+        self.config().bootstrap_servers.is_empty()
     }
 
     /// A connection to the broker of an id.
@@ -303,7 +320,12 @@ impl Client {
         let metadata = self.metadata();
         let known = metadata.brokers.values().map(Broker::address);
         let mut failures: Vec<String> = Vec::new();
-        for address in known.chain(self.config().bootstrap_servers.iter().cloned()) {
+        let config = self.config();
+        let given = config
+            .bootstrap_servers
+            .iter()
+            .chain(&config.bootstrap_controllers);
+        for address in known.chain(given.cloned()) {
             match self.to_address(&address, Use::Calls).await {
                 Ok(connection) => return Ok(connection),
                 Err(error) => failures.push(error.to_string()),
@@ -313,8 +335,13 @@ impl Client {
         Err(ClientError::Unreachable(failures.join("; ").into()))
     }
 
-    /// A connection for administrative requests.
+    /// A connection for administrative requests: to a broker that passes them on, or to the active controller where
+    /// controllers were given.
     pub(crate) async fn to_controller(&self) -> Result<Connection, ClientError> {
+        if self.asks_controllers() {
+            let address = self.active_controller().await?;
+            return self.to_address(&address, Use::Calls).await;
+        }
         self.brokers().await?;
         match self.metadata().controller {
             Some(id) => self.to_broker(id, Use::Calls).await,

@@ -11,6 +11,8 @@ settings! {
     pub struct ClientConfig {
         /// Brokers to ask first, each `host:port`. Any one that answers is enough.
         bootstrap_servers: Vec<String> = Vec::new(), "bootstrap.servers";
+        /// Controllers to ask instead of brokers, for administration alone (KIP-919).
+        bootstrap_controllers: Vec<String> = Vec::new(), "bootstrap.controllers";
         /// The name this client shows to brokers.
         client_id: String = "gracchus".to_owned(), "client.id";
         /// How long one request may take.
@@ -193,7 +195,7 @@ choices! {
         ReadCommitted = "read_committed";
     }
     /// How members of a group and its coordinator agree.
-    GroupProtocol, "`classic` (the protocol of KIP-848 is not spoken yet)" {
+    GroupProtocol, "`classic` (this client does not speak the protocol of KIP-848 yet)" {
         /// JoinGroup, SyncGroup, Heartbeat; the leader assigns.
         Classic = "classic";
     }

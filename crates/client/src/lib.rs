@@ -18,7 +18,6 @@ mod metadata;
 mod patience;
 mod producer;
 mod setting;
-mod versions;
 
 pub use admin::*;
 pub use client::{Client, WhenMissing};
@@ -31,4 +30,4 @@ pub use error::{BrokerError, ClientError};
 pub use metadata::{Broker, Metadata, Partition, Topic};
 pub use producer::*;
 pub use setting::SettingError;
-pub use versions::Versions;
+pub use transport::Versions;

@@ -1,15 +1,18 @@
-//! What the tests of several rooms need: the least that a node must be told, and a connection that can send anything.
+//! What the tests of several rooms need: the least that a node must be told, a connection that can send anything, and a
+//! node that answers anything.
 //!
 //! It knows the wire and no part of the node, so that the broker's own unit tests can use it. Whoever is wrong here is a
 //! test: everything panics.
 #![expect(clippy::unwrap_used, reason = "for tests alone")]
 
 mod client;
+mod peer;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 pub use client::{Client, PATIENCE, api_versions_request, frame, framed};
+pub use peer::{Answer, Asked, Peer};
 
 /// The settings of a node of one on ports that the system chooses, with `more`, which may say otherwise.
 pub fn settings(more: &[(&str, &str)]) -> BTreeMap<String, String> {

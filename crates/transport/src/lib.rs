@@ -1,13 +1,15 @@
-//! Framed connections over TCP, for both sides of them: the broker's reactor and the clients.
+//! Framed connections over TCP, for both sides of them: the broker's reactor and whoever asks a broker.
 //!
-//! Knows frames and sockets, nothing of what a frame says. No thread and no runtime is started here.
+//! Below [`RequestConnection`] it knows frames and sockets, nothing of what a frame says. No runtime is started here.
 
 mod connection;
 mod frame;
 mod options;
+mod request;
 mod send;
 
 pub use connection::{ConnectionError, FramedConnection};
 pub use frame::{ForeignProtocol, FrameBuffer, FrameError};
 pub use options::TcpOptions;
+pub use request::{ExpectedNode, Lookup, OpenOptions, RequestConnection, RequestError, Versions};
 pub use send::{SendQueue, Sent};

@@ -1,10 +1,16 @@
 //! The cluster: its id and its brokers.
 
+use transport::Versions;
 use wire::messages::describe_cluster::DescribeClusterRequest;
+use wire::messages::unregister_broker::UnregisterBrokerRequest;
 
-use crate::client::Client;
+use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 use crate::metadata::Broker;
+
+/// What DescribeCluster is asked for.
+const BROKERS: i8 = 1;
+const CONTROLLERS: i8 = 2;
 
 /// A cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +19,7 @@ pub struct ClusterDescription {
     pub id: String,
     /// The broker that takes administrative requests.
     pub controller: Option<i32>,
-    /// Its brokers, by ascending id.
+    /// Its brokers, by ascending id; its controllers for a client that was given controllers.
     pub nodes: Vec<ClusterNode>,
 }
 
@@ -29,8 +35,10 @@ pub struct ClusterNode {
 impl Client {
     /// Describes the cluster, fenced brokers included.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, ClientError> {
+        let asks_controllers = self.asks_controllers();
         let request = DescribeClusterRequest {
-            include_fenced_brokers: true,
+            endpoint_type: if asks_controllers { CONTROLLERS } else { BROKERS },
+            include_fenced_brokers: !asks_controllers,
             ..DescribeClusterRequest::default()
         };
         self.retry("describing the cluster", || async {
@@ -60,6 +68,37 @@ impl Client {
                 controller: (response.controller_id >= 0).then_some(response.controller_id),
                 nodes,
             })
+        })
+        .await
+    }
+
+    /// Which versions of which APIs a node serves.
+    pub async fn api_versions(&self, node: &Broker) -> Result<Versions, ClientError> {
+        let connection = self.to_address(&node.address(), Use::Calls).await?;
+        Ok(connection.versions().clone())
+    }
+
+    /// Where the active controller listens, for a client that was given controllers.
+    pub(crate) async fn active_controller(&self) -> Result<String, ClientError> {
+        let cluster = self.describe_cluster().await?;
+        let active = cluster
+            .nodes
+            .iter()
+            .find(|node| Some(node.broker.id) == cluster.controller);
+        active
+            .map(|node| node.broker.address())
+            .ok_or_else(|| ClientError::Unreachable("the cluster has no active controller at present".into()))
+    }
+
+    /// Has the cluster forget a broker that will not come back.
+    pub async fn unregister_broker(&self, id: i32) -> Result<(), ClientError> {
+        let what = format!("unregistering broker {id}");
+        let request = UnregisterBrokerRequest { broker_id: id };
+        self.retry(&what, || async {
+            let connection = self.to_controller().await?;
+            let response = connection.call(&request, self.config().request_timeout).await?;
+            BrokerError::check(response.error_code, response.error_message.as_deref())
+                .map_err(|error| ClientError::broker(&what, error))
         })
         .await
     }

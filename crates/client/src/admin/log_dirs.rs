@@ -5,12 +5,65 @@ use std::sync::Arc;
 
 use model::TopicPartition;
 use wire::Str;
-use wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest};
+use wire::messages::describe_log_dirs::{
+    DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResult,
+};
 
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 
+/// A log directory of a broker.
+#[derive(Clone, Debug)]
+pub struct LogDirDescription {
+    /// Its path there.
+    pub path: String,
+    /// Why it cannot be used.
+    pub error: Option<BrokerError>,
+    /// What lies in it, by topic and partition.
+    pub replicas: Vec<ReplicaOnDisk>,
+}
+
+/// The log of a partition in a directory.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ReplicaOnDisk {
+    /// Whose log it is.
+    pub partition: TopicPartition,
+    /// Its size.
+    pub bytes: i64,
+    /// How many offsets it is behind.
+    pub offset_lag: i64,
+    /// Whether it is a copy that is being moved here from another directory.
+    pub is_future: bool,
+}
+
+impl From<DescribeLogDirsResult> for LogDirDescription {
+    fn from(dir: DescribeLogDirsResult) -> LogDirDescription {
+        let mut replicas = Vec::new();
+        for topic in dir.topics {
+            let name: Arc<str> = Arc::from(&*topic.name);
+            replicas.extend(topic.partitions.iter().map(|it| ReplicaOnDisk {
+                partition: TopicPartition::new(name.clone(), it.partition_index),
+                bytes: it.partition_size,
+                offset_lag: it.offset_lag,
+                is_future: it.is_future_key,
+            }));
+        }
+        replicas.sort();
+        LogDirDescription {
+            path: dir.log_dir.to_string(),
+            error: BrokerError::from_code(dir.error_code, None),
+            replicas,
+        }
+    }
+}
+
 impl Client {
+    /// The log directories of one broker, with all that lies in them.
+    pub async fn describe_log_dirs(&self, broker: i32) -> Result<Vec<LogDirDescription>, ClientError> {
+        self.retry("describing log directories", || self.log_dirs(broker, None))
+            .await
+    }
+
     /// The bytes of each partition on one broker, in one request. Partitions that it does not hold are left out.
     pub async fn partition_sizes(
         &self,
@@ -28,26 +81,25 @@ impl Client {
                 topic: Str::from(&**topic),
                 partitions,
             });
-        let request = DescribeLogDirsRequest {
-            topics: Some(topics.collect()),
-        };
+        let dirs = self.log_dirs(broker, Some(topics.collect())).await?;
+        let replicas = dirs.into_iter().flat_map(|dir| dir.replicas);
+        Ok(replicas
+            .filter(|it| !it.is_future)
+            .map(|it| (it.partition, it.bytes))
+            .collect())
+    }
+
+    async fn log_dirs(
+        &self,
+        broker: i32,
+        topics: Option<Vec<DescribableLogDirTopic>>,
+    ) -> Result<Vec<LogDirDescription>, ClientError> {
+        let request = DescribeLogDirsRequest { topics };
         let connection = self.to_broker(broker, Use::Calls).await?;
         let response = connection.call(&request, self.config().request_timeout).await?;
         if let Some(error) = BrokerError::from_code(response.error_code, None) {
             return Err(ClientError::broker("describing log directories", error));
         }
-        let mut sizes = BTreeMap::new();
-        for topic in response.results.into_iter().flat_map(|dir| dir.topics) {
-            let name: Arc<str> = Arc::from(&*topic.name);
-            for partition in topic
-                .partitions
-                .iter()
-                .filter(|partition| !partition.is_future_key)
-            {
-                let key = TopicPartition::new(name.clone(), partition.partition_index);
-                sizes.insert(key, partition.partition_size);
-            }
-        }
-        Ok(sizes)
+        Ok(response.results.into_iter().map(Into::into).collect())
     }
 }

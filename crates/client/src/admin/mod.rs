@@ -4,19 +4,32 @@
 
 mod cluster;
 mod configs;
+mod elections;
+mod features;
 mod group_description;
 mod groups;
 mod log_dirs;
 mod offsets;
+mod quorum;
+mod quotas;
+mod records;
 mod topics;
+mod transactions;
 
 pub use cluster::{ClusterDescription, ClusterNode};
-pub use configs::{ConfigEntry, ConfigResource};
+pub use configs::{ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource, ConfigSynonym};
+pub use elections::{ElectionKind, ElectionOutcomes};
+pub use features::{FeatureChange, FeaturesDescription};
 pub use group_description::{GroupDescription, GroupMember, MemberAssignment};
 pub(crate) use groups::Committer;
 pub use groups::{CommittedOffset, ListedGroup};
+pub use log_dirs::{LogDirDescription, ReplicaOnDisk};
 pub use offsets::{FoundOffset, FoundOffsets, OffsetSpec};
+pub use quorum::{QuorumDescription, QuorumReplica};
+pub use quotas::{QuotaEntity, QuotaMatch};
+pub use records::{DeletedRecords, RecordsToDelete};
 pub use topics::{CreateMode, NewTopic, PartitionDescription, TopicDescription};
+pub use transactions::TransactionDescription;
 
 use crate::error::BrokerError;
 

@@ -22,6 +22,12 @@ pub enum OffsetSpec {
     Latest,
     /// The one of the record with the largest timestamp.
     MaxTimestamp,
+    /// The first one on the broker's own disks.
+    EarliestLocal,
+    /// The last one in tiered storage.
+    LatestTiered,
+    /// The first one that has yet to go to tiered storage.
+    EarliestPendingUpload,
     /// The first whose record has at least this timestamp.
     Timestamp(i64),
 }
@@ -32,6 +38,9 @@ impl OffsetSpec {
             OffsetSpec::Latest => -1,
             OffsetSpec::Earliest => -2,
             OffsetSpec::MaxTimestamp => -3,
+            OffsetSpec::EarliestLocal => -4,
+            OffsetSpec::LatestTiered => -5,
+            OffsetSpec::EarliestPendingUpload => -6,
             OffsetSpec::Timestamp(timestamp) => timestamp,
         }
     }
@@ -141,11 +150,11 @@ impl Client {
     }
 
     /// Sorts partitions by the leader to ask; those that have none, or do not exist, get their error at once.
-    async fn by_leader(
+    pub(super) async fn by_leader<A: Copy, T>(
         &self,
-        wanted: &[(TopicPartition, OffsetSpec)],
-        found: &mut FoundOffsets,
-    ) -> Result<BTreeMap<i32, Vec<(TopicPartition, OffsetSpec)>>, ClientError> {
+        wanted: &[(TopicPartition, A)],
+        found: &mut BTreeMap<TopicPartition, Result<T, BrokerError>>,
+    ) -> Result<BTreeMap<i32, Vec<(TopicPartition, A)>>, ClientError> {
         let unknown: Vec<&Arc<str>> = wanted
             .iter()
             .map(|(partition, _)| &partition.topic)
@@ -155,13 +164,13 @@ impl Client {
             self.refresh_topics(&unknown, WhenMissing::Fail).await?;
         }
         let metadata = self.metadata();
-        let mut by_leader: BTreeMap<i32, Vec<(TopicPartition, OffsetSpec)>> = BTreeMap::new();
-        for (partition, spec) in wanted {
+        let mut by_leader: BTreeMap<i32, Vec<(TopicPartition, A)>> = BTreeMap::new();
+        for (partition, asked) in wanted {
             match metadata.leader(&partition.topic, partition.partition) {
                 Some(leader) => by_leader
                     .entry(leader)
                     .or_default()
-                    .push((partition.clone(), *spec)),
+                    .push((partition.clone(), *asked)),
                 None => {
                     let known = metadata
                         .topic(&partition.topic)
@@ -224,7 +233,10 @@ impl Client {
 }
 
 /// Whether a partition has an answer that asking again would not change.
-fn is_settled(found: &FoundOffsets, partition: &TopicPartition) -> bool {
+pub(super) fn is_settled<T>(
+    found: &BTreeMap<TopicPartition, Result<T, BrokerError>>,
+    partition: &TopicPartition,
+) -> bool {
     match found.get(partition) {
         Some(Ok(_)) => true,
         Some(Err(error)) => !may_pass(error),
@@ -233,7 +245,7 @@ fn is_settled(found: &FoundOffsets, partition: &TopicPartition) -> bool {
 }
 
 /// Whether asking again may help. A topic that does not exist is not waited for.
-fn may_pass(error: &BrokerError) -> bool {
+pub(super) fn may_pass(error: &BrokerError) -> bool {
     let is_missing = matches!(
         error.code,
         ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId

@@ -61,6 +61,8 @@ pub struct PartitionDescription {
     pub eligible_leaders: Option<Vec<i32>>,
     /// The last known of them; `None` where the broker does not tell.
     pub last_known_eligible_leaders: Option<Vec<i32>>,
+    /// Those whose broker or directory is not there at present; `None` where the broker does not tell.
+    pub offline_replicas: Option<Vec<i32>>,
 }
 
 impl Client {
@@ -234,6 +236,7 @@ impl Client {
                         isr: partition.isr.clone(),
                         eligible_leaders: None,
                         last_known_eligible_leaders: None,
+                        offline_replicas: None,
                     })
                     .collect(),
             }),
@@ -308,6 +311,7 @@ fn described(name: &str, topic: DescribeTopicPartitionsResponseTopic) -> TopicDe
             isr: partition.isr_nodes,
             eligible_leaders: Some(partition.eligible_leader_replicas.unwrap_or_default()),
             last_known_eligible_leaders: Some(partition.last_known_elr.unwrap_or_default()),
+            offline_replicas: Some(partition.offline_replicas),
         })
         .collect();
     partitions.sort_by_key(|partition| partition.index);

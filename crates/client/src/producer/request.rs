@@ -106,10 +106,12 @@ pub(crate) fn outcomes(
 }
 
 fn read_answer(partition: &TopicPartition, answer: &PartitionProduceResponse) -> Outcome {
-    let message = answer.error_message.as_deref().or_else(|| {
-        let first = answer.record_errors.first()?;
-        first.batch_index_error_message.as_deref()
-    });
+    // What is said of a record tells more than what is said of its batch.
+    let of_record = answer
+        .record_errors
+        .first()
+        .and_then(|it| it.batch_index_error_message.as_deref());
+    let message = of_record.or(answer.error_message.as_deref());
     let Some(error) = BrokerError::from_code(answer.error_code, message) else {
         return Outcome::Delivered {
             base_offset: (answer.base_offset >= 0).then_some(answer.base_offset),

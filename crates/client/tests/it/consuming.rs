@@ -167,13 +167,13 @@ async fn a_rebalance_commits_what_was_read_before_it_joins_again() {
 #[tokio::test]
 async fn a_member_that_was_thrown_out_joins_anew_and_reads_from_the_last_commit() {
     let broker = broker_with(1, 20).await;
+    let mut consumer = Consumer::new(broker.client(), config(Some("g"))).unwrap();
+    consumer.subscribe(&["t".to_owned()]).unwrap();
+    assert_eq!(read(&mut consumer, 7).await, numbers(0..7));
     broker.fail(
         ApiKey::Heartbeat,
         [Some(Fault::Error(ErrorCode::UnknownMemberId))],
     );
-    let mut consumer = Consumer::new(broker.client(), config(Some("g"))).unwrap();
-    consumer.subscribe(&["t".to_owned()]).unwrap();
-    assert_eq!(read(&mut consumer, 7).await, numbers(0..7));
     // What was fetched ahead may still come; then nothing was committed, and the group begins again.
     let begins_again = async {
         loop {

@@ -1,11 +1,11 @@
-//! Which versions of which APIs a broker serves, and which of them both sides speak.
+//! Which versions of which APIs a peer serves, and which of them both sides speak.
 
 use std::collections::BTreeMap;
 
 use wire::ApiKey;
 use wire::messages::api_versions::ApiVersionsResponse;
 
-/// The ranges a broker named, by API key.
+/// The ranges a peer named, by API key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versions {
     served: BTreeMap<i16, (i16, i16)>,
@@ -23,7 +23,7 @@ impl From<&ApiVersionsResponse> for Versions {
 }
 
 impl Versions {
-    /// The highest version of an API that the broker serves and this client speaks.
+    /// The highest version of an API that the peer serves and this side speaks.
     pub fn common(&self, api: ApiKey) -> Option<i16> {
         let (their_lowest, their_highest) = *self.served.get(&(api as i16))?;
         let (our_lowest, our_highest) = api.versions();
@@ -31,7 +31,7 @@ impl Versions {
         (version >= their_lowest && version >= our_lowest).then_some(version)
     }
 
-    /// The lowest and highest version of every API the broker named, by key.
+    /// The lowest and highest version of every API the peer named, by key.
     pub fn served(&self) -> impl Iterator<Item = (i16, i16, i16)> {
         self.served
             .iter()

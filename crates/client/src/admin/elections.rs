@@ -1,0 +1,94 @@
+//! Elections of partition leaders that somebody asks for (KIP-183, KIP-460).
+
+use std::collections::BTreeMap;
+
+use model::{ErrorCode, TopicPartition};
+use wire::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
+
+use crate::client::Client;
+use crate::error::{BrokerError, ClientError};
+
+/// Who may be elected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ElectionKind {
+    /// The first replica of the assignment, when it is in sync.
+    Preferred = 0,
+    /// Any replica, where nobody leads: what the others had more is lost.
+    Unclean = 1,
+}
+
+/// What an election came to; `ELECTION_NOT_NEEDED` where the right one leads already.
+pub type ElectionOutcomes = BTreeMap<TopicPartition, Result<(), BrokerError>>;
+
+impl Client {
+    /// Elects leaders of partitions, or of all that need one when `partitions` is `None`; those that needed none are left
+    /// out of the answer then.
+    pub async fn elect_leaders(
+        &self,
+        kind: ElectionKind,
+        partitions: Option<&[TopicPartition]>,
+    ) -> Result<ElectionOutcomes, ClientError> {
+        const WHAT: &str = "electing leaders";
+        let request = ElectLeadersRequest {
+            election_type: kind as i8,
+            topic_partitions: partitions.map(by_topic),
+            timeout_ms: self.timeout_ms(),
+        };
+        self.retry(WHAT, || async {
+            let connection = self.to_controller().await?;
+            let response = connection.call(&request, self.config().request_timeout).await?;
+            if let Some(error) = BrokerError::from_code(response.error_code, None) {
+                return Err(ClientError::broker(WHAT, error));
+            }
+            let mut outcomes = ElectionOutcomes::new();
+            for topic in response.replica_election_results {
+                for partition in topic.partition_result {
+                    let outcome =
+                        BrokerError::check(partition.error_code, partition.error_message.as_deref());
+                    if let Err(error) = &outcome
+                        && error.code == ErrorCode::NotController
+                    {
+                        return Err(ClientError::broker(WHAT, error.clone()));
+                    }
+                    outcomes.insert(
+                        TopicPartition::new(&*topic.topic, partition.partition_id),
+                        outcome,
+                    );
+                }
+            }
+            Ok(outcomes)
+        })
+        .await
+    }
+}
+
+fn by_topic(partitions: &[TopicPartition]) -> Vec<TopicPartitions> {
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for partition in partitions {
+        topics
+            .entry(&*partition.topic)
+            .or_default()
+            .push(partition.partition);
+    }
+    let topic = |(topic, partitions): (&str, Vec<i32>)| TopicPartitions {
+        topic: topic.into(),
+        partitions,
+    };
+    topics.into_iter().map(topic).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partitions_are_asked_for_by_topic() {
+        let partitions =
+            [("b", 1), ("a", 0), ("b", 0)].map(|(topic, index)| TopicPartition::new(topic, index));
+        let topics: Vec<_> = by_topic(&partitions)
+            .into_iter()
+            .map(|topic| (topic.topic.to_string(), topic.partitions))
+            .collect();
+        assert_eq!(topics, [("a".to_owned(), vec![0]), ("b".to_owned(), vec![1, 0])]);
+    }
+}

@@ -1,0 +1,111 @@
+//! Features of the cluster, and the levels at which it uses them (KIP-584, KIP-778).
+
+use std::collections::BTreeMap;
+
+use wire::messages::api_versions::ApiVersionsRequest;
+use wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
+
+use crate::admin::{CreateMode, Outcomes};
+use crate::client::{Client, Use};
+use crate::error::{BrokerError, ClientError};
+
+/// What a node knows of the features.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FeaturesDescription {
+    /// The levels that the node works with, from and to, by name.
+    pub supported: BTreeMap<String, (i16, i16)>,
+    /// The levels that the cluster uses. One that is not there counts as 0.
+    pub finalized: BTreeMap<String, i16>,
+    /// The offset of the metadata log at which that was so.
+    pub epoch: Option<i64>,
+}
+
+/// Which way a level may go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FeatureChange {
+    /// Up.
+    Upgrade = 1,
+    /// Down, if nothing is lost by it.
+    SafeDowngrade = 2,
+    /// Down, whatever is lost.
+    UnsafeDowngrade = 3,
+}
+
+impl Client {
+    /// The features as any node knows them, or as the broker of an id does.
+    pub async fn describe_features(&self, node: Option<i32>) -> Result<FeaturesDescription, ClientError> {
+        let request = ApiVersionsRequest {
+            client_software_name: env!("CARGO_PKG_NAME").into(),
+            client_software_version: env!("CARGO_PKG_VERSION").into(),
+            ..ApiVersionsRequest::default()
+        };
+        self.retry("describing features", || async {
+            let connection = match node {
+                Some(id) => self.to_broker(id, Use::Calls).await?,
+                None => self.to_any().await?,
+            };
+            let response = connection.call(&request, self.config().request_timeout).await?;
+            if let Some(error) = BrokerError::from_code(response.error_code, None) {
+                return Err(ClientError::broker("describing features", error));
+            }
+            let supported = response.supported_features.into_iter();
+            let finalized = response.finalized_features.into_iter();
+            Ok(FeaturesDescription {
+                supported: supported
+                    .map(|feature| {
+                        (
+                            feature.name.to_string(),
+                            (feature.min_version, feature.max_version),
+                        )
+                    })
+                    .collect(),
+                finalized: finalized
+                    .map(|feature| (feature.name.to_string(), feature.max_version_level))
+                    .collect(),
+                epoch: Some(response.finalized_features_epoch).filter(|epoch| *epoch >= 0),
+            })
+        })
+        .await
+    }
+
+    /// Changes levels, all or none. With `ValidateOnly` nothing changes, but the answer is the same.
+    pub async fn update_features(
+        &self,
+        levels: &BTreeMap<String, i16>,
+        change: FeatureChange,
+        mode: CreateMode,
+    ) -> Result<Outcomes<()>, ClientError> {
+        const WHAT: &str = "updating features";
+        let update = |(name, level): (&String, &i16)| FeatureUpdateKey {
+            feature: name.as_str().into(),
+            max_version_level: *level,
+            allow_downgrade: change != FeatureChange::Upgrade,
+            upgrade_type: change as i8,
+        };
+        let request = UpdateFeaturesRequest {
+            timeout_ms: self.timeout_ms(),
+            feature_updates: levels.iter().map(update).collect(),
+            validate_only: mode == CreateMode::ValidateOnly,
+        };
+        self.retry(WHAT, || async {
+            let connection = self.to_controller().await?;
+            let response = connection.call(&request, self.config().request_timeout).await?;
+            let whole = BrokerError::check(response.error_code, response.error_message.as_deref());
+            if let Err(error) = &whole
+                && ClientError::broker(WHAT, error.clone()).is_retriable()
+            {
+                return Err(ClientError::broker(WHAT, error.clone()));
+            }
+            // From version 2 on there is one outcome for all (KIP-1022).
+            let outcome = |name: &String| {
+                let mut own = response.results.iter().filter(|result| *result.feature == **name);
+                let own = own.next().map_or(Ok(()), |result| {
+                    BrokerError::check(result.error_code, result.error_message.as_deref())
+                });
+                (name.clone(), whole.clone().and(own))
+            };
+            Ok(levels.keys().map(outcome).collect())
+        })
+        .await
+    }
+}

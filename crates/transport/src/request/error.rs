@@ -1,0 +1,63 @@
+//! What can go wrong between a request and its answer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::ErrorCode;
+use wire::{DecodeError, EncodeError};
+
+/// Why a request has no answer. Cheap to clone: the end of a connection is told to everybody who waits on it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RequestError {
+    /// There is no connection, or it ended with requests on it unanswered: nobody knows what became of those.
+    #[error("the connection to {address} ended: {reason}")]
+    Disconnected {
+        /// The peer's address.
+        address: Arc<str>,
+        /// Why.
+        reason: Arc<str>,
+    },
+    /// The answer did not come in time. The connection is given up.
+    #[error("{api} at {address} took longer than {} ms", .after.as_millis())]
+    TimedOut {
+        /// The API's name.
+        api: &'static str,
+        /// The peer's address.
+        address: Arc<str>,
+        /// How long was waited.
+        after: Duration,
+    },
+    /// Both sides have no version of an API in common.
+    #[error("the node at {address} does not serve {api} at a version this one speaks")]
+    UnsupportedApi {
+        /// The peer's address.
+        address: Arc<str>,
+        /// The API's name.
+        api: &'static str,
+    },
+    /// The peer answered the first question of a connection, which versions it serves, with an error:
+    /// `REBOOTSTRAP_REQUIRED` when it is not the node that was expected there.
+    #[error("the node at {address} does not say what it serves: {code}")]
+    Refused {
+        /// The peer's address.
+        address: Arc<str>,
+        /// Its answer; `UNKNOWN_SERVER_ERROR` for a code of a later version.
+        code: ErrorCode,
+    },
+    /// An answer that is not what the protocol says.
+    #[error("{api} answered what cannot be read: {error}")]
+    Malformed {
+        /// The API's name.
+        api: &'static str,
+        /// What is wrong.
+        error: DecodeError,
+    },
+    /// A request that has no form on the wire.
+    #[error("{api} cannot be sent: {error}")]
+    Unencodable {
+        /// The API's name.
+        api: &'static str,
+        /// What is wrong.
+        error: EncodeError,
+    },
+}

@@ -1,0 +1,96 @@
+//! How a connection is made: whose name is looked up, how long it may take, and what the peer is told of this side.
+//!
+//! Nothing is remembered from one attempt to the next: a node that moved is found at its new address.
+
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use crate::options::TcpOptions;
+
+/// Finds the addresses of `host:port`, the best first. It may wait: it has a thread to itself.
+pub type Lookup = fn(&str) -> io::Result<Vec<SocketAddr>>;
+
+/// How connections are opened. The times are Apache Kafka's.
+#[derive(Clone, Debug)]
+pub struct OpenOptions {
+    /// What each request says of who sends it.
+    pub client_id: String,
+    /// The program's name (KIP-511): letters, digits, `-` and `.`.
+    pub software_name: String,
+    /// The program's version, of the same letters.
+    pub software_version: String,
+    /// How long the name and the handshake may take.
+    pub connection_setup_timeout: Duration,
+    /// How long the peer may take to say which versions it serves.
+    pub request_timeout: Duration,
+    /// Who has to be there (KIP-1242). Peers that do not know ApiVersions v5 are not asked.
+    pub expected: Option<ExpectedNode>,
+    /// Options of the socket.
+    pub tcp: TcpOptions,
+    /// Who knows the addresses of names: the system, but in tests.
+    pub lookup: Lookup,
+}
+
+/// The node that a connection is meant for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpectedNode {
+    /// Its cluster.
+    pub cluster_id: String,
+    /// Its id there.
+    pub node_id: i32,
+}
+
+impl Default for OpenOptions {
+    fn default() -> OpenOptions {
+        OpenOptions {
+            client_id: String::new(),
+            software_name: "gracchus".to_owned(),
+            software_version: env!("CARGO_PKG_VERSION").to_owned(),
+            connection_setup_timeout: Duration::from_secs(10),
+            request_timeout: Duration::from_secs(30),
+            expected: None,
+            tcp: TcpOptions::default(),
+            lookup: |address| address.to_socket_addrs().map(Iterator::collect),
+        }
+    }
+}
+
+impl OpenOptions {
+    /// Connects to the first address of `host:port` that takes it; the error is the reason of the last that did not.
+    pub(super) async fn connect(&self, address: &str) -> Result<TcpStream, String> {
+        let deadline = Instant::now() + self.connection_setup_timeout;
+        let found = match timeout_at(deadline, self.look_up(address)).await {
+            Ok(found) => found.map_err(|error| error.to_string())?,
+            Err(_) => return Err("its name was not looked up in time".to_owned()),
+        };
+        let mut reason = "its name has no address".to_owned();
+        for (tried, socket_address) in found.iter().enumerate() {
+            // One that never answers leaves time for those behind it.
+            let others = u32::try_from(found.len() - tried).unwrap_or(u32::MAX);
+            let share = deadline.saturating_duration_since(Instant::now()) / others;
+            reason = match timeout(share, TcpStream::connect(socket_address)).await {
+                Ok(Ok(socket)) => match self.tcp.apply(&socket) {
+                    Ok(()) => return Ok(socket),
+                    Err(error) => error.to_string(),
+                },
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "it was not established in time".to_owned(),
+            };
+        }
+        Err(reason)
+    }
+
+    async fn look_up(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+        if let Ok(numeric) = address.parse() {
+            return Ok(vec![numeric]);
+        }
+        let (lookup, address) = (self.lookup, address.to_owned());
+        tokio::task::spawn_blocking(move || lookup(&address))
+            .await
+            .map_err(io::Error::other)?
+    }
+}
