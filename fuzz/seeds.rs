@@ -39,7 +39,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     seeds.extend(journal_seeds());
     // Lists of one thing, very often, for each kind of request that the target makes up.
     let often = |kind: u8| Seed { target: "handlers", bytes: vec![1, kind, 4, 2, 0, 255, 2, 255, 1, 1, 255, 3, 255] };
-    seeds.extend((0..6).map(often));
+    seeds.extend((0..8).map(often));
     for (number, seed) in seeds.iter().enumerate() {
         let folder: PathBuf = fuzz.join("corpus").join(seed.target);
         fs::create_dir_all(&folder)?;

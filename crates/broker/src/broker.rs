@@ -1,28 +1,43 @@
 //! A node: starts its parts in order, and stops them in the opposite one.
 //!
-//! Start: listeners are opened first, so that a port in use costs nothing; then the directories are locked, the metadata
-//! log is replayed, the logs of partitions are opened, the coordinators load, this node is unfenced; only then requests
-//! are served. Stop: nothing new is accepted; what waits is answered; the coordinators, the controller and the replicas
-//! end, and the mark of a clean stop is written last (rule 93).
+//! Start: listeners are opened first, so that a port in use costs nothing; then the directories are locked, and this node
+//! takes part in its quorum, for which the other nodes are served at once. What is committed says which logs a broker
+//! opens; with what they have kept it registers, leads and follows what it is told to, and serves clients last. Stop:
+//! others lead first what this node led; nothing new is accepted; what waits is answered; the coordinators, the
+//! controller and the replicas end, and the mark of a clean stop is written last (rule 93).
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use metadata::Delta;
+use model::{BrokerEpoch, Uuid};
 use rustix::io::Errno;
 use storage::{Disk, RealDisk};
+use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 
-use crate::config::{Endpoint, NodeConfig};
-use crate::controller::{Controller, ControllerError, OpenController, OpenControllerError};
-use crate::coordinators::Groups;
+use crate::cluster::{
+    CannotJoin, Lifecycle, QUESTION, ask_controller, register, register_controller, wait_for_quorum,
+};
+use crate::config::{Endpoint, ListenerUse, NodeConfig};
+use crate::controller::{ControllerThread, OpenController, OpenControllerError};
+use crate::coordinators::{Groups, NodeCatalog, Transactions, carry_out_all};
 use crate::descriptors::Descriptors;
-use crate::dispatch::{Api, ListenerInfo, Node, now_ms};
+use crate::dispatch::{Api, BrokerParts, ListenerInfo, Node};
+use crate::followers::Followers;
 use crate::halt::Halt;
 use crate::handlers::APIS;
-use crate::metadata::Listeners;
-use crate::network::{self, BindError, Bound, NetworkServer};
-use crate::replicas::{OpenReplicas, ProducerIds, Repairs, Replicas, ReplicasError};
-use crate::storage_dirs::{StorageDirsError, open_log_dirs};
+use crate::handlers::cluster::allocate_producer_ids::AllocateProducerIds;
+use crate::handlers::cluster::alter_partition::AlterPartition;
+use crate::metadata::{Listeners, registration};
+use crate::metrics::Metrics;
+use crate::network::{self, BindError, Bound, NetworkServer, Serves};
+use crate::peers::Peers;
+use crate::probes::{Probes, Progress, Step};
+use crate::quotas::Quotas;
+use crate::replicas::{AskController, OpenReplicas, ProducerIds, Repairs, Replicas, ReplicasError};
+use crate::running::Running;
+use crate::storage_dirs::{OpenedDirs, StorageDirsError, open_log_dirs, random_uuid};
+use crate::telemetry::Telemetry;
 
 /// How long a stop waits for requests that were started.
 const DRAIN_PATIENCE: Duration = Duration::from_secs(5);
@@ -42,9 +57,12 @@ pub enum StartError {
     /// A partition's log cannot be used.
     #[error(transparent)]
     Replicas(#[from] ReplicasError),
-    /// The controller ended before the node served.
+    /// The controller refuses this broker.
     #[error(transparent)]
-    Unfence(#[from] ControllerError),
+    Join(#[from] CannotJoin),
+    /// The system gives no random numbers.
+    #[error("the system gives no random numbers: {0}")]
+    Entropy(#[from] getrandom::Error),
     /// The system gives no thread, timer or the like.
     #[error("{}", lacking(.0))]
     System(std::io::Error),
@@ -80,9 +98,13 @@ fn lacking(error: &std::io::Error) -> String {
 
 /// A running node.
 pub struct Broker {
-    node: Arc<Node>,
+    parts: Parts,
     listeners: Vec<Arc<ListenerInfo>>,
-    network: NetworkServer,
+    /// Serves the other nodes of the cluster: apart from clients, who may use up what they are given.
+    cluster_network: Option<NetworkServer>,
+    client_network: Option<NetworkServer>,
+    progress: Arc<Progress>,
+    probes: Option<Probes>,
 }
 
 impl Broker {
@@ -95,8 +117,26 @@ impl Broker {
     pub(crate) fn start_serving(config: NodeConfig, apis: &'static [Api]) -> Result<Broker, StartError> {
         let bound = network::bind(&config.listeners, &config.network)?;
         let listeners: Vec<_> = bound.iter().map(|bound| bound.info.clone()).collect();
-        let node = Arc::new(start_parts(Arc::new(RealDisk), Arc::new(config), &bound)?);
-        let network = NetworkServer::start(bound, apis, node.clone())?;
+        let http = network::bind_http(&config.network)?;
+        let progress = Arc::<Progress>::default();
+        let collector = config.collector.clone();
+        let has_probes = http.is_some() || collector.is_some();
+        let probes = has_probes
+            .then(|| Probes::start(http, collector, progress.clone()))
+            .transpose()?;
+        let mut opened = Opened::open(Arc::new(RealDisk), Arc::new(config), &bound, &progress)?;
+        let is_clients = |bound: &Bound| bound.info.used_by == ListenerUse::Broker;
+        let (clients, controllers): (Vec<_>, Vec<_>) = bound.into_iter().partition(is_clients);
+        let node = opened.node.clone();
+        // The quorum needs to be heard before this node can know its cluster.
+        let serve = |bound: Vec<Bound>, serves| match bound.is_empty() {
+            true => Ok(None),
+            false => NetworkServer::start(bound, apis, node.clone(), serves).map(Some),
+        };
+        let cluster_network = serve(controllers, Serves::Nodes)?;
+        opened.join()?;
+        let client_network = serve(clients, Serves::Clients)?;
+        progress.reached(Step::Serves);
         log_addresses(&node.config, &listeners);
         // Harnesses of Apache Kafka wait for this very line.
         tracing::info!(
@@ -104,36 +144,53 @@ impl Broker {
             node.config.node_id.0
         );
         Ok(Broker {
-            node,
+            parts: opened.parts,
             listeners,
-            network,
+            cluster_network,
+            client_network,
+            progress,
+            probes,
         })
     }
 
-    /// The listeners, with the addresses they are bound to.
+    /// The listeners of the start, with the addresses they are bound to.
     pub fn listeners(&self) -> &[Arc<ListenerInfo>] {
         &self.listeners
+    }
+
+    /// What it counts.
+    pub fn metrics(&self) -> &Arc<Metrics> {
+        &self.parts.node.metrics
     }
 
     /// Its parts, for tests to look at.
     #[cfg(test)]
     pub(crate) fn node(&self) -> &Node {
-        &self.node
+        &self.parts.node
     }
 
     /// What a part calls in an emergency.
     pub(crate) fn halt(&self) -> Arc<Halt> {
-        self.node.halt.clone()
+        self.parts.node.halt.clone()
     }
 
-    /// Stops in order, with everything flushed and marked clean.
-    pub fn stop(self) {
-        let node = self.node;
-        self.network.drain();
-        node.groups.begin_stop();
-        node.replicas.begin_stop();
-        self.network.stop(DRAIN_PATIENCE);
-        stop_parts(&node);
+    /// Stops in order, with everything flushed and marked clean. Others lead first what this node led.
+    pub fn stop(mut self) {
+        let node = self.parts.node.clone();
+        self.progress.reached(Step::Stops);
+        self.parts.leave();
+        if let Some(network) = self.client_network {
+            network.drain();
+            node.groups().begin_stop();
+            node.transactions().begin_stop();
+            node.replicas().begin_stop();
+            network.stop(DRAIN_PATIENCE);
+        }
+        self.parts.stop();
+        if let Some(network) = self.cluster_network {
+            network.stop(Duration::ZERO);
+        }
+        drop(self.probes);
         tracing::info!(
             "[KafkaRaftServer nodeId={}] Kafka Server stopped",
             node.config.node_id.0
@@ -143,29 +200,17 @@ impl Broker {
 
 /// Whether the listeners of a node can be opened now: for who wants to know before anything is written.
 pub fn check_listeners(config: &NodeConfig) -> Result<(), BindError> {
-    network::bind(&config.listeners, &config.network).map(drop)
+    network::bind(&config.listeners, &config.network)?;
+    network::bind_http(&config.network).map(drop)
 }
 
 /// Repairs what an unclean end has left and replays the journals, without serving anybody, and leaves the directories as a
 /// clean stop does: any broker can go on from there. Yields what was found and done, a directory after the other.
 pub fn recover(config: NodeConfig) -> Result<Vec<Repairs>, StartError> {
-    let node = start_parts(Arc::new(RealDisk), Arc::new(config), &[])?;
-    stop_all(&node);
-    Ok(node.replicas.repairs().to_vec())
-}
-
-/// Stops a node that nobody asks any more.
-pub(crate) fn stop_all(node: &Node) {
-    node.groups.begin_stop();
-    node.replicas.begin_stop();
-    stop_parts(node);
-}
-
-/// Everything behind the network, once nothing asks it any more.
-fn stop_parts(node: &Node) {
-    node.groups.stop();
-    node.controller.stop();
-    node.replicas.close(node.controller.broker_epoch());
+    let parts = start_parts(Arc::new(RealDisk), Arc::new(config), &[])?;
+    let node = parts.node.clone();
+    parts.stop_all();
+    Ok(node.replicas().repairs().to_vec())
 }
 
 /// Everything behind the network, from the directories to the leaderships.
@@ -173,71 +218,278 @@ pub(crate) fn start_parts(
     disk: Arc<dyn Disk>,
     config: Arc<NodeConfig>,
     bound: &[Bound],
-) -> Result<Node, StartError> {
-    let halt = Arc::<Halt>::default();
-    let opened_dirs = open_log_dirs(&disk, &config)?;
-    tracing::info!(
-        "gracchus {}, node {} of cluster {}",
-        env!("CARGO_PKG_VERSION"),
-        config.node_id,
-        opened_dirs.cluster_id
-    );
-    for error in &opened_dirs.offline {
-        tracing::error!(
-            "a log directory is offline, and what it holds is not served until it is in order and the node starts \
-             again: {error}"
-        );
+) -> Result<Parts, StartError> {
+    let mut opened = Opened::open(disk, config, bound, &Arc::default())?;
+    opened.join()?;
+    Ok(opened.parts)
+}
+
+/// What of a node has to be stopped.
+pub(crate) struct Parts {
+    pub(crate) node: Arc<Node>,
+    controller: ControllerThread,
+    lifecycle: Option<Lifecycle>,
+    pub(crate) broker_epoch: BrokerEpoch,
+}
+
+impl Parts {
+    /// Has others lead what this node leads.
+    fn leave(&mut self) {
+        if let Some(lifecycle) = self.lifecycle.take() {
+            lifecycle.leave(&self.node.config.sessions);
+        }
     }
-    let opening = OpenController {
-        disk,
-        config: config.clone(),
-        advertised: &advertised(&config, bound),
-        dirs: &opened_dirs,
-    };
-    let opened = opening.open(now_ms())?;
-    let image = opened.image();
-    let begun = Instant::now();
-    let replicas = Replicas::open(OpenReplicas {
-        config: config.clone(),
-        halt: halt.clone(),
-        dirs: opened_dirs.log_dirs.clone(),
-        image: image.clone(),
-        descriptors: Descriptors::of_process(),
-    })?;
-    replicas.log_start(&opened_dirs.log_dirs, begun.elapsed());
-    let groups = Groups::of_replicas(&config, replicas.clone(), &halt)?;
-    groups.apply(&image, &Delta::of_whole(&image));
-    let controller = opened.start(halt.clone(), listeners(&replicas, &groups))?;
-    controller.unfence()?;
-    Ok(Node {
-        config,
-        cluster_id: opened_dirs.cluster_id,
-        metadata: controller.cache().clone(),
-        producer_ids: producer_ids(controller.clone()),
-        controller,
-        replicas,
-        groups,
-        halt,
-    })
+
+    /// Stops a node that nobody asks any more.
+    pub(crate) fn stop_all(mut self) {
+        self.leave();
+        if let Some(broker) = self.node.broker.get() {
+            broker.groups.begin_stop();
+            broker.transactions.begin_stop();
+            broker.replicas.begin_stop();
+        }
+        self.stop();
+    }
+
+    /// Everything behind the network, once nothing asks it any more.
+    fn stop(self) {
+        if let Some(broker) = self.node.broker.get() {
+            broker.followers.stop();
+            broker.groups.stop();
+            broker.transactions.stop();
+        }
+        self.controller.stop();
+        if let Some(broker) = self.node.broker.get() {
+            broker.replicas.close(self.broker_epoch);
+        }
+        self.node.peers.stop();
+    }
+}
+
+/// A node that takes part in its quorum, and no more yet.
+struct Opened {
+    progress: Arc<Progress>,
+    parts: Parts,
+    node: Arc<Node>,
+    dirs: OpenedDirs,
+    advertised: Vec<Endpoint>,
+    controllers: Vec<Endpoint>,
+    incarnation_id: Uuid,
+}
+
+impl Opened {
+    fn open(
+        disk: Arc<dyn Disk>,
+        config: Arc<NodeConfig>,
+        bound: &[Bound],
+        progress: &Arc<Progress>,
+    ) -> Result<Opened, StartError> {
+        let halt = Arc::<Halt>::default();
+        let dirs = open_log_dirs(&disk, &config)?;
+        tracing::info!(
+            "gracchus {}, node {} of cluster {}",
+            env!("CARGO_PKG_VERSION"),
+            config.node_id,
+            dirs.cluster_id
+        );
+        for error in &dirs.offline {
+            tracing::error!(
+                "a log directory is offline, and what it holds is not served until it is in order and the node starts \
+                 again: {error}"
+            );
+        }
+        let metrics = Arc::<Metrics>::default();
+        let controllers = with_ports(&config.advertised_controllers, bound);
+        let peers = Peers::start(format!("node-{}", config.node_id))?;
+        let controller = OpenController {
+            disk,
+            config: config.clone(),
+            endpoints: &controllers,
+            dirs: &dirs,
+            peers: peers.clone(),
+            halt: halt.clone(),
+            metrics: metrics.clone(),
+        }
+        .start()?;
+        let node = Arc::new(Node {
+            cluster_id: dirs.cluster_id.clone(),
+            metadata: controller.metadata.clone(),
+            controller: controller.controller.clone(),
+            member: controller.member.clone(),
+            peers,
+            quotas: Quotas::new(&config.quotas),
+            telemetry: Telemetry::new(&config),
+            metrics,
+            halt,
+            broker: OnceLock::new(),
+            running: Arc::new(Running::new(config.clone())),
+            config: config.clone(),
+        });
+        let running = node.running.clone();
+        controller
+            .loader
+            .watch(Box::new(move |image, delta| running.apply(image, delta)));
+        progress.is_of(&node);
+        progress.reached(Step::Joins);
+        Ok(Opened {
+            progress: progress.clone(),
+            parts: Parts {
+                node: node.clone(),
+                controller,
+                lifecycle: None,
+                broker_epoch: BrokerEpoch(-1),
+            },
+            node,
+            dirs,
+            advertised: with_ports(&config.advertised, bound),
+            controllers,
+            incarnation_id: random_uuid()?,
+        })
+    }
+
+    /// Takes its place in the cluster: a broker opens its logs, registers with what they have kept, and serves.
+    fn join(&mut self) -> Result<(), StartError> {
+        let node = self.node.clone();
+        let roles = node.config.roles;
+        let me = registration::controller(&node.config, &self.controllers, self.incarnation_id);
+        let me = Some(me).filter(|_| roles.is_controller());
+        if !roles.is_broker() {
+            return Ok(me.map_or(Ok(()), |me| register_controller(&node, me))?);
+        }
+        let image = wait_for_quorum(&node)?;
+        node.running.become_as(&image);
+        self.progress.reached(Step::Opens);
+        let begun = Instant::now();
+        let replicas = Replicas::open(OpenReplicas {
+            opening: self.progress.opening.clone(),
+            config: node.running.config(),
+            halt: node.halt.clone(),
+            dirs: self.dirs.log_dirs.clone(),
+            image: image.clone(),
+            descriptors: Descriptors::of_process(),
+            ask_controller: ask_for_in_sync_sets(&node),
+            metrics: node.metrics.clone(),
+        })?;
+        replicas.log_start(&self.dirs.log_dirs, begun.elapsed());
+        let groups = Groups::of_replicas(&node.config, replicas.clone(), NodeCatalog::of(&node), &node.halt)?;
+        let (transactions, endings) = Transactions::of_replicas(&node.config, replicas.clone(), &node.halt)?;
+        let mut kept = self.dirs.kept(&node.config, &image, replicas.counted_early());
+        // What is damaged lacks records, however the directory was left.
+        let repairs = replicas.repairs().iter();
+        kept.doubtful.extend(repairs.flat_map(|repairs| &repairs.lacking));
+        let request = registration::broker(
+            &node.config,
+            &node.cluster_id,
+            &self.advertised,
+            self.dirs.log_dirs.iter().map(|dir| dir.directory_id).collect(),
+            self.incarnation_id,
+            &kept,
+        );
+        self.progress.reached(Step::Registers);
+        let registered = image.cluster.broker(node.config.node_id);
+        self.dirs.note_incarnation(self.incarnation_id, registered)?;
+        let epoch = register(&node, &request)?;
+        self.dirs.note_broker_epoch(epoch)?;
+        self.parts.broker_epoch = epoch;
+        replicas.set_broker_epoch(epoch);
+        let followers = Followers::new(replicas.clone(), node.config.node_id, node.halt.clone());
+        node.running.attach(&replicas);
+        let listeners = listeners(&node.running, &replicas, &followers, (&groups, &transactions));
+        let parts = BrokerParts {
+            producer_ids: producer_ids(&node, epoch),
+            replicas,
+            followers,
+            groups,
+            transactions,
+        };
+        // Nobody else sets it.
+        let _ = node.broker.set(parts);
+        carry_out_all(&node, endings)?;
+        // The thread that acts ends after this one at the earliest.
+        let _ = self.parts.controller.loader.install(listeners).blocking_recv();
+        self.parts.lifecycle = Some(Lifecycle::start(&node, epoch, me)?);
+        Lifecycle::wait_until_serving(&node)?;
+        // The coordinators come last, and the first client may ask for one.
+        self.parts.controller.loader.settle();
+        Ok(node.replicas().start_scrubbing(&node)?)
+    }
 }
 
 /// Who acts on new metadata.
-fn listeners(replicas: &Arc<Replicas>, groups: &Arc<Groups>) -> Listeners {
-    let (replicas, groups) = (replicas.clone(), groups.clone());
-    let (unhosted, failed) = (replicas.clone(), replicas.clone());
+fn listeners(
+    running: &Arc<Running>,
+    replicas: &Arc<Replicas>,
+    followers: &Arc<Followers>,
+    (groups, transactions): (&Arc<Groups>, &Arc<Transactions>),
+) -> Listeners {
+    let (unhosted, begun) = (
+        replicas.clone(),
+        (
+            running.clone(),
+            replicas.clone(),
+            followers.clone(),
+            groups.clone(),
+            transactions.clone(),
+        ),
+    );
+    let (running, replicas, followers) = (running.clone(), replicas.clone(), followers.clone());
+    let (groups, transactions) = (groups.clone(), transactions.clone());
     Listeners {
+        begin: Box::new(move |image| {
+            let (running, replicas, followers, groups, transactions) = &begun;
+            replicas.become_as(image);
+            followers.resize(image, running.config().replication.fetchers);
+            followers.follow_all(image);
+            let delta = Delta::of_whole(image);
+            groups.apply(image, &delta);
+            transactions.apply(image, &delta);
+        }),
         unhosted: Box::new(move || unhosted.unhosted()),
-        failed_dirs: Box::new(move || failed.failed_dirs()),
-        replicas: Box::new(move |image, delta| replicas.apply(image, delta)),
-        coordinators: Box::new(move |image, delta| groups.apply(image, delta)),
+        replicas: Box::new(move |image, delta| {
+            replicas.apply(image, delta);
+            followers.apply(image, delta);
+            followers.resize(image, running.config().replication.fetchers);
+        }),
+        coordinators: Box::new(move |image, delta| {
+            groups.apply(image, delta);
+            transactions.apply(image, delta);
+        }),
     }
 }
 
-fn producer_ids(controller: Arc<Controller>) -> Arc<ProducerIds> {
+/// How leaders here have the active controller change in-sync sets.
+fn ask_for_in_sync_sets(node: &Arc<Node>) -> AskController {
+    let node = Arc::downgrade(node);
+    Arc::new(move |request, answered| {
+        let Some(node) = node.upgrade() else {
+            return answered(None);
+        };
+        let peers = node.peers.clone();
+        peers.run(async move {
+            let answer = ask_controller::<AlterPartition>(&node, QUESTION, |_| request).await;
+            answered(answer.ok());
+        });
+    })
+}
+
+fn producer_ids(node: &Arc<Node>, epoch: BrokerEpoch) -> Arc<ProducerIds> {
+    let node = Arc::downgrade(node);
     ProducerIds::new(Box::new(move |came| {
-        controller.allocate_producer_ids(|answer| {
-            let block = answer.ok().and_then(Result::ok);
-            came(block.map(|block| block.first.0..block.first.0 + i64::from(block.count)));
+        let Some(node) = node.upgrade() else {
+            return came(None);
+        };
+        let peers = node.peers.clone();
+        peers.run(async move {
+            let request = AllocateProducerIdsRequest {
+                broker_id: node.config.node_id.0,
+                broker_epoch: epoch.0,
+            };
+            let answer = ask_controller::<AllocateProducerIds>(&node, QUESTION, |_| request).await;
+            let block = answer.ok().filter(|answer| answer.error_code == 0);
+            came(block.map(|block| {
+                let first = block.producer_id_start;
+                first..first.saturating_add(block.producer_id_len.into())
+            }));
         });
     }))
 }
@@ -256,9 +508,9 @@ fn log_addresses(config: &NodeConfig, listeners: &[Arc<ListenerInfo>]) {
     }
 }
 
-/// What clients are told, with the ports the system chose where it was asked to.
-fn advertised(config: &NodeConfig, bound: &[Bound]) -> Vec<Endpoint> {
-    let mut endpoints = config.advertised.clone();
+/// The endpoints that others are told, with the ports the system chose where it was asked to.
+fn with_ports(endpoints: &[Endpoint], bound: &[Bound]) -> Vec<Endpoint> {
+    let mut endpoints = endpoints.to_vec();
     for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.port == 0) {
         if let Some(bound) = bound.iter().find(|bound| bound.info.name == endpoint.name) {
             endpoint.port = bound.info.address.port();
@@ -275,6 +527,7 @@ mod tests {
     use model::{BrokerId, Uuid};
 
     use super::*;
+    use crate::dispatch::now_ms;
     use crate::format::{FormatOptions, format};
 
     /// A node with two log directories, formatted; the second path is the one without the metadata log.
@@ -288,7 +541,7 @@ mod tests {
         (config, second)
     }
 
-    fn start(config: &Arc<NodeConfig>) -> Node {
+    fn start(config: &Arc<NodeConfig>) -> Parts {
         start_parts(Arc::new(RealDisk), config.clone(), &[]).unwrap()
     }
 
@@ -305,7 +558,7 @@ mod tests {
             .ask(move |context, entropy| create_topics(context, &[topic], Mode::Commit, entropy));
         assert!(made.blocking_recv().unwrap().unwrap()[0].1.is_ok());
         let (dirs, leaders) = places(node, name);
-        let served = (0..8).filter(|index| node.replicas.partition(name, *index).is_some());
+        let served = (0..8).filter(|index| node.replicas().partition(name, *index).is_some());
         assert_eq!(leaders, 8);
         (dirs.len(), served.count())
     }
@@ -327,30 +580,32 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (config, second) = with_two_dirs(dir.path());
         let node = start(&config);
-        assert_eq!(spread(&node, "before"), (2, 8));
-        stop_all(&node);
-        drop(node);
+        assert_eq!(spread(&node.node, "before"), (2, 8));
+        node.stop_all();
 
         // What a start removes, and cannot: the directory does not work.
         let in_the_way = second.join("gracchus-journal-kept.tmp");
         std::fs::create_dir(&in_the_way).unwrap();
         let node = start(&config);
-        assert_eq!(node.replicas.failed_dirs().len(), 1);
-        assert_eq!(places(&node, "before").1, 4, "what lies there is led by nobody");
-        assert_eq!(spread(&node, "after"), (1, 8));
-        stop_all(&node);
-        drop(node);
+        assert_eq!(node.node.replicas().failed_dirs().len(), 1);
+        assert_eq!(
+            places(&node.node, "before").1,
+            4,
+            "what lies there is led by nobody"
+        );
+        assert_eq!(spread(&node.node, "after"), (1, 8));
+        node.stop_all();
 
         std::fs::remove_dir(&in_the_way).unwrap();
         let node = start(&config);
-        assert_eq!(places(&node, "before").1, 8, "it is back");
-        assert_eq!(spread(&node, "later"), (1, 8));
+        assert_eq!(places(&node.node, "before").1, 8, "it is back");
+        assert_eq!(spread(&node.node, "later"), (1, 8));
         assert_ne!(
-            places(&node, "later").0,
-            places(&node, "after").0,
+            places(&node.node, "later").0,
+            places(&node.node, "after").0,
             "it has the fewest"
         );
-        stop_all(&node);
+        node.stop_all();
     }
 
     #[test]
@@ -358,11 +613,18 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (config, second) = with_two_dirs(dir.path());
         let node = start(&config);
-        assert_eq!(spread(&node, "before"), (2, 8));
-        node.replicas.fail_dir(&second);
-        assert_eq!(spread(&node, "after"), (1, 8));
-        assert_eq!(places(&node, "before").1, 4, "what lies there is led by nobody");
-        stop_all(&node);
+        assert_eq!(spread(&node.node, "before"), (2, 8));
+        node.node.replicas().fail_dir(&second);
+        let patience = Instant::now() + Duration::from_secs(20);
+        while places(&node.node, "before").1 != 4 {
+            assert!(
+                Instant::now() < patience,
+                "what lies there has to be led by nobody"
+            );
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        assert_eq!(spread(&node.node, "after"), (1, 8));
+        node.stop_all();
     }
 
     #[test]

@@ -11,12 +11,13 @@ use std::sync::Arc;
 use controller::{ChosenLevels, FeatureError, default_levels, format_records};
 use metadata::image::{KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS};
 use model::Uuid;
-use quorum::{FirstVoters, LogError, write_first_snapshot};
+use quorum::{FirstVoters, LogError, Voter, write_first_snapshot};
 use storage::{Disk, MetaProperties, OpenError};
 
-use crate::config::NodeConfig;
-use crate::metadata::registration;
+use crate::config::{NodeConfig, Roles};
 use crate::storage_dirs::{StorageDirsError, is_formatted, open_dir, paths, random_uuid, remedy};
+
+mod voters;
 
 /// What to do about directories that are formatted already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,10 +135,12 @@ pub enum FormatError {
 /// What a directory was made into.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FormattedAs {
-    /// The directory of the metadata log of a quorum whose voters the configuration names.
+    /// The directory of the metadata log of a quorum whose voters the format was not told.
     Metadata,
-    /// The directory of the metadata log of a quorum that keeps its voters itself.
+    /// The directory of the metadata log of one of the first voters of a quorum that keeps them itself.
     DynamicVoter,
+    /// The directory of the metadata log of a node beside those voters.
+    DynamicObserver,
     /// A directory of partitions.
     Data,
 }
@@ -160,6 +163,7 @@ impl std::fmt::Display for Formatted {
             let what = match kind {
                 FormattedAs::Metadata => "metadata directory",
                 FormattedAs::DynamicVoter => "dynamic metadata voter directory",
+                FormattedAs::DynamicObserver => "dynamic metadata directory",
                 FormattedAs::Data => "data directory",
             };
             let line_end = if index > 0 { "\n" } else { "" };
@@ -288,12 +292,17 @@ struct Plan {
     cluster_id: String,
     records: Vec<metadata::MetadataRecord>,
     release: &'static str,
-    /// Whether the quorum keeps its voters itself, with this node as the first.
-    first_voter: bool,
-    /// Whether the configuration names the voters.
-    configured: bool,
-    /// The id of the metadata log's directory, where the voters name it.
-    directory_id: Option<Uuid>,
+    quorum: Quorum,
+}
+
+/// Who votes.
+enum Quorum {
+    /// Whom the configuration names.
+    Configured,
+    /// These, by id, in a quorum that keeps its voters itself.
+    Voters(Vec<Voter>),
+    /// Others, in such a quorum.
+    Others,
 }
 
 impl Plan {
@@ -301,11 +310,8 @@ impl Plan {
         if options.cluster_id.is_empty() {
             return Err(FormatError::ClusterId);
         }
-        let configured = config
-            .properties
-            .get("controller.quorum.voters")
-            .is_some_and(|voters| !voters.is_empty());
-        check_voters(&options.initial_controllers, configured)?;
+        let configured = !config.quorum.voters.is_empty();
+        check_voters(&options.initial_controllers, configured, config.roles)?;
         if let Some(argument) = options.scram.first() {
             check_scram(argument)?;
         }
@@ -317,18 +323,18 @@ impl Plan {
             .iter()
             .find(|(known, _)| *known == level)
             .map_or("", |(_, name)| name);
-        let directory_id = match &options.initial_controllers {
-            InitialControllers::Given(list) => Some(given_voter(config, list)?),
-            _ => None,
-        };
         Ok(Plan {
             cluster_id: options.cluster_id.clone(),
             records: format_records(&levels),
             release,
-            first_voter: directory_id.is_some()
-                || options.initial_controllers == InitialControllers::Standalone,
-            configured,
-            directory_id,
+            quorum: match &options.initial_controllers {
+                InitialControllers::Given(list) => Quorum::Voters(voters::given(config, list)?),
+                InitialControllers::Standalone => {
+                    Quorum::Voters(vec![voters::standalone(config, random_uuid()?)])
+                }
+                _ if configured => Quorum::Configured,
+                _ => Quorum::Others,
+            },
         })
     }
 
@@ -339,20 +345,27 @@ impl Plan {
         path: &Path,
         now_ms: i64,
     ) -> Result<FormattedAs, FormatError> {
-        let is_metadata_dir = path == config.metadata_log_dir;
-        let given = self.directory_id.filter(|_| is_metadata_dir);
-        let directory_id = given.map_or_else(random_uuid, Ok)?;
-        let log_dir = open_dir(disk, path)?;
-        let voter = registration::voter(config, directory_id);
-        let kind = self.kind_of(is_metadata_dir);
-        let voters = match kind {
-            FormattedAs::Data => None,
-            FormattedAs::DynamicVoter => Some(FirstVoters::Only(&voter)),
-            FormattedAs::Metadata if self.configured => Some(FirstVoters::Configured),
-            FormattedAs::Metadata => Some(FirstVoters::Others),
+        let me = match &self.quorum {
+            Quorum::Voters(voters) => voters.iter().find(|voter| voter.id == config.node_id.0),
+            Quorum::Configured | Quorum::Others => None,
         };
-        if let Some(voters) = voters {
-            write_first_snapshot(&**disk, path, voters, &self.records, now_ms)?;
+        let kind = match &self.quorum {
+            _ if path != config.metadata_log_dir => FormattedAs::Data,
+            Quorum::Voters(_) if me.is_some() => FormattedAs::DynamicVoter,
+            Quorum::Voters(_) => FormattedAs::DynamicObserver,
+            Quorum::Configured | Quorum::Others => FormattedAs::Metadata,
+        };
+        let named = me.filter(|_| kind == FormattedAs::DynamicVoter);
+        let directory_id = named.map_or_else(random_uuid, |me| Ok(me.directory_id))?;
+        let log_dir = open_dir(disk, path)?;
+        // A broker has its first records from the controllers.
+        if kind != FormattedAs::Data && config.roles.is_controller() {
+            let first_voters = match &self.quorum {
+                Quorum::Configured => FirstVoters::Configured,
+                Quorum::Voters(voters) => FirstVoters::These(voters),
+                Quorum::Others => FirstVoters::Others,
+            };
+            write_first_snapshot(&**disk, path, first_voters, &self.records, now_ms)?;
         }
         let meta = MetaProperties {
             cluster_id: self.cluster_id.clone(),
@@ -366,19 +379,11 @@ impl Plan {
         })?;
         Ok(kind)
     }
-
-    fn kind_of(&self, is_metadata_dir: bool) -> FormattedAs {
-        match (is_metadata_dir, self.first_voter) {
-            (false, _) => FormattedAs::Data,
-            (true, true) => FormattedAs::DynamicVoter,
-            (true, false) => FormattedAs::Metadata,
-        }
-    }
 }
 
-fn check_voters(initial: &InitialControllers, configured: bool) -> Result<(), FormatError> {
+fn check_voters(initial: &InitialControllers, configured: bool, roles: Roles) -> Result<(), FormatError> {
     let text = match initial {
-        InitialControllers::Configured if !configured => {
+        InitialControllers::Configured if !configured && roles.is_controller() => {
             "Because controller.quorum.voters is not set on this controller, you must specify one of the following: \
              --standalone, --initial-controllers, or --no-initial-controllers."
         }
@@ -386,6 +391,9 @@ fn check_voters(initial: &InitialControllers, configured: bool) -> Result<(), Fo
             "You cannot specify controller.quorum.voters and format the node with --initial-controllers or \
              --standalone. If you want to use dynamic quorum, please remove controller.quorum.voters and specify \
              controller.quorum.bootstrap.servers instead."
+        }
+        InitialControllers::Standalone if !roles.is_controller() => {
+            "You can only use --standalone on a controller."
         }
         _ => return Ok(()),
     };
@@ -396,11 +404,14 @@ fn check_voters(initial: &InitialControllers, configured: bool) -> Result<(), Fo
 fn check_kraft_version(chosen: &ChosenLevels, configured: bool) -> Result<(), FormatError> {
     let text = match (chosen.get(KRAFT_VERSION), configured) {
         (Some(0), false) => {
-            "Cannot set kraft.version to 0 if controller.quorum.voters is empty: leave the --feature flag for \
-             kraft.version out."
+            "Cannot set kraft.version to 0 if controller.quorum.voters is empty and one of the flags --standalone, \
+             --initial-controllers, or --no-initial-controllers is used. For dynamic controllers support, try removing \
+             the --feature flag for kraft.version."
         }
         (Some(1), true) => {
-            "Cannot set kraft.version to 1 while controller.quorum.voters is set: remove it, and use --standalone."
+            "Cannot set kraft.version to 1 unless controller.quorum.voters is empty and one of the flags --standalone, \
+             --initial-controllers, or --no-initial-controllers is used. For dynamic controllers support, try using one \
+             of --standalone, --initial-controllers, or --no-initial-controllers and removing controller.quorum.voters."
         }
         _ => return Ok(()),
     };
@@ -437,27 +448,6 @@ fn check_scram(argument: &str) -> Result<(), FormatError> {
         Some(_) => format!("--add-scram {argument}: expected SCRAM-SHA-256=[name=NAME,password=PASSWORD]"),
     };
     Err(FormatError::Option(text))
-}
-
-/// The directory id in `id@host:port:directory`, which must be this node and no other.
-fn given_voter(config: &NodeConfig, list: &str) -> Result<Uuid, FormatError> {
-    let wrong = |text: String| FormatError::Voters(format!("--initial-controllers {list}: {text}"));
-    if list.contains(',') {
-        return Err(wrong(
-            "this version runs quorums of one, so name this node only".to_owned(),
-        ));
-    }
-    let parts = list.split_once('@').and_then(|(id, rest)| {
-        let (address, directory) = rest.rsplit_once(':')?;
-        let (_, port) = address.rsplit_once(':')?;
-        port.parse::<u16>().ok()?;
-        Some((id.parse::<i32>().ok()?, directory.parse::<Uuid>().ok()?))
-    });
-    match parts {
-        Some((id, directory)) if id == config.node_id.0 => Ok(directory),
-        Some((id, _)) => Err(wrong(format!("node {id} is not this node, {}", config.node_id))),
-        None => Err(wrong("expected id@hostname:port:directory".to_owned())),
-    }
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! million, on a disk in memory.
 
 use std::net::SocketAddr;
+use std::sync::atomic::AtomicI64;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::Thread;
@@ -11,14 +12,14 @@ use bytes::Bytes;
 use storage::Disk;
 use wire::Segment;
 
-use crate::broker::{StartError, start_parts, stop_all};
+use crate::broker::{Parts, StartError, start_parts};
 use crate::config::{ListenerUse, NodeConfig};
-use crate::dispatch::{ANONYMOUS, ApiTable, ConnectionInfo, ListenerInfo, Node, Outcome, parse};
+use crate::dispatch::{ANONYMOUS, ApiTable, ConnectionInfo, ListenerInfo, Outcome, Pending, parse};
 use crate::handlers::APIS;
 
 /// The node, with one connection that never ends.
 pub struct InProcess {
-    node: Arc<Node>,
+    parts: Parts,
     apis: ApiTable,
     connection: Arc<ConnectionInfo>,
 }
@@ -33,7 +34,7 @@ impl InProcess {
             address,
         };
         Ok(InProcess {
-            node: Arc::new(start_parts(disk, Arc::new(config), &[])?),
+            parts: start_parts(disk, Arc::new(config), &[])?,
             apis: ApiTable::new(APIS, ListenerUse::Broker),
             connection: Arc::new(ConnectionInfo {
                 id: 1,
@@ -41,40 +42,72 @@ impl InProcess {
                 listener: Arc::new(listener),
                 principal: ANONYMOUS.into(),
                 software: OnceLock::new(),
+                muted_until_ms: AtomicI64::default(),
             }),
         })
     }
 
-    /// Serves a frame, its length field not included. `None` where there is no answer, the connection would be closed, or
-    /// the answer takes longer than `patience`; then nobody waits for it any more.
-    pub fn serve(&self, frame: Bytes, patience: Duration) -> Option<Vec<Segment>> {
-        let deadline = Instant::now() + patience;
-        let waker = Waker::from(Arc::new(Unpark(std::thread::current())));
-        let mut context = Context::from_waker(&waker);
-        let mut outcome = match parse(&self.apis, frame) {
-            Ok(request) => request.run(&self.node, &self.connection),
+    /// Serves a frame, its length field not included, until it is answered or has to wait.
+    pub fn serve(&self, frame: Bytes) -> Served {
+        let outcome = match parse(&self.apis, frame) {
+            Ok(request) => request.run(&self.parts.node, &self.connection),
             Err(outcome) => outcome,
         };
-        loop {
-            outcome = match outcome {
-                Outcome::Answer(frame) => return Some(frame),
-                Outcome::Nothing | Outcome::Close(_) => return None,
-                Outcome::Blocking(work) => work(),
-                Outcome::Pending(mut pending) => match pending.poll(&mut context) {
-                    Poll::Ready(outcome) => outcome,
-                    Poll::Pending => {
-                        let left = deadline.checked_duration_since(Instant::now())?;
-                        std::thread::park_timeout(left);
-                        Outcome::Pending(pending)
-                    }
-                },
-            };
-        }
+        Served::of(outcome)
     }
 
     /// Stops in order.
     pub fn stop(self) {
-        stop_all(&self.node);
+        self.parts.stop_all();
+    }
+}
+
+/// What became of a frame.
+pub enum Served {
+    /// The frame of the answer.
+    Answer(Vec<Segment>),
+    /// The answer may come. Whoever drops this is a connection that has ended.
+    Waiting(Waiting),
+    /// There is no answer, or the connection would be closed.
+    Nothing,
+}
+
+/// A request that waits: for a sync, a decision of the controller, other members, or records.
+pub struct Waiting(Box<dyn Pending>);
+
+impl Served {
+    /// Does here what a request handler thread would.
+    fn of(mut outcome: Outcome) -> Served {
+        loop {
+            outcome = match outcome {
+                Outcome::Answer(frame) => return Served::Answer(frame),
+                Outcome::Nothing | Outcome::Close(_) => return Served::Nothing,
+                Outcome::Pending(pending) => return Served::Waiting(Waiting(pending)),
+                Outcome::Blocking(work) => work(),
+            };
+        }
+    }
+
+    /// The answer, where there is one within `patience`. With none, this looks whether it has come.
+    pub fn within(mut self, patience: Duration) -> Served {
+        let deadline = Instant::now() + patience;
+        let waker = Waker::from(Arc::new(Unpark(std::thread::current())));
+        let mut context = Context::from_waker(&waker);
+        while let Served::Waiting(Waiting(mut pending)) = self {
+            self = match pending.poll(&mut context) {
+                Poll::Ready(outcome) => Served::of(outcome),
+                Poll::Pending => {
+                    let waiting = Served::Waiting(Waiting(pending));
+                    let left = deadline.saturating_duration_since(Instant::now());
+                    if left.is_zero() {
+                        return waiting;
+                    }
+                    std::thread::park_timeout(left);
+                    waiting
+                }
+            };
+        }
+        self
     }
 }
 
@@ -123,9 +156,14 @@ mod tests {
         header.encode(&mut writer, header_version).unwrap();
         request.encode(&mut writer, 9).unwrap();
         let frame = writer.into_bytes().unwrap();
-        assert!(node.serve(frame, Duration::from_secs(20)).is_some());
-        assert!(node.node.metadata.image().topics.by_name("made").is_some());
-        assert!(node.serve(Bytes::from_static(b"?"), Duration::ZERO).is_none());
+        let waiting = node.serve(frame);
+        assert!(matches!(waiting, Served::Waiting(_)), "the controller decides");
+        assert!(matches!(
+            waiting.within(Duration::from_secs(20)),
+            Served::Answer(_)
+        ));
+        assert!(node.parts.node.metadata.image().topics.by_name("made").is_some());
+        assert!(matches!(node.serve(Bytes::from_static(b"?")), Served::Nothing));
         node.stop();
     }
 }

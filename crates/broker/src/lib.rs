@@ -1,25 +1,36 @@
 //! The node: listeners, dispatch, handlers, replicas, coordinators, controller.
 
 mod broker;
+mod cluster;
 pub mod config;
 mod controller;
 mod coordinators;
 mod descriptors;
 pub mod dispatch;
+mod followers;
 pub mod format;
 mod halt;
 pub mod handlers;
 mod in_process;
+mod log_levels;
 mod metadata;
 pub mod metrics;
 mod network;
+mod pattern;
+mod peers;
+mod probes;
+mod quotas;
 mod replicas;
+mod running;
 mod serve;
 mod storage_dirs;
+mod telemetry;
 
 pub use broker::{Broker, StartError, check_listeners, recover};
+pub use cluster::CannotJoin;
 pub use halt::Halt;
-pub use in_process::InProcess;
+pub use in_process::{InProcess, Served};
+pub use log_levels::{LogLevels, ROOT as ROOT_LOGGER, install_log_levels};
 pub use network::{BindError, PortHolder};
 pub use replicas::Repairs;
 pub use serve::{Exit, serve, serve_and};

@@ -5,10 +5,13 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use model::{BrokerId, Uuid};
-use storage::{Disk, LastShutdown, LogDir, MetaProperties, OpenError};
+use metadata::Image;
+use metadata::image::Broker;
+use model::{BrokerEpoch, BrokerId, Uuid};
+use storage::{DirLives, Disk, LastShutdown, LogDir, MetaProperties, OpenError, Shutdown};
 
 use crate::config::NodeConfig;
+use crate::metadata::registration::{self, Kept};
 
 const META_PROPERTIES: &str = "meta.properties";
 
@@ -21,6 +24,18 @@ pub(crate) struct OpenedDir {
     pub(crate) directory_id: Uuid,
     /// How it was left.
     pub(crate) last_shutdown: LastShutdown,
+    /// The last lives of this broker while the directory was there.
+    pub(crate) lives: DirLives,
+}
+
+impl OpenedDir {
+    /// Whether everything that ever counted in a life of this broker may still be here: the directory was there in that
+    /// life, and no Apache Kafka has lost power with it, which writes no such note.
+    fn was_in(&self, life: &Broker) -> bool {
+        let is_clean = self.last_shutdown.shutdown == Shutdown::Clean;
+        let was_closed = is_clean && self.last_shutdown.broker_epoch == Some(life.epoch);
+        was_closed || self.lives.know(life.epoch, life.incarnation_id)
+    }
 }
 
 /// What to do about a directory that cannot be used.
@@ -42,6 +57,59 @@ pub(crate) struct OpenedDirs {
     pub(crate) metadata_dir: OpenedDir,
     /// Those of `log.dirs` that cannot be used, and why: the node does without them.
     pub(crate) offline: Vec<StorageDirsError>,
+}
+
+impl OpenedDirs {
+    /// What this broker may say it has kept since its last registration: nothing unless every directory that it had is
+    /// there, and has been in that life. `counted_early` are the replicas that counted for what was not durable.
+    pub(crate) fn kept(&self, config: &NodeConfig, image: &Image, counted_early: Vec<(Uuid, i32)>) -> Kept {
+        let has = |id: &Uuid| self.log_dirs.iter().any(|dir| dir.directory_id == *id);
+        let registered = image.cluster.broker(config.node_id).filter(|broker| {
+            broker.log_dirs.iter().all(has) && self.log_dirs.iter().all(|dir| dir.was_in(broker))
+        });
+        let Some(registered) = registered else {
+            return Kept::default();
+        };
+        let is_clean = |dir: &OpenedDir| dir.last_shutdown.shutdown == Shutdown::Clean;
+        Kept {
+            since: Some(registered.epoch),
+            doubtful: match self.log_dirs.iter().all(is_clean) {
+                true => Vec::new(),
+                false => {
+                    let by_setting = registration::doubtful_after_crash(config, image);
+                    by_setting.into_iter().chain(counted_early).collect()
+                }
+            },
+        }
+    }
+
+    /// Notes the process that is about to register, durably. Ends it before it can note its registration, these directories
+    /// were there all the same, and may be the only ones that have some records.
+    pub(crate) fn note_incarnation(
+        &self,
+        incarnation_id: Uuid,
+        registered: Option<&Broker>,
+    ) -> Result<(), StorageDirsError> {
+        self.in_each(|dir| {
+            let known = registered.filter(|life| dir.was_in(life)).map(|life| life.epoch);
+            dir.log_dir.note_lives(known, Some(incarnation_id))
+        })
+    }
+
+    /// Notes a registration, durably: before anything can count in the life that it names.
+    pub(crate) fn note_broker_epoch(&self, epoch: BrokerEpoch) -> Result<(), StorageDirsError> {
+        self.in_each(|dir| dir.log_dir.forget_lacking())?;
+        self.in_each(|dir| dir.log_dir.note_lives(Some(epoch), None))
+    }
+
+    fn in_each(&self, note: impl Fn(&OpenedDir) -> std::io::Result<()>) -> Result<(), StorageDirsError> {
+        self.log_dirs.iter().try_for_each(|dir| {
+            note(dir).map_err(|error| StorageDirsError::Disk {
+                path: dir.log_dir.path().to_owned(),
+                error,
+            })
+        })
+    }
 }
 
 /// Why the directories cannot be used. Each says what to do.
@@ -173,7 +241,9 @@ fn open_known(log_dir: Arc<LogDir>, meta: MetaProperties) -> Result<OpenedDir, S
         }
     };
     let last_shutdown = log_dir.take_last_shutdown()?;
+    let lives = log_dir.lives().map_err(failed)?;
     Ok(OpenedDir {
+        lives,
         log_dir,
         directory_id,
         last_shutdown,
@@ -266,5 +336,53 @@ pub(crate) fn random_uuid() -> Result<Uuid, getrandom::Error> {
         if let Some(id) = Uuid::from_random_bytes(bytes) {
             return Ok(id);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::Delta;
+    use storage::SimDisk;
+
+    use super::*;
+    use crate::dispatch::now_ms;
+    use crate::format::{FormatOptions, format};
+
+    #[test]
+    fn a_process_that_ends_before_it_notes_its_registration_has_kept_what_was_there() {
+        let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(3));
+        let config = NodeConfig::from_properties(testkit::settings_in(Path::new("/data"), &[])).unwrap();
+        format(&disk, &config, &FormatOptions::standalone("cluster"), now_ms()).unwrap();
+        let dirs = open_log_dirs(&disk, &config).unwrap();
+        let registered = |epoch: i64, incarnation_id: Uuid| {
+            let record = wire::internal::metadata_log::RegisterBrokerRecord {
+                broker_id: config.node_id.0,
+                broker_epoch: epoch,
+                incarnation_id,
+                log_dirs: dirs.log_dirs.iter().map(|dir| dir.directory_id).collect(),
+                ..Default::default()
+            };
+            let mut image = Image::default();
+            image.apply(&record.into(), &mut Delta::default()).unwrap();
+            image
+        };
+        let (first, second, other) = (Uuid([1; 16]), Uuid([2; 16]), Uuid([3; 16]));
+        let images = [registered(5, first), registered(9, second), registered(12, other)];
+        dirs.note_broker_epoch(BrokerEpoch(5)).unwrap();
+        drop(dirs);
+        let kept = || {
+            let dirs = open_log_dirs(&disk, &config).unwrap();
+            images
+                .each_ref()
+                .map(|image| dirs.kept(&config, image, Vec::new()).since)
+        };
+        assert_eq!(kept(), [Some(BrokerEpoch(5)), None, None]);
+        let dirs = open_log_dirs(&disk, &config).unwrap();
+        let last = images
+            .first()
+            .and_then(|image| image.cluster.broker(config.node_id));
+        dirs.note_incarnation(second, last).unwrap();
+        drop(dirs);
+        assert_eq!(kept(), [Some(BrokerEpoch(5)), Some(BrokerEpoch(9)), None]);
     }
 }

@@ -1,8 +1,10 @@
 //! Where a setting comes from: what somebody gave the topic, one broker, all brokers, the properties file, the default.
 
+use std::collections::BTreeSet;
+
 use metadata::Image;
 use metadata::image::{ConfigKind, Settings};
-use model::config::{ConfigKey, Scope, Synonyms, Value, broker_key};
+use model::config::{ConfigKey, Scope, Synonyms, Value, broker_key, topic_keys};
 
 use super::given::Properties;
 use super::node::NodeConfig;
@@ -20,6 +22,8 @@ pub enum ConfigSource {
     File = 4,
     /// Nobody.
     Default = 5,
+    /// What the process logs, as long as it runs.
+    BrokerLogger = 6,
     /// Given to the subscription to client metrics.
     ClientMetrics = 7,
     /// Given to the group.
@@ -90,21 +94,30 @@ impl<'a> Layers<'a> {
         let mut unit = 1;
         match key.synonyms {
             Synonyms::None if matches!(key.scope, Scope::Topic | Scope::ClientMetrics) => {}
+            Synonyms::None if key.scope == Scope::Broker => {
+                synonyms.extend(self.of_node(key));
+                if !synonyms.is_empty() {
+                    let behind = behind(key.name).iter().filter_map(|(name, _)| broker_key(name));
+                    synonyms.extend(behind.flat_map(|key| self.of_node(key)));
+                }
+            }
             Synonyms::None => synonyms.extend(self.of_node(key)),
             Synonyms::Same(name) => {
                 synonyms.extend(broker_key(name).into_iter().flat_map(|key| self.of_node(key)))
             }
             Synonyms::Units(names) => {
-                let own = synonyms.len();
-                for (name, milliseconds) in names {
-                    let found = broker_key(name).into_iter().flat_map(|key| self.of_node(key));
-                    let before = synonyms.len();
-                    synonyms.extend(
-                        found.filter(|setting| own == before || setting.source != ConfigSource::Default),
-                    );
-                    if own == 0 && before == 0 && !synonyms.is_empty() {
-                        unit = *milliseconds;
-                    }
+                let found = names.iter().flat_map(|(name, milliseconds)| {
+                    let key = broker_key(name).into_iter();
+                    key.flat_map(|key| self.of_node(key))
+                        .map(move |setting| (setting, *milliseconds))
+                });
+                let found: Vec<(Setting, i64)> = found.collect();
+                // Apache Kafka shows what is built in behind what somebody has set for a broker, and not alone.
+                if let Some((first, milliseconds)) = found.first()
+                    && first.source != ConfigSource::Default
+                {
+                    unit = if synonyms.is_empty() { *milliseconds } else { unit };
+                    synonyms.extend(found.into_iter().map(|(setting, _)| setting));
                 }
             }
         }
@@ -124,6 +137,28 @@ impl<'a> Layers<'a> {
         key.parse(&self.effective(key).value?).ok()
     }
 
+    /// Whoever has given this broker a setting under a name, the one that holds first: for names that no key stands behind.
+    pub fn given(&self, name: &str) -> impl Iterator<Item = (&'a str, ConfigSource)> + use<'a> {
+        let dynamic = |settings: &'a Settings| settings.get(name).map(|value| &**value);
+        [
+            dynamic(self.broker).map(|value| (value, ConfigSource::Broker)),
+            dynamic(self.all_brokers).map(|value| (value, ConfigSource::AllBrokers)),
+            self.file.get(name).map(|value| (&**value, ConfigSource::File)),
+        ]
+        .into_iter()
+        .flatten()
+    }
+
+    /// The names that this broker was given settings under, by anybody.
+    pub fn names(&self) -> BTreeSet<&'a str> {
+        let dynamic = self
+            .broker
+            .keys()
+            .chain(self.all_brokers.keys())
+            .map(|name| &**name);
+        dynamic.chain(self.file.keys().map(String::as_str)).collect()
+    }
+
     fn given_to_resource(&self, key: &'static ConfigKey) -> Vec<Setting> {
         let source = match key.scope {
             Scope::Topic => ConfigSource::Topic,
@@ -139,20 +174,24 @@ impl<'a> Layers<'a> {
     }
 
     /// The layers below a resource, for a broker's key or for a group's key that no broker key stands behind.
-    fn of_node(&self, key: &'static ConfigKey) -> impl Iterator<Item = Setting> {
-        let dynamic = |settings: &'a Settings| settings.get(key.name).map(|value| &**value);
-        [
-            dynamic(self.broker).map(|value| setting(key, value, ConfigSource::Broker)),
-            dynamic(self.all_brokers).map(|value| setting(key, value, ConfigSource::AllBrokers)),
-            self.file
-                .get(key.name)
-                .map(|value| setting(key, value, ConfigSource::File)),
-            key.default
-                .map(|value| setting(key, value, ConfigSource::Default)),
-        ]
-        .into_iter()
-        .flatten()
+    fn of_node(&self, key: &'static ConfigKey) -> impl Iterator<Item = Setting> + use<'a> {
+        let default = key.default.map(|value| (value, ConfigSource::Default));
+        let all = self.given(key.name).chain(default);
+        all.map(move |(value, source)| setting(key, value, source))
     }
+}
+
+/// The keys of a broker that count where one is not set, by their order: minutes behind milliseconds, hours behind both.
+fn behind(name: &str) -> &'static [(&'static str, i64)] {
+    let units = topic_keys().iter().filter_map(|key| match key.synonyms {
+        Synonyms::Units(names) => Some(names),
+        Synonyms::None | Synonyms::Same(_) => None,
+    });
+    let mut behind = units.filter_map(|names| {
+        let at = names.iter().position(|(other, _)| *other == name)?;
+        names.get(at + 1..)
+    });
+    behind.next().unwrap_or_default()
 }
 
 fn setting(key: &'static ConfigKey, value: &str, source: ConfigSource) -> Setting {
@@ -255,11 +294,7 @@ mod tests {
         };
         assert_eq!(
             of(&[]),
-            (
-                "604800000".to_owned(),
-                ConfigSource::Default,
-                "log.retention.hours=168 Default".to_owned()
-            )
+            ("604800000".to_owned(), ConfigSource::Default, String::new())
         );
         let hours = ("log.retention.hours", "24");
         let by_hours = (
@@ -277,6 +312,30 @@ mod tests {
         assert_eq!(of(&[hours, minutes]), by_minutes);
         assert_eq!(of(&[hours, minutes, ("log.retention.ms", "77")]).0, "77");
         assert_eq!(of(&[("log.retention.hours", "-1")]).0, "-1");
+    }
+
+    #[test]
+    fn a_brokers_key_shows_what_would_hold_without_it() {
+        let (none, one) = (settings(&[]), settings(&[("log.retention.ms", "7")]));
+        let file = Properties::from([("log.retention.minutes".to_owned(), "5".to_owned())]);
+        let of = |broker: &Settings, name: &str| -> Vec<String> {
+            let layers = Layers {
+                resource: None,
+                broker,
+                all_brokers: &none,
+                file: &file,
+            };
+            let synonyms = layers.effective(broker_key(name).expect("declared")).synonyms;
+            let words =
+                |setting: &Setting| format!("{}={} {:?}", setting.name, setting.value, setting.source);
+            synonyms.iter().map(words).collect()
+        };
+        let behind = ["log.retention.minutes=5 File", "log.retention.hours=168 Default"];
+        assert_eq!(of(&one, "log.retention.ms")[0], "log.retention.ms=7 Broker");
+        assert_eq!(of(&one, "log.retention.ms")[1..], behind);
+        assert_eq!(of(&none, "log.retention.ms"), [""; 0]);
+        assert_eq!(of(&one, "log.retention.minutes"), behind);
+        assert_eq!(of(&one, "log.retention.hours"), behind[1..]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Listeners: what a node binds, and the addresses it tells clients.
 
+use super::cluster::Roles;
 use super::reader::Mistakes;
 use model::config::ConfigError;
 use std::collections::BTreeMap;
@@ -71,6 +72,14 @@ pub struct Listener {
     pub used_by: ListenerUse,
 }
 
+impl Endpoint {
+    /// Whether a listener there takes connections to any address of the machine.
+    pub fn takes_every_address(&self) -> bool {
+        let address = self.host.parse::<std::net::IpAddr>();
+        self.host.is_empty() || address.is_ok_and(|address| address.is_unspecified())
+    }
+}
+
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.host.contains(':') {
@@ -83,6 +92,7 @@ impl fmt::Display for Endpoint {
 
 /// What the keys about listeners say, as texts.
 pub(super) struct Texts {
+    pub(super) roles: Roles,
     pub(super) listeners: Vec<String>,
     pub(super) advertised: Option<Vec<String>>,
     pub(super) protocol_map: String,
@@ -92,7 +102,10 @@ pub(super) struct Texts {
 /// The listeners to bind and the endpoints to advertise.
 pub(super) struct Listeners {
     pub(super) bound: Vec<Listener>,
+    /// What clients are told.
     pub(super) advertised: Vec<Endpoint>,
+    /// What other nodes are told of this controller, in the order of `controller.listener.names`.
+    pub(super) controllers: Vec<Endpoint>,
 }
 
 pub(super) fn invalid(key: &str, value: &str, expected: impl Into<String>) -> ConfigError {
@@ -115,14 +128,49 @@ impl Listeners {
             }
         }
         // Whether one is lacking can be told when all are understood.
-        if bound.len() < texts.listeners.len() || !has_both_uses(texts, &bound, mistakes) {
+        if bound.len() < texts.listeners.len() || !fit_the_roles(texts, &bound, &protocols, mistakes) {
             return Listeners {
                 bound,
                 advertised: Vec::new(),
+                controllers: Vec::new(),
             };
         }
-        let advertised = advertised(texts, &bound, mistakes, host_name);
-        Listeners { bound, advertised }
+        let given = texts
+            .advertised
+            .as_ref()
+            .map(|_| read_advertised(texts, &bound, mistakes, &host_name));
+        let for_clients = bound
+            .iter()
+            .filter(|listener| listener.used_by == ListenerUse::Broker)
+            .map(|listener| &listener.endpoint);
+        // Clients are told what was given and nothing else.
+        let advertised: Vec<Endpoint> = match &given {
+            Some(given) => given
+                .iter()
+                .filter(|given| for_clients.clone().any(|bound| bound.name == given.name))
+                .cloned()
+                .collect(),
+            None => for_clients.map(|bound| reachable(bound, &host_name)).collect(),
+        };
+        if advertised.is_empty() && texts.roles.is_broker() {
+            let all = texts.advertised.as_deref().unwrap_or_default().join(",");
+            let expected = "at least one must be a listener for clients, as in PLAINTEXT://localhost:9092";
+            mistakes.add(invalid(ADVERTISED, &all, expected));
+        }
+        // The quorum needs each controller's listener, given or not.
+        let controller = |name: &String| {
+            let given = given.iter().flatten().find(|given| given.name == *name);
+            let bound = || bound.iter().find(|listener| listener.endpoint.name == *name);
+            given
+                .cloned()
+                .or_else(|| Some(reachable(&bound()?.endpoint, &host_name)))
+        };
+        let controllers = texts.controller_names.iter().filter_map(controller).collect();
+        Listeners {
+            bound,
+            advertised,
+            controllers,
+        }
     }
 }
 
@@ -159,24 +207,65 @@ fn listener(
     })
 }
 
-/// Whether the controller has the listeners it names, and clients have one.
-fn has_both_uses(texts: &Texts, bound: &[Listener], mistakes: &Mistakes) -> bool {
+/// Whether the listeners are those that the node's roles need, and no others.
+fn fit_the_roles(
+    texts: &Texts,
+    bound: &[Listener],
+    protocols: &BTreeMap<String, SecurityProtocol>,
+    mistakes: &Mistakes,
+) -> bool {
     let all = texts.listeners.join(",");
-    let is_bound = |name: &&String| bound.iter().any(|listener| listener.endpoint.name == **name);
-    let lacking = texts.controller_names.iter().find(|name| !is_bound(name));
-    if let Some(name) = lacking {
-        let expected =
-            format!("it must have the one that controller.listener.names names too, as in {name}://:9093");
-        mistakes.add(invalid("listeners", &all, expected));
+    let of = |used_by| {
+        bound
+            .iter()
+            .filter(move |listener| listener.used_by == used_by)
+            .map(|listener| listener.endpoint.name.as_str())
+    };
+    let mut fit = true;
+    let mut wrong = |key: &str, value: &str, expected: String| {
+        mistakes.add(invalid(key, value, expected));
+        fit = false;
+    };
+    if texts.roles.is_controller() {
+        let is_bound = |name: &&String| of(ListenerUse::Controller).any(|bound| bound == **name);
+        if let Some(name) = texts.controller_names.iter().find(|name| !is_bound(name)) {
+            let expected = format!(
+                "it must have the one that controller.listener.names names too, as in {name}://:9093"
+            );
+            wrong("listeners", &all, expected);
+        }
+    } else {
+        if let Some(name) = of(ListenerUse::Controller).next() {
+            let expected = format!(
+                "{name} is in controller.listener.names, and this node is a broker only: it must not be among the \
+                 `listeners`"
+            );
+            wrong("listeners", &all, expected);
+        }
+        for name in &texts.controller_names {
+            if protocols.get(name) != Some(&SecurityProtocol::Plaintext) {
+                let expected = "this version speaks PLAINTEXT to controllers only";
+                wrong("controller.listener.names", name, expected.to_owned());
+            }
+        }
     }
-    let is_for_clients = |listener: &Listener| listener.used_by == ListenerUse::Broker;
-    let has_clients = bound.iter().any(is_for_clients);
-    if !has_clients {
-        let expected = "at least one must not be in controller.listener.names, so that clients have one, as in \
-                        PLAINTEXT://:9092";
-        mistakes.add(invalid("listeners", &all, expected));
+    let for_clients = of(ListenerUse::Broker).next();
+    match (texts.roles.is_broker(), for_clients) {
+        (true, None) => {
+            let expected = "at least one must not be in controller.listener.names, so that clients have one, as in \
+                            PLAINTEXT://:9092";
+            wrong("listeners", &all, expected.to_owned());
+        }
+        (false, Some(name)) => {
+            let expected = format!(
+                "{name} is a listener for clients, and this node is a controller only: each must be in \
+                 controller.listener.names"
+            );
+            wrong("listeners", &all, expected);
+        }
+        _ => {}
     }
-    lacking.is_none() && has_clients
+    fit
 }
 
 /// Two listeners cannot share a port, unless one is bound to an address of IPv4 and the other to one of IPv6.
@@ -239,67 +328,53 @@ fn protocol_of(
     }
 }
 
-fn advertised(
+const ADVERTISED: &str = "advertised.listeners";
+
+/// Reads `advertised.listeners`; a host that is left out is this machine's name.
+fn read_advertised(
     texts: &Texts,
     bound: &[Listener],
     mistakes: &Mistakes,
-    host_name: impl Fn() -> String,
+    host_name: &impl Fn() -> String,
 ) -> Vec<Endpoint> {
-    const KEY: &str = "advertised.listeners";
-    let used_by = |name: &str| {
-        let listener = bound.iter().find(|listener| listener.endpoint.name == name);
-        listener.map(|listener| listener.used_by)
-    };
-    let Some(given) = &texts.advertised else {
-        let for_clients = bound
-            .iter()
-            .filter(|listener| listener.used_by == ListenerUse::Broker);
-        let endpoints = for_clients.map(|listener| {
-            let endpoint = listener.endpoint.clone();
-            // Every address is none that a client could connect to.
-            let host = match takes_every_address(&endpoint.host) {
-                true => host_name(),
-                false => endpoint.host,
-            };
-            Endpoint { host, ..endpoint }
-        });
-        return endpoints.collect();
-    };
     let mut endpoints = Vec::new();
-    for text in given {
-        let mut endpoint = match endpoint(KEY, text) {
+    for text in texts.advertised.iter().flatten() {
+        let mut endpoint = match endpoint(ADVERTISED, text) {
             Ok(endpoint) => endpoint,
             Err(mistake) => {
                 mistakes.add(mistake);
                 continue;
             }
         };
-        match used_by(&endpoint.name) {
-            None => mistakes.add(invalid(KEY, text, "its name must be one of the listeners")),
-            Some(ListenerUse::Controller) => {}
-            Some(ListenerUse::Broker) if endpoint.host.is_empty() => {
-                endpoint.host = host_name();
-                endpoints.push(endpoint);
-            }
-            Some(ListenerUse::Broker) if takes_every_address(&endpoint.host) => mistakes.add(invalid(
-                KEY,
-                text,
-                "clients cannot connect to that address; name one that they can reach",
-            )),
-            Some(ListenerUse::Broker) => endpoints.push(endpoint),
+        let is_bound = bound
+            .iter()
+            .any(|listener| listener.endpoint.name == endpoint.name);
+        if !is_bound && texts.roles.is_broker() {
+            let expected = "its name must be one of the listeners";
+            mistakes.add(invalid(ADVERTISED, text, expected));
+        } else if endpoint.host.is_empty() {
+            endpoint.host = host_name();
+            endpoints.push(endpoint);
+        } else if endpoint.takes_every_address() {
+            let expected = "clients cannot connect to that address; name one that they can reach";
+            mistakes.add(invalid(ADVERTISED, text, expected));
+        } else {
+            endpoints.push(endpoint);
         }
-    }
-    if endpoints.is_empty() {
-        let expected = "at least one must be a listener for clients, as in PLAINTEXT://localhost:9092";
-        mistakes.add(invalid(KEY, &given.join(","), expected));
     }
     endpoints
 }
 
-/// Whether a listener on this host takes connections to any address of the machine.
-fn takes_every_address(host: &str) -> bool {
-    let address = host.parse::<std::net::IpAddr>();
-    host.is_empty() || address.is_ok_and(|address| address.is_unspecified())
+/// Where a listener is reached when nobody says it: every address is none that somebody could connect to.
+fn reachable(bound: &Endpoint, host_name: &impl Fn() -> String) -> Endpoint {
+    let host = match bound.takes_every_address() {
+        true => host_name(),
+        false => bound.host.clone(),
+    };
+    Endpoint {
+        host,
+        ..bound.clone()
+    }
 }
 
 /// Reads `NAME://host:port`.
@@ -312,21 +387,29 @@ fn endpoint(key: &str, text: &str) -> Result<Endpoint, ConfigError> {
         )
     };
     let (name, address) = text.split_once("://").ok_or_else(wrong)?;
-    let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
-    let host = match host.strip_prefix('[') {
-        Some(rest) => rest.strip_suffix(']').ok_or_else(wrong)?,
-        None if host.contains(':') => return Err(wrong()),
-        None => host,
-    };
+    let (host, port) = host_and_port(address).ok_or_else(wrong)?;
     let is_word = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
-    if name.is_empty() || !name.chars().all(is_word) || host.chars().any(char::is_whitespace) {
+    if name.is_empty() || !name.chars().all(is_word) {
         return Err(wrong());
     }
     Ok(Endpoint {
         name: name.to_uppercase(),
-        host: host.to_owned(),
-        port: port.parse().map_err(|_| wrong())?,
+        host,
+        port,
     })
+}
+
+/// Reads `host:port`, an address of IPv6 in brackets; the host may be empty.
+pub(super) fn host_and_port(text: &str) -> Option<(String, u16)> {
+    let (host, port) = text.rsplit_once(':')?;
+    let host = match host.strip_prefix('[') {
+        Some(rest) => rest.strip_suffix(']')?,
+        None if host.contains(':') => return None,
+        None => host,
+    };
+    let is_one_word = !host.chars().any(char::is_whitespace);
+    is_one_word.then_some(())?;
+    Some((host.to_owned(), port.parse().ok()?))
 }
 
 #[cfg(test)]
@@ -336,6 +419,7 @@ mod tests {
     fn texts(listeners: &[&str], advertised: Option<&[&str]>) -> Texts {
         let owned = |items: &[&str]| items.iter().map(|item| (*item).to_owned()).collect::<Vec<_>>();
         Texts {
+            roles: Roles::Both,
             listeners: owned(listeners),
             advertised: advertised.map(owned),
             protocol_map: "PLAINTEXT:PLAINTEXT,INSIDE:PLAINTEXT,SAFE:SSL".to_owned(),
@@ -426,6 +510,73 @@ mod tests {
             let error = read(listeners, *advertised).map(|_| ()).unwrap_err();
             assert!(error.contains(expected), "{listeners:?}: {error}");
         }
+    }
+
+    /// What is wrong, or what clients and other nodes are told.
+    fn told(roles: Roles, listeners: &[&str], advertised: Option<&[&str]>) -> Result<[String; 2], String> {
+        let mistakes = Mistakes::default();
+        let texts = Texts {
+            roles,
+            ..texts(listeners, advertised)
+        };
+        let read = Listeners::read(&texts, &mistakes, || "this-host".to_owned());
+        let read = mistakes.or(read).map_err(|errors| errors.to_string())?;
+        Ok([read.advertised, read.controllers].map(|endpoints| {
+            let texts: Vec<_> = endpoints.iter().map(ToString::to_string).collect();
+            texts.join(",")
+        }))
+    }
+
+    #[test]
+    fn each_role_has_its_listeners_and_no_others() {
+        let client = "PLAINTEXT://:9092";
+        let this = |text: &str| text.to_owned();
+        let (broker, controller) = (
+            this("PLAINTEXT://this-host:9092"),
+            this("CONTROLLER://this-host:9093"),
+        );
+        assert_eq!(
+            told(Roles::Broker, &[client], None),
+            Ok([broker.clone(), this("")])
+        );
+        assert_eq!(
+            told(Roles::Controller, &[CONTROLLER], None),
+            Ok([this(""), controller.clone()])
+        );
+        assert_eq!(
+            told(Roles::Both, &[client, CONTROLLER], None),
+            Ok([broker, controller])
+        );
+        for (roles, listeners, words) in [
+            (
+                Roles::Broker,
+                &[client, CONTROLLER][..],
+                "this node is a broker only",
+            ),
+            (
+                Roles::Controller,
+                &[client, CONTROLLER],
+                "this node is a controller only",
+            ),
+            (Roles::Controller, &[client], "as in CONTROLLER://:9093"),
+            (Roles::Both, &[client], "as in CONTROLLER://:9093"),
+        ] {
+            let error = told(roles, listeners, None).unwrap_err();
+            assert!(error.contains(words), "{roles:?} {listeners:?}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_controller_is_told_where_it_is_advertised() {
+        let told = told(
+            Roles::Both,
+            &["PLAINTEXT://:9092", CONTROLLER],
+            Some(&["PLAINTEXT://a:1", "CONTROLLER://b:2"]),
+        );
+        assert_eq!(
+            told,
+            Ok(["PLAINTEXT://a:1".to_owned(), "CONTROLLER://b:2".to_owned()])
+        );
     }
 
     #[test]

@@ -91,14 +91,21 @@ fn fix(mistake: &ConfigError, properties: &Properties) -> Option<Option<String>>
         "log.dir" | "log.dirs" | "metadata.log.dir" | "listener.security.protocol.map" => return None,
         "authorizer.class.name" | "client.quota.callback.class" => return None,
         name if name.ends_with(".policy.class.name") => return None,
-        // The default holds: for the quorum and for what clients are told it is this node alone.
+        // Where the others are nobody here knows.
+        "controller.quorum.voters" | "controller.quorum.bootstrap.servers" => return None,
+        // The default holds.
         _ => return Some(None),
     };
     Some(Some(value))
 }
 
-/// The listeners, with those that the controller and clients lack; `None` where that is not what is wrong.
+/// The listeners of a broker and controller, with those that the controller and clients lack; `None` where that is not
+/// what is wrong.
 fn with_both_uses(properties: &Properties) -> Option<String> {
+    let roles = properties.get("process.roles").map(String::as_str);
+    if matches!(roles.map(str::trim), Some("broker" | "controller")) {
+        return None;
+    }
     let list = |key: &str| -> Vec<String> {
         let text = properties.get(key).map(String::as_str);
         let text = text.or_else(|| broker_key(key)?.default).unwrap_or_default();
@@ -213,14 +220,31 @@ mod tests {
     fn any_start_is_enough() {
         for text in [
             "",
-            "process.roles=broker\nnode.id=2\nlisteners=PLAINTEXT://localhost:9092\ncontroller.listener.names=C\n",
+            "process.roles=broker,controller\nnode.id=2\nlisteners=PLAINTEXT://localhost:9092\n\
+             controller.listener.names=C\n",
             "process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://:9093\n\
              advertised.listeners=CONTROLLER://localhost:9093\ncontroller.listener.names=CONTROLLER\n",
             "node.id=1\r\ncontroller.quorum.voters=1@a:1,2@b:1\r\nbroker.id=9\r\n",
+            "process.roles=broker\nnode.id=3\ncontroller.quorum.voters=1@a:1,2@b:1",
             "node.id=x\nadvertised.listeners=PLAINTEXT://0.0.0.0:9092\ninter.broker.listener.name=INSIDE\n",
         ] {
             let (mended, report) = mend(text);
             assert_eq!(report.left, [], "{text:?} became {mended:?}");
+        }
+    }
+
+    #[test]
+    fn where_the_controllers_are_is_for_a_person_to_say() {
+        for line in [
+            "process.roles=broker",
+            "node.id=1\ncontroller.quorum.voters=2@a:1",
+        ] {
+            let (_, report) = mend(line);
+            let keys: Vec<_> = report.left.iter().filter_map(ConfigError::key).collect();
+            assert!(
+                matches!(keys.as_slice(), [key] if key.starts_with("controller.quorum.")),
+                "{report:?}"
+            );
         }
     }
 

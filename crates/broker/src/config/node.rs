@@ -1,10 +1,18 @@
 //! The typed configuration of a node.
 
+use super::cleaner::CleanerConfig;
+use super::cluster::{Address, LeadersConfig, QuorumConfig, ReplicationConfig, Roles, SessionsConfig};
+use super::collector::CollectorConfig;
+use super::consumer_groups::{ConsumerGroupsConfig, consumer_groups};
 use super::given::Properties;
-use super::listeners::{Endpoint, Listener, Listeners, Texts};
+use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
+use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
+use super::scrubber::ScrubberConfig;
+use super::transactions::TransactionsConfig;
 use model::BrokerId;
-use model::config::Value;
+use model::config::{NOT_ENFORCED, Value};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Everything a node is told at its start.
@@ -12,14 +20,32 @@ use std::path::PathBuf;
 pub struct NodeConfig {
     /// The node's number.
     pub node_id: BrokerId,
+    /// What it does.
+    pub roles: Roles,
     /// Where it stands.
     pub rack: Option<String>,
     /// What it binds.
     pub listeners: Vec<Listener>,
-    /// What it tells clients, for each listener that is theirs.
+    /// What it tells clients, for each listener that is theirs; empty for one that is a controller only.
     pub advertised: Vec<Endpoint>,
+    /// What it tells other nodes of its controller's listeners; empty for one that is a broker only.
+    pub advertised_controllers: Vec<Endpoint>,
+    /// The name of the listener by which brokers reach each other, in capitals; of no use to a controller only.
+    pub inter_broker_listener: String,
+    /// `controller.listener.names`, in capitals; by the first of them a broker speaks to controllers.
+    pub controller_listeners: Vec<String>,
+    /// The quorum of controllers.
+    pub quorum: QuorumConfig,
+    /// How it keeps in touch with the controller.
+    pub sessions: SessionsConfig,
+    /// How followers fetch.
+    pub replication: ReplicationConfig,
+    /// Who leads.
+    pub leaders: LeadersConfig,
     /// The data directories, at least one.
     pub log_dirs: Vec<PathBuf>,
+    /// Those of the data directories that take no new partitions.
+    pub cordoned_log_dirs: Vec<PathBuf>,
     /// The directory of the metadata log.
     pub metadata_log_dir: PathBuf,
     /// Connections, requests and threads.
@@ -30,10 +56,24 @@ pub struct NodeConfig {
     pub topics: TopicsConfig,
     /// Upkeep of logs.
     pub logs: LogsConfig,
+    /// Compaction.
+    pub cleaner: CleanerConfig,
+    /// Scrubbing.
+    pub scrubber: ScrubberConfig,
     /// Idempotent producers.
     pub producers: ProducersConfig,
     /// Groups and their offsets.
     pub groups: GroupsConfig,
+    /// Groups of the consumer protocol.
+    pub consumer_groups: ConsumerGroupsConfig,
+    /// Transactions.
+    pub transactions: TransactionsConfig,
+    /// How quotas are reckoned.
+    pub quotas: QuotasConfig,
+    /// Where metrics are pushed to, if anywhere.
+    pub collector: Option<CollectorConfig>,
+    /// The most bytes of metrics that a client pushes at a time.
+    pub telemetry_max_bytes: usize,
     /// The metadata log.
     pub metadata_log: MetadataLogConfig,
     /// What was given, for the defaults of topics and for DescribeConfigs.
@@ -51,6 +91,8 @@ pub struct NetworkConfig {
     pub queued_max_requests: usize,
     /// Bytes of requests in the broker; `None` for a quarter of the memory.
     pub queued_max_request_bytes: Option<usize>,
+    /// Where probes are answered.
+    pub http_listener: Option<Address>,
     /// SO_SNDBUF; `None` for the system's choice.
     pub socket_send_buffer_bytes: Option<usize>,
     /// SO_RCVBUF; `None` for the system's choice.
@@ -69,6 +111,8 @@ pub struct NetworkConfig {
     pub max_connections_per_ip_overrides: Vec<(String, usize)>,
     /// Connections taken a second, over all listeners.
     pub max_connection_creation_rate: u32,
+    /// What listeners have for themselves, by their names in capitals.
+    pub of_listeners: BTreeMap<String, ListenerConfig>,
     /// A silent connection is closed after this.
     pub connections_max_idle_ms: i64,
     /// A new connection without a complete request is closed after this; 0 for never.
@@ -134,10 +178,17 @@ pub struct LogsConfig {
 /// Idempotent producers.
 #[derive(Clone, Debug)]
 pub struct ProducersConfig {
-    /// A silent producer is forgotten after this.
-    pub id_expiration_ms: i64,
     /// How often forgotten producers are looked for.
     pub id_expiration_check_interval_ms: i64,
+}
+
+/// Over which time quotas are averaged.
+#[derive(Clone, Copy, Debug)]
+pub struct QuotasConfig {
+    /// Of bytes, time and connections.
+    pub window_ms: i64,
+    /// Of changes to the cluster.
+    pub controller_window_ms: i64,
 }
 
 /// Groups and their offsets.
@@ -211,22 +262,61 @@ impl NodeConfig {
         config.properties = properties;
         mistakes.or(config)
     }
+
+    /// The same node with settings that it got while it runs. What only a restart changes is as it was, and so is what the
+    /// node was told at its start.
+    ///
+    /// # Errors
+    /// Every value that is wrong by itself or does not fit the others.
+    pub fn with_running(&self, settings: &Properties) -> Result<NodeConfig, ConfigErrors> {
+        let mistakes = Mistakes::default();
+        let mut properties = self.properties.clone();
+        properties.extend(settings.iter().map(|(name, text)| (name.clone(), text.clone())));
+        let reader = Reader {
+            properties: &properties,
+            mistakes: &mistakes,
+        };
+        reader.check_every_value();
+        let now = NodeConfig {
+            listeners: running_listeners(&reader, self),
+            cleaner: CleanerConfig::read(&reader),
+            transactions: TransactionsConfig::read(&reader),
+            network: network(&reader),
+            replication: ReplicationConfig::read(&reader),
+            logs: logs(&reader),
+            consumer_groups: consumer_groups(&reader),
+            scrubber: ScrubberConfig::read(&reader),
+            cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
+            ..self.clone()
+        };
+        mistakes.or(now)
+    }
 }
 
 fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
-    roles(reader);
-    voters(reader, node_id);
-    let listeners = listeners(reader);
+    let roles = Roles::read(reader);
+    let controller_listeners = controller_listeners(reader);
+    let texts = listener_texts(reader, roles, &controller_listeners);
+    let listeners = Listeners::read(&texts, reader.mistakes, local_host_name);
     let log_dirs = log_dirs(reader);
     let first_dir = || log_dirs.first().cloned().unwrap_or_default();
     NodeConfig {
         node_id,
+        roles,
         rack: reader.text("broker.rack"),
+        inter_broker_listener: inter_broker_listener(reader, &listeners),
         listeners: listeners.bound,
         advertised: listeners.advertised,
+        advertised_controllers: listeners.controllers,
+        controller_listeners,
+        quorum: QuorumConfig::read(reader, node_id, roles),
+        sessions: SessionsConfig::read(reader),
+        replication: ReplicationConfig::read(reader),
+        leaders: LeadersConfig::read(reader),
         metadata_log_dir: reader
             .text("metadata.log.dir")
             .map_or_else(first_dir, PathBuf::from),
+        cordoned_log_dirs: cordoned_log_dirs(reader, &log_dirs),
         log_dirs,
         network: network(reader),
         fetch: FetchConfig {
@@ -242,25 +332,24 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
             max_partitions: reader.number("max.partitions"),
         },
         logs: logs(reader),
+        cleaner: CleanerConfig::read(reader),
+        scrubber: ScrubberConfig::read(reader),
         producers: ProducersConfig {
-            id_expiration_ms: reader.number("producer.id.expiration.ms"),
             id_expiration_check_interval_ms: reader.number("producer.id.expiration.check.interval.ms"),
         },
         groups: groups(reader),
+        consumer_groups: consumer_groups(reader),
+        transactions: TransactionsConfig::read(reader),
+        quotas: quotas(reader),
+        collector: CollectorConfig::read(reader),
+        telemetry_max_bytes: reader.number("telemetry.max.bytes"),
         metadata_log: metadata_log(reader),
         properties: Properties::default(),
     }
 }
 
-/// Who names one of these relies on it to refuse somebody something. A node that started all the same would be open
-/// where its configuration says that it is closed.
 fn refuse_what_is_not_enforced(reader: &Reader<'_>) {
-    for name in [
-        "authorizer.class.name",
-        "create.topic.policy.class.name",
-        "alter.config.policy.class.name",
-        "client.quota.callback.class",
-    ] {
+    for name in NOT_ENFORCED {
         let text = reader.properties.get(name);
         if let Some(text) = text.filter(|text| !text.trim().is_empty()) {
             let what = "it must not be set: this version has no such check, and would let everything pass";
@@ -290,55 +379,40 @@ fn node_id(reader: &Reader<'_>) -> BrokerId {
     BrokerId(i32::try_from(id).unwrap_or_default())
 }
 
-/// This version is a broker and its own controller in one process.
-fn roles(reader: &Reader<'_>) {
-    let expected = "it must be broker,controller: this version runs both in one process";
-    match reader.list("process.roles") {
-        None => reader.missing("process.roles", expected),
-        Some(roles) if roles.len() < 2 => reader.wrong("process.roles", &roles.join(","), expected),
-        Some(_) => {}
-    }
-}
-
-/// A quorum of one: when voters are named, this node is the only one.
-fn voters(reader: &Reader<'_>, node_id: BrokerId) {
-    const KEY: &str = "controller.quorum.voters";
-    let voters = reader.list(KEY).unwrap_or_default();
-    let id_of = |voter: &String| {
-        let (id, address) = voter.split_once('@')?;
-        address.contains(':').then(|| id.parse().ok().map(BrokerId))?
-    };
-    if let Some(voter) = voters.iter().find(|voter| id_of(voter).is_none()) {
-        reader.wrong(KEY, voter, "each must be id@host:port");
-    } else if voters.len() > 1 || voters.iter().any(|voter| id_of(voter) != Some(node_id)) {
-        let expected = format!(
-            "this version runs a quorum of one: name this node alone, {}@host:port",
-            node_id.0
-        );
-        reader.wrong(KEY, &voters.join(","), expected);
-    }
-}
-
-fn listeners(reader: &Reader<'_>) -> Listeners {
-    let names = reader.list("controller.listener.names");
-    if names.is_none() {
+fn controller_listeners(reader: &Reader<'_>) -> Vec<String> {
+    let names = reader.list("controller.listener.names").unwrap_or_default();
+    if names.is_empty() {
         let expected = "it must be the name of the controller's listener, such as CONTROLLER, with CONTROLLER://:9093 \
-                        among the `listeners`";
+                        among the `listeners` of a controller";
         reader.missing("controller.listener.names", expected);
     }
-    let upper = |names: Vec<String>| names.iter().map(|name| name.to_uppercase()).collect();
-    let texts = Texts {
+    names.iter().map(|name| name.to_uppercase()).collect()
+}
+
+fn listener_texts(reader: &Reader<'_>, roles: Roles, controller_names: &[String]) -> Texts {
+    Texts {
+        roles,
         listeners: reader.list("listeners").unwrap_or_default(),
         advertised: reader.list("advertised.listeners"),
         protocol_map: reader.text("listener.security.protocol.map").unwrap_or_default(),
-        controller_names: names.map_or_else(Vec::new, upper),
-    };
-    let listeners = Listeners::read(&texts, reader.mistakes, local_host_name);
-    // What is wrong already would only be told once more.
-    if !listeners.advertised.is_empty() {
-        check_inter_broker_listener(reader, &listeners);
+        controller_names: controller_names.to_vec(),
     }
-    listeners
+}
+
+/// The listeners of a running node: those that others have been told of are as at its start.
+fn running_listeners(reader: &Reader<'_>, at_start: &NodeConfig) -> Vec<Listener> {
+    let texts = listener_texts(reader, at_start.roles, &at_start.controller_listeners);
+    // Nothing is advertised anew, so no name has to be looked up.
+    let wanted = Listeners::read(&texts, reader.mistakes, String::new).bound;
+    let mut told = at_start.listeners.iter().filter(|it| at_start.has_told_of(it));
+    if let Some(lacking) = told.find(|it| !wanted.contains(it)) {
+        let expected = format!(
+            "{} is advertised, and cannot be changed while a node runs: change it in its file, and restart it",
+            lacking.endpoint
+        );
+        reader.wrong("listeners", &texts.listeners.join(","), expected);
+    }
+    wanted
 }
 
 /// The name clients are told when a listener has no host: this machine's, if it resolves here.
@@ -351,12 +425,12 @@ fn local_host_name() -> String {
     }
 }
 
-/// One broker has nobody to talk to, but a name that leads nowhere would be found out by the second.
-fn check_inter_broker_listener(reader: &Reader<'_>, listeners: &Listeners) {
+/// The name of the listener by which brokers reach each other.
+fn inter_broker_listener(reader: &Reader<'_>, listeners: &Listeners) -> String {
     let by_name = reader.text("inter.broker.listener.name");
-    // With one listener for clients there is nothing to choose.
-    if by_name.is_none() && listeners.advertised.len() == 1 {
-        return;
+    // With one listener for clients there is nothing to choose. What is wrong already would only be told once more.
+    if let (None, [only]) = (&by_name, listeners.advertised.as_slice()) {
+        return only.name.clone();
     }
     let (key, name) = match by_name {
         Some(name) => ("inter.broker.listener.name", name.to_uppercase()),
@@ -365,10 +439,12 @@ fn check_inter_broker_listener(reader: &Reader<'_>, listeners: &Listeners) {
             reader.text("security.inter.broker.protocol").unwrap_or_default(),
         ),
     };
-    if !listeners.advertised.iter().any(|endpoint| endpoint.name == name) {
+    let advertised = &listeners.advertised;
+    if !advertised.is_empty() && !advertised.iter().any(|endpoint| endpoint.name == name) {
         let expected = "it must name a listener that is advertised; set inter.broker.listener.name";
         reader.wrong(key, &name, expected);
     }
+    name
 }
 
 fn log_dirs(reader: &Reader<'_>) -> Vec<PathBuf> {
@@ -389,6 +465,24 @@ fn log_dirs(reader: &Reader<'_>) -> Vec<PathBuf> {
     dirs
 }
 
+/// `*` means all of them.
+fn cordoned_log_dirs(reader: &Reader<'_>, log_dirs: &[PathBuf]) -> Vec<PathBuf> {
+    const KEY: &str = "cordoned.log.dirs";
+    let given = reader.list(KEY).unwrap_or_default();
+    if given == ["*"] {
+        return log_dirs.to_vec();
+    }
+    let cordoned: Vec<PathBuf> = given.into_iter().map(PathBuf::from).collect();
+    for dir in cordoned.iter().filter(|dir| !log_dirs.contains(dir)) {
+        reader.wrong(
+            KEY,
+            &dir.display().to_string(),
+            "each must be one of log.dirs, or * for all of them",
+        );
+    }
+    cordoned
+}
+
 fn network(reader: &Reader<'_>) -> NetworkConfig {
     NetworkConfig {
         network_threads: reader.threads("num.network.threads"),
@@ -407,7 +501,19 @@ fn network(reader: &Reader<'_>) -> NetworkConfig {
         connections_max_idle_ms: reader.number("connections.max.idle.ms"),
         first_request_timeout_ms: reader.number("connections.first.request.timeout.ms"),
         write_timeout_ms: reader.number("connections.write.timeout.ms"),
+        of_listeners: ListenerConfig::read_all(reader),
+        http_listener: http_listener(reader),
     }
+}
+
+fn http_listener(reader: &Reader<'_>) -> Option<Address> {
+    const KEY: &str = "http.listener";
+    let text = reader.text(KEY)?;
+    let address = host_and_port(&text).map(|(host, port)| Address { host, port });
+    if address.is_none() {
+        reader.wrong(KEY, &text, "it must be host:port");
+    }
+    address
 }
 
 fn per_ip_overrides(reader: &Reader<'_>) -> Vec<(String, usize)> {
@@ -440,6 +546,22 @@ fn logs(reader: &Reader<'_>) -> LogsConfig {
             .number("log.flush.start.offset.checkpoint.interval.ms"),
         high_watermark_checkpoint_interval_ms: reader.number("replica.high.watermark.checkpoint.interval.ms"),
         recovery_threads_per_data_dir: reader.threads("num.recovery.threads.per.data.dir"),
+    }
+}
+
+fn quotas(reader: &Reader<'_>) -> QuotasConfig {
+    // Of the samples the newest is not full yet.
+    let window_ms = |samples: &'static str, seconds: &'static str| {
+        let full = (reader.number::<i64>(samples) - 1).max(1);
+        full.saturating_mul(reader.number::<i64>(seconds))
+            .saturating_mul(1_000)
+    };
+    QuotasConfig {
+        window_ms: window_ms("quota.window.num", "quota.window.size.seconds"),
+        controller_window_ms: window_ms(
+            "controller.quota.window.num",
+            "controller.quota.window.size.seconds",
+        ),
     }
 }
 
@@ -520,14 +642,8 @@ mod tests {
             "num.io.threads=\"many\" is not allowed: it must be a whole number from 1 to 2147483647"
         );
         assert!(error(&[("ssl.client.auth", "perhaps")]).contains("required, requested, none"));
-        assert!(error(&[("process.roles", "broker")]).contains("must be broker,controller"));
-        assert!(
-            error(&[("controller.quorum.voters", "1@a:1,2@b:1")])
-                .contains("name this node alone, 1@host:port")
-        );
-        assert!(
-            error(&[("controller.quorum.voters", "9@a:1")]).contains("name this node alone, 1@host:port")
-        );
+        assert!(error(&[("process.roles", "leader")]).contains("broker, controller"));
+        assert!(error(&[("controller.quorum.voters", "9@a:1")]).contains("among them, as 1@host:port"));
         assert!(error(&[("controller.quorum.voters", "1")]).contains("id@host:port"));
         assert!(error(&[("broker.id", "2")]).contains("must equal node.id=1"));
         assert!(error(&[("log.dirs", "/a,/a")]).contains("named once"));
@@ -543,7 +659,7 @@ mod tests {
         let wrong = settings(&[
             ("num.io.threads", "many"),
             ("num.partitions", "0"),
-            ("controller.quorum.voters", "1@a:1,2@b:1"),
+            ("controller.quorum.voters", "2@a:1,3@b:1"),
             ("listeners", "PLAINTEXT:9092,CONTROLLER://:9093"),
             ("listener.security.protocol.map", "PLAINTEXT"),
             ("log.dirs", "/a,/a"),

@@ -11,7 +11,7 @@ use super::given::Properties;
 use super::listeners::invalid;
 
 /// The most threads of one kind: beyond that they only take memory, and a slip of the finger would take all of it.
-const THREADS_MAX: usize = 1024;
+pub(super) const THREADS_MAX: usize = 1024;
 
 /// Everything that is wrong with a configuration; at least one thing.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -109,6 +109,12 @@ impl Reader<'_> {
         })
     }
 
+    /// A time for which Apache Kafka takes any number, and a negative one means nothing.
+    pub(super) fn time(&self, name: &'static str) -> i64 {
+        let time: u32 = self.number(name);
+        time.into()
+    }
+
     pub(super) fn threads(&self, name: &'static str) -> usize {
         let number: usize = self.number(name);
         if number > THREADS_MAX {
@@ -126,6 +132,14 @@ impl Reader<'_> {
     /// A size whose default is not acted on.
     pub(super) fn size_if_given(&self, name: &str) -> Option<usize> {
         self.properties.get(name).and_then(|_| self.size(name))
+    }
+
+    /// A number with a fraction that has a default.
+    pub(super) fn fraction(&self, name: &str) -> f64 {
+        match self.value(name) {
+            Some(Value::Double(number)) => number,
+            _ => 0.0,
+        }
     }
 
     pub(super) fn flag(&self, name: &str) -> bool {

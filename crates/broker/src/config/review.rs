@@ -1,8 +1,9 @@
 //! What settings come to: a node or everything that is wrong, and what of them does nothing.
 
-use model::config::{broker_key, broker_keys};
+use model::config::{broker_key, broker_keys, listener_setting};
 
-use super::given::{Given, Origin};
+use super::cluster::SessionsConfig;
+use super::given::{Given, Origin, Properties};
 use super::node::NodeConfig;
 use super::reader::ConfigErrors;
 
@@ -15,8 +16,10 @@ pub struct Review {
     pub unknown: Vec<UnknownKey>,
     /// What Apache Kafka knows and nothing acts on in this version.
     pub idle: Vec<String>,
-    /// What one node cannot hold: copies for others.
+    /// What a node that is alone cannot hold: copies for others.
     pub lonely: Vec<Lonely>,
+    /// What holds, and will hardly do what was meant: a sentence each.
+    pub doubtful: Vec<String>,
 }
 
 /// A key nobody knows.
@@ -102,12 +105,16 @@ impl Given {
                 .map(str::to_owned)
                 .collect(),
             lonely: self.lonely(),
+            doubtful: config.as_ref().map(doubtful).unwrap_or_default(),
             config,
         }
     }
 
     fn lonely(&self) -> Vec<Lonely> {
         let properties = self.properties();
+        if !is_alone(&properties) {
+            return Vec::new();
+        }
         let copies = COPIES.iter().filter_map(|(name, effect)| {
             let key = broker_key(name)?;
             let text = properties.get(*name).map(String::as_str).or(key.default)?;
@@ -118,8 +125,39 @@ impl Given {
     }
 }
 
+/// Whether the node is broker and controller, and names no other; said of configurations with mistakes too. Others may
+/// still join it.
+fn is_alone(properties: &Properties) -> bool {
+    let items = |key: &str| {
+        let text = properties.get(key).map(String::as_str).unwrap_or_default();
+        text.split(',').filter(|item| !item.trim().is_empty()).count()
+    };
+    items("process.roles") != 1
+        && items("controller.quorum.voters") <= 1
+        && items("controller.quorum.bootstrap.servers") <= 1
+}
+
+fn doubtful(node: &NodeConfig) -> Vec<String> {
+    let SessionsConfig {
+        heartbeat_interval_ms: interval,
+        session_timeout_ms: timeout,
+        ..
+    } = node.sessions;
+    let mut doubtful = Vec::new();
+    if node.sessions.is_tight() {
+        doubtful.push(format!(
+            "broker.heartbeat.interval.ms is {interval}, more than half of broker.session.timeout.ms={timeout}: a broker \
+             that loses one heartbeat is fenced"
+        ));
+    }
+    doubtful
+}
+
 fn is_idle(name: &str) -> bool {
-    broker_key(name).map_or_else(|| has_free_name(name), |key| !key.is_honoured())
+    broker_key(name).map_or_else(
+        || has_free_name(name) && listener_setting(name).is_none(),
+        |key| !key.is_honoured(),
+    )
 }
 
 /// Settings of one listener and of plug-ins have names of their own.
@@ -229,7 +267,7 @@ mod tests {
     fn a_key_is_called_idle_or_refused_and_never_both() {
         let review = review(&[
             ("log.dirs", "/data"),
-            ("transaction.state.log.min.isr", "1"),
+            ("transaction.state.log.load.buffer.size", "1"),
             ("listener.name.x.ssl.key", "1"),
             ("authorizer.class.name", "org.example.Strict"),
             ("ssl.client.auth", "perhaps"),
@@ -237,7 +275,10 @@ mod tests {
         ]);
         assert_eq!(
             review.idle,
-            ["listener.name.x.ssl.key", "transaction.state.log.min.isr"]
+            [
+                "listener.name.x.ssl.key",
+                "transaction.state.log.load.buffer.size"
+            ]
         );
         let refused = review.config.unwrap_err();
         for key in ["authorizer.class.name", "ssl.client.auth", "process.roles"] {
@@ -262,5 +303,26 @@ mod tests {
             ]),
             ["default.replication.factor", "min.insync.replicas"]
         );
+    }
+
+    #[test]
+    fn a_node_that_names_others_has_room_for_copies() {
+        let lonely = |voters: &str| {
+            let mut given = Given::default();
+            given.add_overrides(testkit::settings(&[("controller.quorum.voters", voters)]));
+            given.review().lonely.len()
+        };
+        assert_eq!((lonely("1@a:1"), lonely("1@a:1,2@b:1,3@c:1")), (1, 0));
+    }
+
+    #[test]
+    fn a_session_as_short_as_a_heartbeat_is_doubted_and_not_refused() {
+        let mut given = Given::default();
+        given.add_overrides(testkit::settings(&[("broker.session.timeout.ms", "3999")]));
+        let review = given.review();
+        assert!(review.config.is_ok());
+        assert!(review.doubtful[0].contains("more than half of broker.session.timeout.ms=3999"));
+        given.add_overrides([("broker.session.timeout.ms".to_owned(), "4000".to_owned())]);
+        assert!(given.review().doubtful.is_empty());
     }
 }

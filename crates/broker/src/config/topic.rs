@@ -1,14 +1,14 @@
 //! A topic's settings, typed for those who act on them.
 
-use model::config::{Value, topic_key};
+use model::config::{Value, broker_key, topic_key};
 use storage::{CleanupPolicy, CompressedCheck, LogConfig, PlantedBugs};
 use wire::records::{Codec, Compression, DecompressionLimit, TimestampType};
 
 use super::layers::Layers;
-use super::node::{Durability, NodeConfig};
+use super::node::Durability;
 
 /// What governs the partitions of a topic.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct TopicConfig {
     /// What governs the log.
     pub log: LogConfig,
@@ -24,10 +24,10 @@ pub struct TopicConfig {
 
 impl TopicConfig {
     /// What holds for a topic. Texts that no check let through count as their defaults.
-    pub fn of(layers: &Layers<'_>, node: &NodeConfig) -> TopicConfig {
+    pub fn of(layers: &Layers<'_>) -> TopicConfig {
         let reader = Reader(layers);
         TopicConfig {
-            log: log_config(&reader, node),
+            log: log_config(&reader),
             durability: match reader.text("durability").as_str() {
                 "pagecache" => Durability::PageCache,
                 _ => Durability::Fsync,
@@ -39,7 +39,7 @@ impl TopicConfig {
     }
 }
 
-fn log_config(reader: &Reader<'_, '_>, node: &NodeConfig) -> LogConfig {
+fn log_config(reader: &Reader<'_, '_>) -> LogConfig {
     let segment_bytes = match reader.optional("internal.segment.bytes") {
         Some(Value::Integer(bytes)) => u32::try_from(bytes).unwrap_or(u32::MAX),
         _ => reader.number("segment.bytes"),
@@ -55,6 +55,7 @@ fn log_config(reader: &Reader<'_, '_>, node: &NodeConfig) -> LogConfig {
         segment_jitter_ms: reader.number("segment.jitter.ms"),
         segment_index_bytes: reader.number("segment.index.bytes"),
         index_interval_bytes: reader.number("index.interval.bytes"),
+        preallocate: reader.optional("preallocate") == Some(Value::Boolean(true)),
         retention_ms: Some(reader.number("retention.ms")).filter(|ms: &i64| *ms >= 0),
         retention_bytes: u64::try_from(reader.number::<i64>("retention.bytes")).ok(),
         file_delete_delay_ms: reader.number("file.delete.delay.ms"),
@@ -69,13 +70,21 @@ fn log_config(reader: &Reader<'_, '_>, node: &NodeConfig) -> LogConfig {
             delete: has("delete"),
             compact: has("compact"),
         },
+        delete_retention_ms: reader.number("delete.retention.ms"),
+        min_compaction_lag_ms: reader.number("min.compaction.lag.ms"),
+        max_compaction_lag_ms: reader.number("max.compaction.lag.ms"),
+        min_cleanable_dirty_ratio: match reader.optional("min.cleanable.dirty.ratio") {
+            Some(Value::Double(ratio)) => ratio,
+            _ => 0.5,
+        },
         compression: compression(reader),
         compressed_check: match reader.text("compressed.batch.check").as_str() {
             "header" => CompressedCheck::Header,
             _ => CompressedCheck::Records,
         },
         decompression_limit: DecompressionLimit::of_records(reader.number("max.decompressed.message.bytes")),
-        producer_id_expiration_ms: node.producers.id_expiration_ms,
+        producer_id_expiration_ms: reader.of_broker("producer.id.expiration.ms"),
+        resume_bytes: LogConfig::default().resume_bytes,
         planted: PlantedBugs::default(),
     }
 }
@@ -119,6 +128,15 @@ impl Reader<'_, '_> {
         }
     }
 
+    /// A number that only brokers set.
+    fn of_broker(&self, name: &str) -> i64 {
+        let key = broker_key(name).expect("a key read here is in the table");
+        match self.0.value(key) {
+            Some(Value::Integer(number)) => number,
+            _ => i64::MAX,
+        }
+    }
+
     fn text(&self, name: &str) -> String {
         match self.optional(name) {
             Some(Value::Text(text)) => text,
@@ -130,6 +148,7 @@ impl Reader<'_, '_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::NodeConfig;
     use metadata::Image;
     use metadata::image::Settings;
 
@@ -139,7 +158,7 @@ mod tests {
             .iter()
             .map(|(name, text)| ((*name).into(), (*text).into()))
             .collect();
-        TopicConfig::of(&Layers::of_topic(&Image::default(), &node, &settings), &node)
+        TopicConfig::of(&Layers::of_topic(&Image::default(), &node, &settings))
     }
 
     #[test]
@@ -158,12 +177,15 @@ mod tests {
         let given = config(
             &[
                 ("log.retention.hours", "1"),
+                ("log.preallocate", "true"),
                 ("log.durability", "pagecache"),
                 ("compression.type", "gzip"),
                 ("log.compressed.batch.check", "header"),
             ],
             &[
                 ("cleanup.policy", "compact"),
+                ("min.cleanable.dirty.ratio", "0.25"),
+                ("delete.retention.ms", "7"),
                 ("segment.bytes", "2000000"),
                 ("retention.bytes", "5"),
                 ("message.timestamp.type", "LogAppendTime"),
@@ -171,6 +193,7 @@ mod tests {
             ],
         );
         assert_eq!(given.log.retention_ms, Some(3_600_000));
+        assert!(given.log.preallocate);
         assert_eq!(given.log.retention_bytes, Some(5));
         assert_eq!(given.log.segment_bytes, 2_000_000);
         assert_eq!(
@@ -179,6 +202,10 @@ mod tests {
                 delete: false,
                 compact: true
             }
+        );
+        assert_eq!(
+            (given.log.min_cleanable_dirty_ratio, given.log.delete_retention_ms),
+            (0.25, 7)
         );
         assert_eq!(given.log.compression, Some(Compression::of(Codec::Gzip)));
         assert_eq!(given.log.compressed_check, CompressedCheck::Header);

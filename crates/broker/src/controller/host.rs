@@ -1,30 +1,31 @@
-//! The controller's thread: takes commands from a bounded queue, decides on them in turn, and commits what was decided
-//! together: one sync of the log answers everybody who waited meanwhile.
+//! The thread of this node's part in the quorum: it follows the metadata log, and decides while it leads it.
 //!
-//! Decisions see what was decided before them, committed or not; clients see only what is committed and acted on.
+//! Commands wait in a queue; those that gathered are decided in turn and made durable together, with one sync of the log.
+//! Answers leave once what they tell of is committed and, for clients, once this node has acted on it. What is committed
+//! goes to the loader: partitions are opened on its thread, never on this one, which hears heartbeats and votes.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TrySendError, sync_channel};
-use std::thread::JoinHandle;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
-use controller::{
-    Context, Decision, ProducerIdBlock, ProducerIdError, Settings, allocate_producer_ids, leave_log_dirs,
-    start_broker, stop_broker,
-};
-use metadata::{MetadataLog, MetadataRecord, RecordVersions, Replay};
-use model::{BrokerEpoch, BrokerId};
-use parking_lot::Mutex;
-use quorum::{LogError, QuorumOfOne, SnapshotJob};
+use controller::{BrokerSessions, Context, Decision, Entropy};
+use model::Offset;
+use quorum::raft::{Flight, Input, Request, Response, Ticket};
+use quorum::{LogError, SnapshotJob};
+use quorum_controller::{Broken, Committed, Happening, QuorumController, Turn, Undecided};
 use storage::{LogDir, Shortage};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
-use crate::config::NodeConfig;
-use crate::dispatch::{now_ms, steady_ms};
+use super::clock::quorum_ms;
+use super::outside::Outside;
+use super::standing::Standing;
+use crate::dispatch::steady_ms;
 use crate::halt::Halt;
-use crate::metadata::publisher::Publisher;
-use crate::metadata::{Listeners, MetadataCache};
+use crate::metadata::Loader;
+use crate::metrics::Metrics;
 use crate::network::LogLimit;
 
 /// How many commands may wait.
@@ -32,19 +33,25 @@ const QUEUE: usize = 1024;
 /// How many decisions are committed together, at most.
 const GROUP: usize = 256;
 /// How often the log is looked after when nothing happens.
-const UPKEEP: Duration = Duration::from_secs(1);
+const UPKEEP_MS: i64 = 1_000;
 /// How long to wait for a descriptor before asking again.
 const SHORTAGE: Duration = Duration::from_millis(100);
 
 /// Why a command got no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ControllerError {
+pub(crate) enum ControllerError {
+    /// Another node decides, or none does at present. What was decided before may or may not be committed.
+    #[error("this node is not the active controller")]
+    NotController,
     /// The node stops, or its metadata log failed. What was decided may or may not be committed.
     #[error("the controller has stopped")]
     Stopped,
     /// Its time was over before its turn came, or too many wait: nothing was done.
     #[error("the controller did not get to it in time")]
     TimedOut,
+    /// What was decided would have broken what must hold of partitions: nothing was done.
+    #[error("the decision would lose records; this is a bug, please report it")]
+    Broken,
     /// The disk of the metadata log is full, or the process has no descriptor left: nothing was done.
     #[error("the metadata log lacks room or descriptors")]
     Full,
@@ -53,11 +60,11 @@ pub enum ControllerError {
 /// What a command comes to.
 pub(crate) type Reply<R> = Result<R, ControllerError>;
 
-/// A decision on its way: what to write, and how to answer.
-type Decided = (Vec<MetadataRecord>, Box<dyn FnOnce(Reply<()>) + Send>);
+/// How a command is answered.
+pub(crate) type Answer = Box<dyn FnOnce(Reply<()>) + Send>;
+
 /// Decides, or answers at once when the outcome is known already.
-pub(super) type Command =
-    Box<dyn FnOnce(Reply<(&Context<'_>, controller::Entropy<'_>)>) -> Option<Decided> + Send>;
+type Command = Box<dyn FnOnce(Reply<(Turn<'_>, Entropy<'_>)>) -> Option<Decision<Answer>> + Send>;
 
 /// Who waits for what a command comes to. Told in any case: a command that is dropped on its way, with the queue of a
 /// thread that ended for example, has been refused.
@@ -80,17 +87,17 @@ impl<R, F: FnOnce(Reply<R>)> Drop for Asker<R, F> {
 }
 
 pub(super) fn command<R: Send + 'static>(
-    decide: impl FnOnce(&Context<'_>, controller::Entropy<'_>) -> Decision<R> + Send + 'static,
+    decide: impl FnOnce(Turn<'_>, Entropy<'_>) -> Decision<R> + Send + 'static,
     done: impl FnOnce(Reply<R>) + Send + 'static,
 ) -> Command {
     let asker = Asker(Some(done), PhantomData);
     Box::new(move |turn| match turn {
-        Ok((context, entropy)) => {
-            let Decision { records, reply } = decide(context, entropy);
-            Some((
+        Ok((turn, entropy)) => {
+            let Decision { records, reply } = decide(turn, entropy);
+            Some(Decision {
                 records,
-                Box::new(move |outcome| asker.tell(outcome.map(|()| reply))),
-            ))
+                reply: Box::new(move |outcome| asker.tell(outcome.map(|()| reply))),
+            })
         }
         Err(error) => {
             asker.tell(Err(error));
@@ -99,99 +106,71 @@ pub(super) fn command<R: Send + 'static>(
     })
 }
 
+/// When an answer may leave.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Until {
+    /// When what it tells of is committed: for nodes, which must hear in time.
+    Committed,
+    /// When this node has acted on it, too: for clients, who go on with what they asked for.
+    ActedOn,
+}
+
 enum Task {
     Decide {
         deadline_ms: Option<i64>,
+        until: Until,
         command: Command,
     },
-    Stop(oneshot::Sender<()>),
+    /// Another node asks.
+    Asked(Request, oneshot::Sender<Response>),
+    /// Another node has answered; `None` if it has not.
+    Answered(Flight, Option<Response>),
+    /// Somebody wants to look.
+    Look(Box<dyn FnOnce(&QuorumController) + Send>),
+    Stop,
 }
 
-/// The controller of this node, as its handlers see it.
-#[derive(Debug)]
+/// This node's part in the quorum, as the rest of the node sees it.
+#[derive(Clone)]
 pub(crate) struct Controller {
-    queue: SyncSender<Task>,
-    thread: Mutex<Option<JoinHandle<()>>>,
-    config: Arc<NodeConfig>,
-    cache: Arc<MetadataCache>,
-    broker_epoch: BrokerEpoch,
-    kraft_version: i16,
+    tasks: Sender<Task>,
+    waiting: Arc<AtomicUsize>,
+    standing: watch::Receiver<Standing>,
 }
 
 impl Controller {
-    pub(super) fn start(
-        host: Host,
-        config: Arc<NodeConfig>,
-        halt: Arc<Halt>,
-        listeners: Listeners,
-    ) -> std::io::Result<Arc<Controller>> {
-        let (queue, tasks) = sync_channel(QUEUE);
-        let cache = Arc::new(MetadataCache::new(Arc::new(host.replay.image().clone())));
-        let publisher = Publisher::new(cache.clone(), listeners);
-        let (broker_epoch, kraft_version) = (host.broker.1, host.log.kraft_version());
-        let thread = std::thread::Builder::new()
-            .name("controller".to_owned())
-            .spawn(move || {
-                // Without it nobody decides.
-                let _guard = halt.on_panic("controller");
-                Running {
-                    host,
-                    publisher,
-                    tasks,
-                    halt,
-                    refusals: LogLimit::new(),
-                }
-                .run();
-            })?;
-        Ok(Arc::new(Controller {
-            queue,
-            thread: Mutex::new(Some(thread)),
-            config,
-            cache,
-            broker_epoch,
-            kraft_version,
-        }))
+    /// Where this node stands in the quorum.
+    pub(crate) fn standing(&self) -> &watch::Receiver<Standing> {
+        &self.standing
     }
 
-    /// What requests are answered from.
-    pub(crate) fn cache(&self) -> &Arc<MetadataCache> {
-        &self.cache
-    }
-
-    /// The epoch this node is registered with.
-    pub(crate) fn broker_epoch(&self) -> BrokerEpoch {
-        self.broker_epoch
+    /// Whether this node decides.
+    pub(crate) fn is_active(&self) -> bool {
+        self.standing.borrow().is_active
     }
 
     /// The level of `kraft.version`, which the image does not hold: it is the quorum's own.
     pub(crate) fn kraft_version(&self) -> i16 {
-        self.kraft_version
+        self.standing.borrow().kraft_version
     }
 
-    pub(super) fn config(&self) -> &NodeConfig {
-        &self.config
-    }
-
-    /// Has a decision taken and carried out. `done` runs on the controller's thread once everybody has acted on the new
-    /// image, or with why not; it must not wait. A command whose deadline passed is not carried out.
+    /// Has a decision taken and carried out, if this node decides. `done` runs on the loader's thread once everybody here
+    /// has acted on the new image, or with why not; it must not wait. A command whose deadline passed is not carried out.
     pub(crate) fn submit<R: Send + 'static>(
         &self,
         deadline_ms: Option<i64>,
-        decide: impl FnOnce(&Context<'_>, controller::Entropy<'_>) -> Decision<R> + Send + 'static,
+        decide: impl FnOnce(&Context<'_>, Entropy<'_>) -> Decision<R> + Send + 'static,
         done: impl FnOnce(Reply<R>) + Send + 'static,
     ) {
-        let command = command(decide, done);
-        if let Err(TrySendError::Full(Task::Decide { command, .. })) =
-            self.queue.try_send(Task::Decide { deadline_ms, command })
-        {
-            command(Err(ControllerError::TimedOut));
-        }
+        let command = command(move |turn, entropy| decide(&turn.context, entropy), done);
+        self.decide(deadline_ms, Until::ActedOn, command);
     }
 
     /// The same for who can wait for the answer, asynchronously or on a thread that may block.
+    #[cfg(test)]
     pub(crate) fn ask<R: Send + 'static>(
         &self,
-        decide: impl FnOnce(&Context<'_>, controller::Entropy<'_>) -> Decision<R> + Send + 'static,
+        decide: impl FnOnce(&Context<'_>, Entropy<'_>) -> Decision<R> + Send + 'static,
     ) -> oneshot::Receiver<Reply<R>> {
         let (sender, receiver) = oneshot::channel();
         // Who asked may have stopped waiting.
@@ -199,300 +178,404 @@ impl Controller {
         receiver
     }
 
-    /// Has a block of producer ids given to this node, durably (rule 134). `done` runs as for [`Controller::submit`].
-    pub(crate) fn allocate_producer_ids(
+    /// For what nodes ask: the decision sees who was heard when, and the answer leaves as soon as it is committed.
+    pub(crate) fn ask_for_node<R: Send + 'static>(
         &self,
-        done: impl FnOnce(Reply<Result<ProducerIdBlock, ProducerIdError>>) + Send + 'static,
-    ) {
-        let (id, epoch) = (self.config.node_id, self.broker_epoch);
-        self.submit(
-            None,
-            move |context, _| allocate_producer_ids(context, id, epoch),
-            done,
+        decide: impl FnOnce(&Context<'_>, &mut BrokerSessions, i64) -> Decision<R> + Send + 'static,
+    ) -> oneshot::Receiver<Reply<R>> {
+        self.ask_until(Until::Committed, decide)
+    }
+
+    /// The same for what a client asks: the answer leaves once this node has acted on it.
+    pub(crate) fn ask_for_client<R: Send + 'static>(
+        &self,
+        decide: impl FnOnce(&Context<'_>, &mut BrokerSessions, i64) -> Decision<R> + Send + 'static,
+    ) -> oneshot::Receiver<Reply<R>> {
+        self.ask_until(Until::ActedOn, decide)
+    }
+
+    fn ask_until<R: Send + 'static>(
+        &self,
+        until: Until,
+        decide: impl FnOnce(&Context<'_>, &mut BrokerSessions, i64) -> Decision<R> + Send + 'static,
+    ) -> oneshot::Receiver<Reply<R>> {
+        let (sender, receiver) = oneshot::channel();
+        let command = command(
+            move |turn, _| decide(&turn.context, turn.sessions, turn.now_ms),
+            move |reply| drop(sender.send(reply)),
         );
+        self.decide(None, until, command);
+        receiver
     }
 
-    /// Has this node lead what it can. Waits until it does.
-    pub(crate) fn unfence(&self) -> Reply<()> {
-        let (id, epoch) = (self.config.node_id, self.broker_epoch);
-        let started = self
-            .ask(move |context, _| start_broker(context, id, epoch))
-            .blocking_recv();
-        match started {
-            Ok(Ok(Ok(()))) => Ok(()),
-            Ok(Err(error)) => Err(error),
-            Ok(Ok(Err(_))) | Err(_) => Err(ControllerError::Stopped),
+    fn decide(&self, deadline_ms: Option<i64>, until: Until, command: Command) {
+        if self.waiting.fetch_add(1, Ordering::AcqRel) >= QUEUE {
+            self.waiting.fetch_sub(1, Ordering::AcqRel);
+            command(Err(ControllerError::TimedOut));
+            return;
         }
+        // Dropped with the queue of a thread that ended, a command is refused.
+        let _ = self.tasks.send(Task::Decide {
+            deadline_ms,
+            until,
+            command,
+        });
     }
 
-    /// Stops: writes that this node leads nothing any more, closes the log, and joins the thread. Nobody is told: the
-    /// replicas are about to be closed. Commands that still wait get an error then.
-    pub(crate) fn stop(&self) {
-        let (stopped, wait) = oneshot::channel();
-        if self.queue.send(Task::Stop(stopped)).is_ok() {
-            let _ = wait.blocking_recv();
-        }
-        if let Some(thread) = self.thread.lock().take() {
-            // A panic of the thread has halted the node.
-            let _ = thread.join();
-        }
+    /// Another node of the quorum asks. The sender of the answer is dropped when this node stops.
+    pub(crate) fn asked(&self, request: Request) -> oneshot::Receiver<Response> {
+        let (sender, receiver) = oneshot::channel();
+        let _ = self.tasks.send(Task::Asked(request, sender));
+        receiver
+    }
+
+    /// What another node answered to a request of this one.
+    pub(super) fn answered(&self, flight: Flight, response: Option<Response>) {
+        let _ = self.tasks.send(Task::Answered(flight, response));
+    }
+
+    /// Looks at this node's part in the quorum.
+    pub(crate) fn look<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&QuorumController) -> R + Send + 'static,
+    ) -> oneshot::Receiver<R> {
+        let (sender, receiver) = oneshot::channel();
+        let look = Box::new(move |node: &QuorumController| drop(sender.send(look(node))));
+        let _ = self.tasks.send(Task::Look(look));
+        receiver
+    }
+
+    /// Asks the thread to end: it gives up the lead if it has it, and closes the log.
+    pub(super) fn stop(&self) {
+        let _ = self.tasks.send(Task::Stop);
     }
 }
 
-/// The log and what it says.
-#[derive(Debug)]
-pub(super) struct Host {
-    pub(super) log: QuorumOfOne,
-    pub(super) replay: Replay,
-    pub(super) settings: Settings,
-    /// This node, as it is registered.
-    pub(super) broker: (BrokerId, BrokerEpoch),
-    /// Held as long as the log is open: it may be none of the directories that the replicas hold.
-    pub(super) dir: Arc<LogDir>,
-    fallback: storage::Random,
-}
-
-impl Host {
-    pub(super) fn new(dir: Arc<LogDir>, log: QuorumOfOne, replay: Replay, settings: Settings) -> Host {
-        let broker = (BrokerId::NONE, BrokerEpoch(-1));
-        let fallback = storage::Random::new(now_ms().unsigned_abs());
-        Host {
-            log,
-            replay,
-            settings,
-            broker,
-            dir,
-            fallback,
-        }
-    }
-
-    fn context(&self) -> Context<'_> {
-        Context {
-            image: self.replay.image(),
-            settings: &self.settings,
-            next_offset: self.log.next_offset(),
-        }
-    }
-
-    fn decide(&mut self, command: Command) -> Option<Decided> {
-        let context = Context {
-            image: self.replay.image(),
-            settings: &self.settings,
-            next_offset: self.log.next_offset(),
-        };
-        let fallback = &mut self.fallback;
-        // The system's numbers end only where there are none: an id of a topic is not worth a halt then.
-        let mut entropy = || getrandom::u64().unwrap_or_else(|_| fallback.bits());
-        command(Ok((&context, &mut entropy)))
-    }
-
-    fn write(&mut self, records: &[MetadataRecord]) -> Result<(), Failure> {
-        if records.is_empty() {
-            return Ok(());
-        }
-        let versions = RecordVersions::of(&self.replay.image().features);
-        let position = self.log.append(records, versions, now_ms())?;
-        let applied = self.replay.apply_batch(records, position);
-        applied.map_err(|error| {
-            let what = "a decision contradicts the metadata; this is a bug, please report it";
-            Failure::Final(format!("{what}: {error}"))
-        })
-    }
-}
-
-/// What went wrong with the log.
-enum Failure {
-    /// There is no room, or no descriptor. Nothing happened, and there may be some later (rules 110 and 111).
-    Full(String),
-    /// Going on would do harm.
-    Final(String),
-}
-
-impl From<LogError> for Failure {
-    fn from(error: LogError) -> Failure {
-        let text = error.to_string();
-        if error.shortage().is_some() {
-            Failure::Full(text)
-        } else {
-            Failure::Final(text)
-        }
-    }
+/// An answer that waits for its offset to be committed.
+struct Held {
+    at: Offset,
+    until: Until,
+    answer: Answer,
 }
 
 /// The thread at work.
-struct Running {
-    host: Host,
-    publisher: Publisher,
+pub(super) struct Running {
+    pub(super) node: QuorumController,
+    pub(super) outside: Outside,
+    pub(super) loader: Loader,
+    pub(super) halt: Arc<Halt>,
+    metrics: Arc<Metrics>,
+    /// Held as long as the log is open: it may be none of the directories that the replicas hold.
+    pub(super) dir: Arc<LogDir>,
     tasks: Receiver<Task>,
-    halt: Arc<Halt>,
-    /// Any client can send commands for which there is no room, and what is put off is tried again each second.
+    waiting: Arc<AtomicUsize>,
+    standing: watch::Sender<Standing>,
+    held: VecDeque<Held>,
+    asked: BTreeMap<Ticket, oneshot::Sender<Response>>,
+    last_ticket: u64,
+    fallback: storage::Random,
     refusals: LogLimit,
 }
 
+/// What the thread is made from.
+pub(super) struct Parts {
+    pub(super) node: QuorumController,
+    pub(super) loader: Loader,
+    pub(super) halt: Arc<Halt>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) dir: Arc<LogDir>,
+}
+
 impl Running {
-    fn run(mut self) {
+    /// The thread's state, and the handle to it. `outside` gets the handle: others answer through it.
+    pub(super) fn new(parts: Parts, outside: impl FnOnce(Controller) -> Outside) -> (Running, Controller) {
+        let (sender, tasks) = std::sync::mpsc::channel();
+        let waiting = Arc::<AtomicUsize>::default();
+        let (standing, receiver) = watch::channel(Standing::of(&parts.node));
+        let controller = Controller {
+            tasks: sender,
+            waiting: waiting.clone(),
+            standing: receiver,
+        };
+        let running = Running {
+            outside: outside(controller.clone()),
+            node: parts.node,
+            loader: parts.loader,
+            halt: parts.halt,
+            metrics: parts.metrics,
+            dir: parts.dir,
+            tasks,
+            waiting,
+            standing,
+            held: VecDeque::new(),
+            asked: BTreeMap::new(),
+            last_ticket: 0,
+            fallback: storage::Random::new(quorum_ms().unsigned_abs()),
+            refusals: LogLimit::new(),
+        };
+        (running, controller)
+    }
+
+    pub(super) fn run(mut self) {
         let mut snapshot = SnapshotThread::default();
+        let mut next = self.step(Input::Tick).map(|()| true);
         loop {
-            let task = self.tasks.recv_timeout(UPKEEP);
-            let stop = match (task, self.leave_failed_dirs()) {
-                (Ok(task), Ok(())) => self.group(task),
-                // Dropped, a command is refused.
-                (Ok(_), Err(reason)) => Err(reason),
-                (Err(RecvTimeoutError::Timeout), left) => left.map(|()| None),
-                (Err(RecvTimeoutError::Disconnected), _) => return,
-            };
-            let stop = stop.and_then(|stop| match self.maintain(&mut snapshot) {
-                Err(Failure::Final(reason)) => Err(reason),
-                Err(Failure::Full(reason)) => {
-                    if let Some(left_out) = self.refusals.permit() {
-                        tracing::warn!(left_out, "{reason}; tried again later");
-                    }
-                    Ok(stop)
-                }
-                Ok(()) => Ok(stop),
-            });
-            match stop {
-                Ok(None) => {}
-                Ok(Some(stopped)) => {
+            match next {
+                Ok(true) => {}
+                Ok(false) => {
                     snapshot.join();
-                    self.stop(stopped);
-                    return;
+                    return self.end();
                 }
-                Err(reason) => {
-                    self.halt.call(reason);
-                    return;
+                Err(broken) => {
+                    self.refuse_held(ControllerError::Stopped);
+                    return self.halt.call(broken.to_string());
                 }
             }
+            next = self.turn(&mut snapshot);
         }
     }
 
-    /// Before anything is decided: what has failed since gets no new partitions.
-    fn leave_failed_dirs(&mut self) -> Result<(), String> {
-        let failed = self.publisher.failed_dirs();
-        if failed.is_empty() {
-            return Ok(());
+    /// Takes what waits, or what is due. `false` when it is time to stop.
+    fn turn(&mut self, snapshot: &mut SnapshotThread) -> Result<bool, Broken> {
+        let now_ms = quorum_ms();
+        let due_ms = self.node.next_deadline().min(now_ms.saturating_add(UPKEEP_MS));
+        let wait = u64::try_from(due_ms.saturating_sub(now_ms)).unwrap_or(0);
+        let mut next = match self.tasks.recv_timeout(Duration::from_millis(wait)) {
+            Ok(task) => Some(task),
+            Err(RecvTimeoutError::Timeout) => None,
+            Err(RecvTimeoutError::Disconnected) => return Ok(false),
+        };
+        let mut taken = 0;
+        while let Some(task) = next {
+            if !self.take(task)? {
+                return Ok(false);
+            }
+            taken += 1;
+            next = if taken < GROUP {
+                self.tasks.try_recv().ok()
+            } else {
+                None
+            };
         }
-        let (id, epoch) = self.host.broker;
-        let records = leave_log_dirs(&self.host.context(), id, epoch, &failed).records;
-        if records.is_empty() {
-            return Ok(());
+        self.flush()?;
+        if self.node.next_deadline() <= quorum_ms() {
+            self.step(Input::Tick)?;
         }
-        match self.host.write(&records) {
-            Ok(()) => self.make_known(),
-            Err(Failure::Full(reason)) => {
-                if let Some(left_out) = self.refusals.permit() {
-                    tracing::warn!(
-                        left_out,
-                        "{reason}; a failed directory stays registered until there is room"
-                    );
+        self.maintain(snapshot)?;
+        self.tell_standing();
+        Ok(true)
+    }
+
+    fn take(&mut self, task: Task) -> Result<bool, Broken> {
+        match task {
+            Task::Decide {
+                deadline_ms,
+                until,
+                command,
+            } => {
+                self.waiting.fetch_sub(1, Ordering::AcqRel);
+                if deadline_ms.is_some_and(|deadline_ms| deadline_ms <= steady_ms()) {
+                    command(Err(ControllerError::TimedOut));
+                } else {
+                    self.decide(until, command)?;
                 }
+            }
+            Task::Asked(request, answer) => {
+                self.last_ticket += 1;
+                let ticket = Ticket(self.last_ticket);
+                self.asked.insert(ticket, answer);
+                self.step(Input::Request(ticket, request))?;
+            }
+            Task::Answered(flight, Some(mut response)) => {
+                self.outside.complete(&mut response, self.node.raft());
+                self.step(Input::Response(flight, response))?;
+            }
+            Task::Answered(flight, None) => self.step(Input::Failed(flight))?,
+            Task::Look(look) => look(&self.node),
+            Task::Stop => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn decide(&mut self, until: Until, command: Command) -> Result<(), Broken> {
+        if !self.node.is_active() {
+            command(Err(ControllerError::NotController));
+            return Ok(());
+        }
+        let fallback = &mut self.fallback;
+        // The system's numbers end only where there are none: an id of a topic is not worth a halt then.
+        let mut entropy = || getrandom::u64().unwrap_or_else(|_| fallback.bits());
+        let decided = self.node.decide(quorum_ms(), |turn| {
+            let nobody = || Decision::without_records(Box::new(|_| ()) as Answer);
+            command(Ok((turn, &mut entropy))).unwrap_or_else(nobody)
+        });
+        match decided {
+            Ok(decided) => {
+                self.held.push_back(Held {
+                    at: decided.at,
+                    until,
+                    answer: decided.reply,
+                });
                 Ok(())
             }
-            Err(Failure::Final(reason)) => Err(reason),
+            Err(refused) => self.refused(refused.why, refused.reply),
         }
     }
 
-    /// Commits what was written, and has everybody act on it.
-    fn make_known(&mut self) -> Result<(), String> {
-        self.commit().map_err(|error| error.to_string())?;
-        let delta = self.host.replay.take_delta();
-        self.publisher.publish(self.host.replay.image().clone(), &delta);
-        Ok(())
-    }
-
-    fn maintain(&mut self, snapshot: &mut SnapshotThread) -> Result<(), Failure> {
-        self.publisher.try_again();
-        let due = self.host.log.maintain(self.host.replay.image(), now_ms())?;
-        if let Some(job) = due {
-            snapshot.start(job);
-        }
-        Ok(())
-    }
-
-    /// Takes a command and those that wait behind it, and answers them all. Gives back who asked to stop, if one did.
-    fn group(&mut self, first: Task) -> Result<Option<oneshot::Sender<()>>, String> {
-        let mut answers = Vec::new();
-        let mut next = Some(first);
-        let mut stop = None;
-        while let Some(task) = next.take() {
-            match task {
-                Task::Decide {
-                    deadline_ms: Some(deadline_ms),
-                    command,
-                } if deadline_ms <= steady_ms() => {
-                    command(Err(ControllerError::TimedOut));
+    fn refused(&mut self, why: Undecided, answer: Option<Answer>) -> Result<(), Broken> {
+        let (error, result) = match why {
+            Undecided::NotActive => (ControllerError::NotController, Ok(())),
+            Undecided::Lacking(lacking) => {
+                // A node that starts has to register: room was kept for that.
+                let has_room = lacking.shortage() == Some(Shortage::Space)
+                    && !self.loader.is_installed()
+                    && self.node.make_room();
+                if let Some(left_out) = self.refusals.permit().filter(|_| !has_room) {
+                    tracing::warn!(left_out, "{lacking}; the command is refused");
                 }
-                Task::Decide { command, .. } => {
-                    let Some((records, answer)) = self.host.decide(command) else {
-                        continue;
-                    };
-                    match self.host.write(&records) {
-                        Ok(()) => answers.push(answer),
-                        Err(Failure::Full(reason)) => {
-                            if let Some(left_out) = self.refusals.permit() {
-                                tracing::warn!(left_out, "{reason}; the command is refused");
-                            }
-                            answer(Err(ControllerError::Full));
-                        }
-                        Err(Failure::Final(reason)) => {
-                            answers.push(answer);
-                            answers
-                                .into_iter()
-                                .for_each(|answer| answer(Err(ControllerError::Stopped)));
-                            return Err(reason);
-                        }
-                    }
-                }
-                Task::Stop(stopped) => stop = Some(stopped),
+                (ControllerError::Full, Ok(()))
             }
-            if stop.is_none() && answers.len() < GROUP {
-                next = self.tasks.try_recv().ok();
+            Undecided::Wrong(broken) => {
+                tracing::error!("{}", Undecided::Wrong(broken));
+                (ControllerError::Broken, Ok(()))
             }
-        }
-        let outcome = self.make_known();
-        let reply = match outcome {
-            Ok(()) => Ok(()),
-            Err(_) => Err(ControllerError::Stopped),
+            Undecided::Broken(broken) => (ControllerError::Stopped, Err(broken)),
         };
-        answers.into_iter().for_each(|answer| answer(reply));
-        outcome.map(|()| stop)
+        if let Some(answer) = answer {
+            answer(Err(error));
+        }
+        result
     }
 
-    /// Waits where the process has no descriptor for the folder: no file has failed then (rule 111). A sync that fails for
-    /// want of room fails all the same: what it should have kept may be gone.
-    fn commit(&mut self) -> Result<(), LogError> {
-        loop {
-            match self.host.log.commit() {
-                Err(error) if error.shortage() == Some(Shortage::Descriptors) => {
-                    if let Some(left_out) = self.refusals.permit() {
-                        tracing::error!(left_out, "{error}; raise the limit of open files");
-                    }
-                    std::thread::sleep(SHORTAGE);
+    fn step(&mut self, input: Input) -> Result<(), Broken> {
+        let stepped = self.node.step(quorum_ms(), input);
+        self.carry_out(stepped)
+    }
+
+    /// Makes durable what was decided. Waits where there is no room on the disk, or no descriptor for the folder: no file has
+    /// failed then, and others of the quorum decide meanwhile (rules 110 and 111).
+    fn flush(&mut self) -> Result<(), Broken> {
+        let flushed = self.node.flush(quorum_ms());
+        self.carry_out(flushed)
+    }
+
+    fn carry_out(&mut self, mut happened: Result<Vec<Happening>, Broken>) -> Result<(), Broken> {
+        while let Err(broken) = &happened {
+            let remedy = match broken.shortage() {
+                Some(Shortage::Descriptors) => "raise the limit of open files",
+                Some(Shortage::Space | Shortage::Memory | Shortage::Threads) => {
+                    "this controller waits until there is room"
                 }
-                committed => return committed,
+                None => break,
+            };
+            if let Some(left_out) = self.refusals.permit() {
+                tracing::error!(left_out, "{broken}; {remedy}");
+            }
+            std::thread::sleep(SHORTAGE);
+            happened = self.node.flush(quorum_ms());
+        }
+        for happening in happened? {
+            self.happened(happening);
+        }
+        self.release(None);
+        Ok(())
+    }
+
+    fn happened(&mut self, happening: Happening) {
+        match happening {
+            Happening::Send(flight, to, request) => self.outside.send(flight, &to, request),
+            Happening::Reply(ticket, response) => {
+                if let Some(waiting) = self.asked.remove(&ticket) {
+                    let _ = waiting.send(response);
+                }
+            }
+            Happening::Committed(committed) => self.release(Some(committed)),
+            Happening::Begun(epoch) => {
+                tracing::info!("this node is the active controller, in epoch {epoch}");
+                self.tell_standing();
+            }
+            Happening::Resigned => {
+                tracing::info!("this node is not the active controller any more");
+                self.refuse_held(ControllerError::NotController);
+                self.tell_standing();
+            }
+            Happening::Unclean(partitions) => {
+                Metrics::add(&self.metrics.unclean_elections, partitions as u64);
+                tracing::warn!(
+                    partitions,
+                    "leaders were elected that may lack records that were acknowledged"
+                );
+            }
+            Happening::Warning(what) => {
+                if let Some(left_out) = self.refusals.permit() {
+                    tracing::warn!(left_out, "{what}");
+                }
             }
         }
     }
 
-    fn stop(mut self, stopped: oneshot::Sender<()>) {
-        let (id, epoch) = self.host.broker;
-        let records = stop_broker(&self.host.context(), id, epoch).records;
-        let written = self.host.write(&records);
-        let closed = self.host.log.close(now_ms()).map_err(Failure::from);
-        match written.and(closed) {
-            Ok(()) => {}
-            Err(Failure::Full(reason)) => {
-                tracing::warn!("{reason}; the next start finds this node as if it still led")
+    /// Answers what is committed: nodes at once, clients once this node has acted on it.
+    fn release(&mut self, committed: Option<Box<Committed>>) {
+        let mut clients = Vec::new();
+        let end = self.node.committed_end();
+        while let Some(held) = self.held.pop_front_if(|held| held.at <= end) {
+            match held.until {
+                Until::Committed => (held.answer)(Ok(())),
+                Until::ActedOn => clients.push(held.answer),
             }
-            Err(Failure::Final(reason)) => self.halt.call(reason),
         }
-        let _ = stopped.send(());
+        if committed.is_some() || !clients.is_empty() {
+            self.loader.load(committed, clients);
+        }
+    }
+
+    fn refuse_held(&mut self, error: ControllerError) {
+        for held in self.held.drain(..) {
+            (held.answer)(Err(error));
+        }
+    }
+
+    fn maintain(&mut self, snapshot: &mut SnapshotThread) -> Result<(), Broken> {
+        match self.node.maintain(quorum_ms()) {
+            Ok(Some(job)) => snapshot.start(job),
+            Ok(None) => {}
+            Err(error) if LogError::shortage(&error).is_some() => {
+                if let Some(left_out) = self.refusals.permit() {
+                    tracing::warn!(left_out, "{error}; tried again later");
+                }
+            }
+            Err(error) => return Err(error.into()),
+        }
+        Ok(())
+    }
+
+    fn tell_standing(&self) {
+        let now = Standing::of(&self.node);
+        self.standing.send_if_modified(|told| {
+            let has_changed = *told != now;
+            *told = now;
+            has_changed
+        });
+    }
+
+    /// The end: somebody else should lead, and the log is closed.
+    fn end(mut self) {
+        let resigned = self.step(Input::Resign);
+        self.outside.flush();
+        self.refuse_held(ControllerError::Stopped);
+        let closed = self.node.close(quorum_ms()).map_err(Broken::from);
+        match resigned.and(closed) {
+            Err(broken) if broken.shortage().is_none() => self.halt.call(broken.to_string()),
+            Err(broken) => tracing::warn!("{broken}; the next start repairs the metadata log"),
+            Ok(()) => {}
+        }
+        drop(self.dir);
     }
 }
 
 /// Writes snapshots, one at a time, while decisions go on.
 #[derive(Default)]
-struct SnapshotThread(Option<JoinHandle<()>>);
+struct SnapshotThread(Option<std::thread::JoinHandle<()>>);
 
 impl SnapshotThread {
     fn start(&mut self, job: SnapshotJob) {

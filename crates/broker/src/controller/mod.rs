@@ -1,15 +1,16 @@
-//! The controller of this node: one thread that decides, writes the metadata log and publishes what it says.
+//! This node's part in the quorum of its cluster: one thread that follows the metadata log, votes, and decides while it
+//! leads; what it says to the others, and how it starts.
 
-mod auto_create;
+mod clock;
 mod host;
+pub(crate) mod messages;
 mod open;
+mod outside;
 mod settings;
+mod standing;
 
-pub(crate) use auto_create::{may_be_asked_for, refusal};
-pub(crate) use host::Controller;
-pub(crate) use host::ControllerError;
-pub(crate) use open::OpenController;
-pub(crate) use open::OpenControllerError;
+pub(crate) use host::{Answer, Controller, ControllerError};
+pub(crate) use open::{ControllerThread, OpenController, OpenControllerError, QuorumMember};
 
 #[cfg(test)]
 mod tests;

@@ -1,50 +1,53 @@
-//! The controller's start, before anything else of the node runs: replay, first records, registration.
+//! The start of a node's part in its quorum, before anything else of the node runs.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::thread::JoinHandle;
+use std::time::Duration;
 
-use controller::{
-    BrokerError, Context, Decision, PreviousShutdown, bootstrap_records, default_levels, format_records,
-    register_broker, register_controller,
-};
-use metadata::image::Image;
-use metadata::{ApplyError, MetadataLog, MetadataRecord, RecordVersions};
 use model::{CLUSTER_METADATA, TopicPartition};
-use quorum::{Bootstrap, LogError, OpenQuorum};
-use storage::{Disk, FolderKind, PartitionFolder, Shutdown};
+use quorum::OpenMember;
+use quorum::raft::ReplicaKey;
+use quorum_controller::QuorumController;
+use storage::{Disk, FolderKind, PartitionFolder, Random};
 
-use super::host::{Controller, Host};
+use super::clock::quorum_ms;
+use super::host::{Controller, Parts, Running};
+use super::messages::Member;
+use super::outside::Outside;
 use super::settings;
-use crate::config::{self, NodeConfig};
+use crate::config::{Endpoint, NodeConfig};
 use crate::halt::Halt;
-use crate::metadata::{Listeners, registration};
-use crate::storage_dirs::{OpenedDirs, random_uuid};
+use crate::metadata::{Loader, MetadataCache, registration};
+use crate::metrics::Metrics;
+use crate::peers::Peers;
+use crate::storage_dirs::{OpenedDir, OpenedDirs};
 
-/// What the controller's start needs.
-#[derive(Debug)]
+/// What the start needs.
 pub(crate) struct OpenController<'a> {
     /// The disk.
     pub(crate) disk: Arc<dyn Disk>,
     /// The node's configuration.
     pub(crate) config: Arc<NodeConfig>,
-    /// The addresses clients are told, with the ports that were bound.
-    pub(crate) advertised: &'a [config::Endpoint],
+    /// Where other nodes find this one's listeners for controllers, with the ports that were bound.
+    pub(crate) endpoints: &'a [Endpoint],
     /// The log directories, locked.
     pub(crate) dirs: &'a OpenedDirs,
+    /// The way to other nodes.
+    pub(crate) peers: Arc<Peers>,
+    /// What is called when going on would do harm.
+    pub(crate) halt: Arc<Halt>,
+    /// What is counted.
+    pub(crate) metrics: Arc<Metrics>,
 }
 
-/// Why the controller does not start.
+/// Why a node cannot take part in its quorum.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenControllerError {
     /// The metadata log cannot be opened.
     #[error(transparent)]
     Quorum(#[from] quorum::OpenError),
-    /// The metadata log cannot be written.
-    #[error(transparent)]
-    Log(#[from] LogError),
-    /// A record this version decided on contradicts the log.
-    #[error("the metadata log contradicts what it shall take: {0}")]
-    Apply(#[from] ApplyError),
     /// Begun anew, it would know none of the topics whose partitions are there.
     #[error(
         "{} is gone, but {} holds partitions: name its place in metadata.log.dir if that was changed, restore it from a copy, or move them away to begin a new cluster",
@@ -64,50 +67,104 @@ pub enum OpenControllerError {
         /// What happened.
         error: std::io::Error,
     },
-    /// This node may not join its cluster.
-    #[error("this node cannot join its cluster: {0}")]
-    Broker(#[from] BrokerError),
+    /// The system gives no thread.
+    #[error("no thread could be started: {0}")]
+    Thread(std::io::Error),
     /// The system gives no random numbers.
     #[error("the system gives no random numbers: {0}")]
     Entropy(#[from] getrandom::Error),
 }
 
-/// A controller that leads and has registered this node, before its thread runs.
-#[derive(Debug)]
-pub(crate) struct OpenedController {
-    host: Host,
-    config: Arc<NodeConfig>,
+/// Who this node is to the others of its quorum.
+#[derive(Clone, Debug)]
+pub(crate) struct QuorumMember {
+    /// Its cluster, id and directory.
+    pub(crate) me: Member,
+    /// The name of the listeners by which controllers are reached.
+    pub(crate) listener: String,
+}
+
+/// A node's part in its quorum, at work.
+pub(crate) struct ControllerThread {
+    pub(crate) controller: Controller,
+    pub(crate) member: QuorumMember,
+    pub(crate) metadata: Arc<MetadataCache>,
+    pub(crate) loader: Loader,
+    thread: JoinHandle<()>,
 }
 
 impl OpenController<'_> {
-    /// Opens the metadata log, begins it if it is new, and registers this node, fenced.
-    pub(crate) fn open(self, now_ms: i64) -> Result<OpenedController, OpenControllerError> {
+    /// Opens the metadata log and starts the thread, which looks for a leader or becomes one.
+    pub(crate) fn start(self) -> Result<ControllerThread, OpenControllerError> {
         self.check_log_is_there()?;
-        let config = self.config;
-        let quorum = OpenQuorum {
-            disk: self.disk,
+        let OpenedDir {
+            log_dir,
+            directory_id,
+            ..
+        } = &self.dirs.metadata_dir;
+        let config = &self.config;
+        let opened = OpenMember {
+            disk: self.disk.clone(),
             log_dir: config.metadata_log_dir.clone(),
-            voter: registration::voter(&config, self.dirs.metadata_dir.directory_id),
-            configured_voter: config.properties.contains_key("controller.quorum.voters"),
-            config: settings::of_log(&config),
-        };
-        let opened = quorum.open(now_ms)?;
+            voter: registration::voter(config, self.endpoints, *directory_id),
+            configured: settings::voters(config),
+            bootstrap: settings::bootstrap(config),
+            times: settings::times(config),
+            config: settings::of_log(config),
+            random: Random::new(getrandom::u64()?),
+        }
+        .open(quorum_ms())?;
         for warning in &opened.warnings {
             tracing::warn!("{warning}");
         }
-        let dir = self.dirs.metadata_dir.log_dir.clone();
-        let host = Host::new(dir, opened.quorum, opened.replay, settings::of_decisions(&config));
-        let mut starting = OpenedController { host, config };
-        if let Some(bootstrap) = opened.bootstrap {
-            starting.bootstrap(bootstrap, now_ms)?;
-        }
-        starting.register(self.advertised, self.dirs, now_ms)?;
-        starting.host.log.commit()?;
-        Ok(starting)
+        let key = ReplicaKey {
+            id: config.node_id,
+            directory_id: *directory_id,
+        };
+        let member = QuorumMember {
+            me: Member {
+                cluster_id: self.dirs.cluster_id.clone(),
+                key,
+            },
+            listener: config.controller_listeners.first().cloned().unwrap_or_default(),
+        };
+        let metadata = Arc::new(MetadataCache::new(Arc::new(opened.image.clone())));
+        let loader = Loader::start(metadata.clone(), &self.halt).map_err(OpenControllerError::Thread)?;
+        let parts = Parts {
+            node: QuorumController::new(opened, settings::of_decisions(config), settings::upkeep(config)),
+            loader: loader.clone(),
+            halt: self.halt.clone(),
+            metrics: self.metrics,
+            dir: log_dir.clone(),
+        };
+        let (peers, known_as) = (self.peers, member.clone());
+        let request_timeout = Duration::from_millis(config.quorum.request_timeout_ms.unsigned_abs());
+        let (running, controller) = Running::new(parts, |controller| Outside {
+            peers,
+            me: known_as.me,
+            listener: known_as.listener,
+            request_timeout,
+            controller,
+            under_way: Arc::<AtomicUsize>::default(),
+        });
+        let halt = self.halt;
+        let thread = std::thread::Builder::new()
+            .name("controller".to_owned())
+            .spawn(move || {
+                // Without it this node neither decides nor hears of decisions.
+                let _guard = halt.on_panic("controller");
+                running.run();
+            })
+            .map_err(OpenControllerError::Thread)?;
+        Ok(ControllerThread {
+            controller,
+            member,
+            metadata,
+            loader,
+            thread,
+        })
     }
-}
 
-impl OpenController<'_> {
     /// The metadata log is durable before the first partition is made.
     fn check_log_is_there(&self) -> Result<(), OpenControllerError> {
         let metadata = TopicPartition::new(CLUSTER_METADATA, 0);
@@ -116,7 +173,8 @@ impl OpenController<'_> {
             let path = path.to_owned();
             move |error| OpenControllerError::Disk { path, error }
         };
-        if self.disk.exists(&log).map_err(disk_error(&log))? {
+        // A broker gets the log from its controllers.
+        if !self.config.roles.is_controller() || self.disk.exists(&log).map_err(disk_error(&log))? {
             return Ok(());
         }
         for opened in &self.dirs.log_dirs {
@@ -132,90 +190,12 @@ impl OpenController<'_> {
     }
 }
 
-impl OpenedController {
-    /// What the log says. This node leads nothing yet.
-    pub(crate) fn image(&self) -> Arc<Image> {
-        Arc::new(self.host.replay.image().clone())
-    }
-
-    /// Starts the controller's thread. Everything in the image counts as known to the listeners.
-    pub(crate) fn start(mut self, halt: Arc<Halt>, listeners: Listeners) -> std::io::Result<Arc<Controller>> {
-        self.host.replay.take_delta();
-        Controller::start(self.host, self.config, halt, listeners)
-    }
-
-    fn bootstrap(&mut self, bootstrap: Bootstrap, now_ms: i64) -> Result<(), OpenControllerError> {
-        let left_by_format = match bootstrap {
-            Bootstrap::Records(records) => records,
-            Bootstrap::Missing => {
-                let path = quorum::first_snapshot(self.host.dir.path());
-                tracing::warn!(
-                    "{} is missing or was never written whole: the cluster begins with the newest levels",
-                    path.display()
-                );
-                let levels = default_levels(None, &controller::ChosenLevels::new());
-                levels.map(|levels| format_records(&levels)).unwrap_or_default()
-            }
-        };
-        self.write(
-            bootstrap_records(&left_by_format, self.host.settings.min_insync_replicas),
-            now_ms,
-        )
-    }
-
-    fn register(
-        &mut self,
-        advertised: &[config::Endpoint],
-        dirs: &OpenedDirs,
-        now_ms: i64,
-    ) -> Result<(), OpenControllerError> {
-        let registration = registration::controller(&self.config, random_uuid()?);
-        self.decide(|context| register_controller(context, &registration), now_ms)?;
-
-        let directories = dirs.log_dirs.iter().map(|dir| dir.directory_id).collect();
-        let broker = registration::broker(&self.config, advertised, directories, random_uuid()?);
-        let last_epoch = self
-            .host
-            .replay
-            .image()
-            .cluster
-            .broker(broker.id)
-            .map(|broker| broker.epoch);
-        let clean = dirs.log_dirs.iter().all(|dir| {
-            dir.last_shutdown.shutdown == Shutdown::Clean && dir.last_shutdown.broker_epoch == last_epoch
-        });
-        let previous = if clean {
-            PreviousShutdown::Clean
-        } else {
-            PreviousShutdown::Unclean
-        };
-        let epoch = self.decide(|context| register_broker(context, &broker, previous), now_ms)??;
-        self.host.broker = (broker.id, epoch);
-        Ok(())
-    }
-
-    fn decide<R>(
-        &mut self,
-        decide: impl FnOnce(&Context<'_>) -> Decision<R>,
-        now_ms: i64,
-    ) -> Result<R, OpenControllerError> {
-        let context = Context {
-            image: self.host.replay.image(),
-            settings: &self.host.settings,
-            next_offset: self.host.log.next_offset(),
-        };
-        let decision = decide(&context);
-        self.write(decision.records, now_ms)?;
-        Ok(decision.reply)
-    }
-
-    fn write(&mut self, records: Vec<MetadataRecord>, now_ms: i64) -> Result<(), OpenControllerError> {
-        if records.is_empty() {
-            return Ok(());
-        }
-        let versions = RecordVersions::of(&self.host.replay.image().features);
-        let position = self.host.log.append(&records, versions, now_ms)?;
-        self.host.replay.apply_batch(&records, position)?;
-        Ok(())
+impl ControllerThread {
+    /// Gives up the lead, closes the log, and has everything acted on that was committed.
+    pub(crate) fn stop(self) {
+        self.controller.stop();
+        // A panic of the thread has halted the node.
+        let _ = self.thread.join();
+        self.loader.stop();
     }
 }

@@ -1,10 +1,15 @@
-//! What the node's configuration says about decisions.
+//! What the node's configuration says about the quorum and about decisions.
+
+use std::sync::Arc;
 
 use controller::Settings;
 use model::config::{Value, broker_key};
-use quorum::QuorumConfig;
+use model::{BrokerId, Uuid};
+use quorum::raft::{Node, RaftConfig, ReplicaKey, VoterNode, VoterSet};
+use quorum::{QuorumConfig, VoterEndpoint};
+use quorum_controller::Upkeep;
 
-use crate::config::{Durability, NodeConfig};
+use crate::config::{Address, NodeConfig};
 use crate::descriptors::Descriptors;
 
 /// The settings of decisions.
@@ -18,9 +23,9 @@ pub(super) fn of_decisions(config: &NodeConfig) -> Settings {
         },
         unclean_leader_election: value(config, "unclean.leader.election.enable")
             == Some(Value::Boolean(true)),
-        durable: config.logs.durability == Durability::Fsync,
         partitions_max: config.topics.max_partitions,
         partitions_served_max: Descriptors::of_process().for_new_partitions(config.network.max_connections),
+        given: Arc::new(config.properties.clone()),
         ..Settings::default()
     }
 }
@@ -42,5 +47,65 @@ pub(super) fn of_log(config: &NodeConfig) -> QuorumConfig {
         segment_ms: log.segment_ms,
         retention_bytes: u64::try_from(log.retention_bytes).ok(),
         retention_ms: Some(log.retention_ms).filter(|kept_ms| *kept_ms >= 0),
+    }
+}
+
+/// What the active controller does by itself.
+pub(super) fn upkeep(config: &NodeConfig) -> Upkeep {
+    let leaders = &config.leaders;
+    Upkeep {
+        session_timeout_ms: config.sessions.session_timeout_ms,
+        balance_every_ms: leaders
+            .auto_rebalance
+            .then_some(leaders.imbalance_check_interval_ms),
+    }
+}
+
+/// Who votes, where the configuration says it.
+pub(super) fn voters(config: &NodeConfig) -> VoterSet {
+    let voter = |voter: &crate::config::VoterAddress| VoterNode {
+        key: ReplicaKey {
+            id: voter.id,
+            directory_id: Uuid::ZERO,
+        },
+        node: node(config, voter.id, &voter.address),
+    };
+    VoterSet(config.quorum.voters.iter().map(voter).collect())
+}
+
+/// Whom to ask for the leader, where the log says who votes.
+pub(super) fn bootstrap(config: &NodeConfig) -> Vec<Node> {
+    // Each has a number of its own, so that one that does not answer is not taken for the others.
+    let ids = (2..).map(|number: i32| BrokerId(-number));
+    let servers = config.quorum.bootstrap_servers.iter();
+    ids.zip(servers)
+        .map(|(id, address)| node(config, id, address))
+        .collect()
+}
+
+fn node(config: &NodeConfig, id: BrokerId, address: &Address) -> Node {
+    let name = config
+        .controller_listeners
+        .first()
+        .map_or("", |name| name.as_str());
+    Node {
+        id,
+        endpoints: [VoterEndpoint {
+            name: name.into(),
+            host: address.host.as_str().into(),
+            port: address.port,
+        }]
+        .into(),
+    }
+}
+
+/// The times of the quorum.
+pub(super) fn times(config: &NodeConfig) -> RaftConfig {
+    RaftConfig {
+        election_timeout_ms: config.quorum.election_timeout_ms,
+        fetch_timeout_ms: config.quorum.fetch_timeout_ms,
+        request_timeout_ms: config.quorum.request_timeout_ms,
+        retry_backoff_ms: config.quorum.retry_backoff_ms,
+        ..RaftConfig::default()
     }
 }

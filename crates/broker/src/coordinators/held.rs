@@ -7,65 +7,66 @@ use std::ops::{Deref, DerefMut};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::host::{Answers, Host, State, give};
+use super::kind::Kind;
 
-pub(super) struct StateLock(Mutex<State>);
+pub(super) struct StateLock<K: Kind>(Mutex<State<K>>);
 
-impl StateLock {
-    pub(super) fn new(state: State) -> StateLock {
+impl<K: Kind> StateLock<K> {
+    pub(super) fn new(state: State<K>) -> StateLock<K> {
         StateLock(Mutex::new(state))
     }
 
-    pub(super) fn hold<'h>(&'h self, host: &'h Host) -> Held<'h> {
+    pub(super) fn hold<'h>(&'h self, host: &'h Host<K>) -> Held<'h, K> {
         Held {
             state: self.0.lock(),
             release: Release {
                 host,
-                answers: Answers::new(),
+                answers: Answers::<K>::new(),
             },
         }
     }
 
     /// For [`Host::catch_up`] alone, which looks again after it has let go.
-    pub(super) fn try_hold(&self) -> Option<MutexGuard<'_, State>> {
+    pub(super) fn try_hold(&self) -> Option<MutexGuard<'_, State<K>>> {
         self.0.try_lock()
     }
 }
 
 /// The state, held.
-pub(super) struct Held<'h> {
+pub(super) struct Held<'h, K: Kind> {
     /// Before the release: fields are dropped in this order.
-    state: MutexGuard<'h, State>,
-    release: Release<'h>,
+    state: MutexGuard<'h, State<K>>,
+    release: Release<'h, K>,
 }
 
 /// What is to be done once the lock is free.
-struct Release<'h> {
-    host: &'h Host,
-    answers: Answers,
+struct Release<'h, K: Kind> {
+    host: &'h Host<K>,
+    answers: Answers<K>,
 }
 
-impl Held<'_> {
+impl<K: Kind> Held<'_, K> {
     /// The state, and where to put the answers that go out after the lock.
-    pub(super) fn parts(&mut self) -> (&mut State, &mut Answers) {
+    pub(super) fn parts(&mut self) -> (&mut State<K>, &mut Answers<K>) {
         (&mut self.state, &mut self.release.answers)
     }
 }
 
-impl Deref for Held<'_> {
-    type Target = State;
+impl<K: Kind> Deref for Held<'_, K> {
+    type Target = State<K>;
 
-    fn deref(&self) -> &State {
+    fn deref(&self) -> &State<K> {
         &self.state
     }
 }
 
-impl DerefMut for Held<'_> {
-    fn deref_mut(&mut self) -> &mut State {
+impl<K: Kind> DerefMut for Held<'_, K> {
+    fn deref_mut(&mut self) -> &mut State<K> {
         &mut self.state
     }
 }
 
-impl Drop for Release<'_> {
+impl<K: Kind> Drop for Release<'_, K> {
     fn drop(&mut self) {
         give(std::mem::take(&mut self.answers));
         self.host.catch_up();

@@ -14,15 +14,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering, fence};
 
-use coordinator::{Answer, GroupConfig, GroupShard, Now, Step, Write, WriteError, encode_batch};
+use coordinator::{Machine as _, Now, Write, WriteError};
 use model::{LeaderEpoch, Offset, Uuid};
 use parking_lot::Mutex;
 
+use super::all::Unavailable;
 use super::clock::Clock;
-use super::groups::Unavailable;
 use super::held::{Held, StateLock};
+use super::kind::{Config, Kind, Outcome, Record, Shard, Waiter};
 use super::loading::{LoadError, load};
-use super::offsets_log::{Fate, OffsetsLog};
+use super::state_log::{Fate, StateLog};
 use super::upkeep::Alarm;
 
 /// A log that could not be read, or a shard that failed, is loaded again after this; twice that after each load that
@@ -31,33 +32,14 @@ const RETRY_MS: i64 = 250;
 /// The wait is doubled so many times at most: to 64 seconds.
 const RETRY_DOUBLINGS: u32 = 8;
 
-/// Whoever waits for an answer: it is turned into a response and sent to the connection.
-pub(crate) struct Waiter(Box<dyn FnOnce(Answer) + Send>);
-
-impl Waiter {
-    /// Calls `answer` once. It must not block.
-    pub(crate) fn new(answer: impl FnOnce(Answer) + Send + 'static) -> Waiter {
-        Waiter(Box::new(answer))
-    }
-}
-
-impl fmt::Debug for Waiter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Waiter")
-    }
-}
-
-/// A shard of groups whose answers go to connections.
-pub(super) type Shard = GroupShard<Waiter>;
-
-pub(super) type Answers = Vec<(Waiter, Answer)>;
+pub(super) type Answers<K> = Vec<(Waiter<<K as Kind>::Answer>, <K as Kind>::Answer)>;
 
 /// The shard of one partition.
-pub(super) struct Host {
+pub(super) struct Host<K: Kind> {
     pub(super) partition: i32,
     pub(super) leader_epoch: LeaderEpoch,
-    log: Arc<dyn OffsetsLog>,
-    state: StateLock,
+    log: Arc<dyn StateLog>,
+    state: StateLock<K>,
     /// Held by whoever appends; never asked for by who holds the state, nor by who has nothing to append: it may take
     /// as long as the disk does.
     appending: Mutex<()>,
@@ -69,18 +51,34 @@ pub(super) struct Host {
     lost: AtomicBool,
     /// Loads that failed in a row before this one.
     failures: u32,
-    node: NodeParts,
+    node: NodeParts<K>,
 }
 
 /// What the shards of a node share.
-#[derive(Clone)]
-pub(super) struct NodeParts {
+pub(super) struct NodeParts<K: Kind> {
     pub(super) clock: Clock,
     pub(super) alarm: Arc<Alarm>,
-    /// The bytes that the groups of all shards hold.
+    /// The bytes that the members, or the transactional ids, of all shards hold.
     pub(super) held_bytes: Arc<AtomicUsize>,
+    /// Those of their committed offsets.
+    pub(super) offset_bytes: Arc<AtomicUsize>,
     /// Topics that were deleted while a partition's shard did not serve. Whichever host serves next tells its shard.
     pub(super) missed: Arc<Mutex<BTreeMap<i32, Vec<DeletedTopic>>>>,
+    /// Told what happens, under the lock of a shard: it must not wait.
+    pub(super) happened: Arc<dyn Fn(K::Event) + Send + Sync>,
+}
+
+impl<K: Kind> Clone for NodeParts<K> {
+    fn clone(&self) -> NodeParts<K> {
+        NodeParts {
+            clock: self.clock.clone(),
+            alarm: self.alarm.clone(),
+            held_bytes: self.held_bytes.clone(),
+            offset_bytes: self.offset_bytes.clone(),
+            missed: self.missed.clone(),
+            happened: self.happened.clone(),
+        }
+    }
 }
 
 /// The name and the id of a topic that is gone.
@@ -93,6 +91,13 @@ struct Share {
 }
 
 impl Share {
+    fn of(all: &Arc<AtomicUsize>) -> Share {
+        Share {
+            all: Arc::clone(all),
+            own: 0,
+        }
+    }
+
     fn others(&self) -> usize {
         self.all.load(Ordering::Relaxed).saturating_sub(self.own)
     }
@@ -112,9 +117,12 @@ impl Drop for Share {
     }
 }
 
-pub(super) enum State {
+pub(super) enum State<K: Kind> {
     Loading,
-    Active(Box<Active>),
+    /// The shard knows the log up to this offset. Nothing is told or done by it until all of that is committed: the next
+    /// leader may lack the rest, and decide otherwise (rule 126).
+    Replayed(Box<Shard<K>>, Offset),
+    Active(Box<Active<K>>),
     /// Led elsewhere, or stopped.
     Closed,
     /// Its log could not be read or written, or a decision panicked: another takes its place.
@@ -124,23 +132,24 @@ pub(super) enum State {
     },
 }
 
-pub(super) struct Active {
-    shard: Shard,
+pub(super) struct Active<K: Kind> {
+    shard: Shard<K>,
     /// Decided, and not appended yet. No longer than there are threads that decide: each stays until it is empty.
-    writes: VecDeque<Write>,
+    writes: VecDeque<Write<Record<K>>>,
     /// Some of them were decided by a thread that must not append: they are the upkeep's to append.
     has_left: bool,
     share: Share,
+    offsets_share: Share,
 }
 
-impl Host {
+impl<K: Kind> Host<K> {
     /// A host that must be loaded before it serves, after so many that failed to load.
     pub(super) fn new(
         (partition, leader_epoch): (i32, LeaderEpoch),
         failures: u32,
-        log: Arc<dyn OffsetsLog>,
-        node: NodeParts,
-    ) -> Host {
+        log: Arc<dyn StateLog>,
+        node: NodeParts<K>,
+    ) -> Host<K> {
         Host {
             partition,
             leader_epoch,
@@ -160,51 +169,79 @@ impl Host {
         self.log.bounds().is_ok_and(|(start, end)| start == end)
     }
 
-    /// Replays the log and begins to serve. Waits for the disk.
-    pub(super) fn load(self: &Arc<Self>, config: &GroupConfig) {
+    /// Replays the log, and serves from when that is committed. Waits for the disk, not for other replicas.
+    pub(super) fn load(self: &Arc<Self>, config: &Config<K>) {
         let loaded = catch_unwind(AssertUnwindSafe(|| self.replay(config)));
-        {
+        let end = {
             let mut held = self.hold();
             let (state, answers) = held.parts();
             if !matches!(*state, State::Loading) {
                 return; // Led elsewhere by now.
             }
             match loaded.unwrap_or(Err(LoadError::Panicked)) {
-                Ok((shard, step)) => {
-                    let share = Share {
-                        all: Arc::clone(&self.node.held_bytes),
-                        own: 0,
-                    };
-                    *state = State::Active(Box::new(Active {
-                        shard,
-                        writes: VecDeque::new(),
-                        has_left: false,
-                        share,
-                    }));
-                    let _ = self.act(state, answers, |_, _| step);
-                    let missed = self.node.missed.lock().remove(&self.partition);
-                    for (topic, id) in missed.unwrap_or_default() {
-                        let _ = self.act(state, answers, |shard, now| shard.topic_deleted(now, &topic, id));
-                    }
+                Ok((shard, end)) => {
+                    *state = State::Replayed(Box::new(shard), end);
+                    end
                 }
-                Err(error) => answers.extend(self.fail(state, &error)),
+                Err(error) => return answers.extend(self.fail(state, &error)),
+            }
+        };
+        if self.log.high_watermark() >= end {
+            self.hear(Fate::Committed);
+            return self.begin();
+        }
+        let host = Arc::clone(self);
+        let heard = move |fate| {
+            host.hear(fate);
+            // This may be a syncer's thread: the upkeep begins.
+            host.node.alarm.at(Some(host.node.clock.now().steady_ms));
+        };
+        self.log.await_commit(end, Box::new(heard));
+    }
+
+    fn replay(&self, config: &Config<K>) -> Result<(Shard<K>, Offset), LoadError> {
+        let mut shard = Shard::<K>::new(config.clone(), self.leader_epoch.0);
+        let loaded = load::<K>(&*self.log, &mut shard)?;
+        tracing::debug!("loaded {}-{}: {loaded:?}", K::TOPIC, self.partition);
+        Ok((shard, Offset(loaded.end)))
+    }
+
+    /// Begins to serve, if what was replayed is committed by now.
+    fn begin(self: &Arc<Self>) {
+        {
+            let mut held = self.hold();
+            let (state, answers) = held.parts();
+            if matches!(*state, State::Replayed(..)) && self.lost.load(Ordering::Acquire) {
+                return answers.extend(self.lose(state));
+            }
+            let high_watermark = Offset(self.high_watermark.load(Ordering::Acquire));
+            let shard = match std::mem::replace(state, State::Loading) {
+                State::Replayed(shard, end) if end <= high_watermark => *shard,
+                other => {
+                    *state = other;
+                    return;
+                }
+            };
+            *state = State::Active(Box::new(Active {
+                shard,
+                writes: VecDeque::new(),
+                has_left: false,
+                share: Share::of(&self.node.held_bytes),
+                offsets_share: Share::of(&self.node.offset_bytes),
+            }));
+            let _ = self.act(state, answers, |shard, now| shard.activate(now));
+            let missed = self.node.missed.lock().remove(&self.partition);
+            for (topic, id) in missed.unwrap_or_default() {
+                let _ = self.act(state, answers, |shard, now| shard.topic_deleted(now, &topic, id));
             }
         }
         self.append_decided();
     }
 
-    fn replay(&self, config: &GroupConfig) -> Result<(Shard, Step<Waiter>), LoadError> {
-        let mut shard = Shard::new(config.clone());
-        let loaded = load(&*self.log, &mut shard)?;
-        tracing::debug!("loaded __consumer_offsets-{}: {loaded:?}", self.partition);
-        let step = shard.activate(self.node.clock.now());
-        Ok((shard, step))
-    }
-
     /// Lets the shard decide, appends what it writes, and gives the answers that can be given.
     pub(super) fn decide(
         self: &Arc<Self>,
-        act: impl FnOnce(&mut Shard, Now) -> Step<Waiter>,
+        act: impl FnOnce(&mut Shard<K>, Now) -> Outcome<K>,
     ) -> Result<(), Unavailable> {
         let wrote = {
             let mut held = self.hold();
@@ -217,7 +254,7 @@ impl Host {
         Ok(())
     }
 
-    pub(super) fn hold(&self) -> Held<'_> {
+    pub(super) fn hold(&self) -> Held<'_, K> {
         self.state.hold(self)
     }
 
@@ -244,7 +281,7 @@ impl Host {
     /// Lets a request do what neither writes nor answers others.
     pub(super) fn look<R>(
         self: &Arc<Self>,
-        act: impl FnOnce(&mut Shard, Now) -> R,
+        act: impl FnOnce(&mut Shard<K>, Now) -> R,
     ) -> Result<R, Unavailable> {
         let mut held = self.hold();
         let (state, answers) = held.parts();
@@ -253,7 +290,8 @@ impl Host {
 
     /// Lets time pass, and appends what others left.
     pub(super) fn tick(self: &Arc<Self>) {
-        let ticked = self.decide(Shard::tick);
+        self.begin();
+        let ticked = self.decide(|shard, now| shard.tick(now));
         let has_left = match &*self.hold() {
             State::Active(active) => active.has_left,
             State::Failed { retry_ms, .. } if ticked.is_err() => {
@@ -299,13 +337,15 @@ impl Host {
     /// Lets the shard decide. Tells whether that gave something to append: what others decided, they append.
     fn act(
         &self,
-        state: &mut State,
-        answers: &mut Answers,
-        act: impl FnOnce(&mut Shard, Now) -> Step<Waiter>,
+        state: &mut State<K>,
+        answers: &mut Answers<K>,
+        act: impl FnOnce(&mut Shard<K>, Now) -> Outcome<K>,
     ) -> Result<Wrote, Unavailable> {
         self.guard(state, answers, |active, now| {
             active.shard.others_hold(active.share.others());
+            active.shard.others_offsets_take(active.offsets_share.others());
             let step = act(&mut active.shard, now);
+            active.offsets_share.set(active.shard.offset_bytes());
             active.share.set(active.shard.held_bytes());
             let wrote = match step.writes.is_empty() {
                 true => Wrote::Nothing,
@@ -314,7 +354,7 @@ impl Host {
             active.writes.extend(step.writes);
             self.node.alarm.at(active.shard.next_deadline());
             for event in step.events {
-                tracing::info!("{event}");
+                (self.node.happened)(event);
             }
             (step.answers, wrote)
         })
@@ -327,9 +367,9 @@ impl Host {
     /// A shard that panics is half decided: it serves no more.
     fn guard<R>(
         &self,
-        state: &mut State,
-        answers: &mut Answers,
-        act: impl FnOnce(&mut Active, Now) -> R,
+        state: &mut State<K>,
+        answers: &mut Answers<K>,
+        act: impl FnOnce(&mut Active<K>, Now) -> R,
     ) -> Result<R, Unavailable> {
         let active = state.active()?;
         let now = self.node.clock.now();
@@ -340,19 +380,37 @@ impl Host {
     }
 
     /// Ends the service of a host that cannot go on. Gives what to tell those who wait.
-    fn fail(&self, state: &mut State, why: &dyn fmt::Display) -> Answers {
+    fn fail(&self, state: &mut State<K>, why: &dyn fmt::Display) -> Answers<K> {
+        let (answers, wait_ms) = self.pause(state);
+        tracing::error!(
+            "the {} of {}-{} are not served: {why}; loading them again in {wait_ms} ms",
+            K::WHAT,
+            K::TOPIC,
+            self.partition
+        );
+        answers
+    }
+
+    /// The same where that is no fault: another broker leads the partition, as the metadata is about to say.
+    fn lose(&self, state: &mut State<K>) -> Answers<K> {
+        let (answers, _) = self.pause(state);
+        let partition = self.partition;
+        let (what, topic) = (K::WHAT, K::TOPIC);
+        tracing::info!("the {what} of {topic}-{partition} are served by whoever leads it now");
+        answers
+    }
+
+    /// Serves nobody until it is loaded anew; in how many milliseconds that is tried.
+    fn pause(&self, state: &mut State<K>) -> (Answers<K>, i64) {
         let failures = match state {
-            State::Loading => self.failures.saturating_add(1),
+            State::Loading | State::Replayed(..) => self.failures.saturating_add(1),
             _ => 0,
         };
         let wait_ms = RETRY_MS << failures.min(RETRY_DOUBLINGS);
-        tracing::error!(
-            "the groups of __consumer_offsets-{} are not served: {why}; loading them again in {wait_ms} ms",
-            self.partition
-        );
         let retry_ms = self.node.clock.now().steady_ms.saturating_add(wait_ms);
         self.node.alarm.at(Some(retry_ms));
-        std::mem::replace(state, State::Failed { retry_ms, failures }).resign()
+        let before = std::mem::replace(state, State::Failed { retry_ms, failures });
+        (before.resign(), wait_ms)
     }
 
     /// Appends what was decided, in order, with the shard free for others meanwhile.
@@ -378,9 +436,9 @@ impl Host {
         }
     }
 
-    fn append(self: &Arc<Self>, write: &Write) -> Result<Offset, WriteError> {
+    fn append(self: &Arc<Self>, write: &Write<Record<K>>) -> Result<Offset, WriteError> {
         let wall_ms = self.node.clock.now().wall_ms;
-        let batch = encode_batch(&write.records, wall_ms).map_err(|_| WriteError::TooLarge)?;
+        let batch = Shard::<K>::encode(write, wall_ms).map_err(|_| WriteError::TooLarge)?;
         let host = Arc::clone(self);
         Arc::clone(&self.log).append(&batch, wall_ms, Box::new(move |fate| host.hear(fate)))
     }
@@ -414,9 +472,9 @@ impl Host {
             if !matches!(*state, State::Active(_)) {
                 return;
             }
-            let mut answers = Answers::new();
+            let mut answers = Answers::<K>::new();
             if self.lost.load(Ordering::Acquire) {
-                answers = self.fail(&mut state, &"the partition cannot be written any more");
+                answers = self.lose(&mut state);
             } else {
                 let high_watermark = self.high_watermark.load(Ordering::Acquire);
                 let committed = self.act(&mut state, &mut answers, |shard, now| {
@@ -452,42 +510,43 @@ enum Wrote {
     Something,
 }
 
-impl Active {
-    fn next_write(&mut self) -> Option<Write> {
-        let write = self.writes.pop_front();
+impl<K: Kind> Active<K> {
+    fn next_write(&mut self) -> Option<Write<Record<K>>> {
+        let write =
+            std::iter::from_fn(|| self.writes.pop_front()).find(|write| !self.shard.is_withdrawn(write));
         self.has_left &= write.is_some();
         write
     }
 }
 
-impl State {
-    fn active(&mut self) -> Result<&mut Active, Unavailable> {
+impl<K: Kind> State<K> {
+    fn active(&mut self) -> Result<&mut Active<K>, Unavailable> {
         match self {
             State::Active(active) => Ok(active),
-            State::Loading => Err(Unavailable::Loading),
+            State::Loading | State::Replayed(..) => Err(Unavailable::Loading),
             State::Closed | State::Failed { .. } => Err(Unavailable::NotHere),
         }
     }
 
     /// What those who wait are told. A shard that panics once more lets go of them: their connections end.
-    fn resign(self) -> Answers {
+    fn resign(self) -> Answers<K> {
         match self {
             State::Active(mut active) => {
                 catch_unwind(AssertUnwindSafe(|| active.shard.resign())).unwrap_or_default()
             }
-            _ => Answers::new(),
+            _ => Answers::<K>::new(),
         }
     }
 }
 
-impl fmt::Debug for Host {
+impl<K: Kind> fmt::Debug for Host<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Host({}, {:?})", self.partition, self.leader_epoch)
     }
 }
 
-pub(super) fn give(answers: Answers) {
+pub(super) fn give<A>(answers: Vec<(Waiter<A>, A)>) {
     for (waiter, answer) in answers {
-        (waiter.0)(answer);
+        waiter.give(answer);
     }
 }

@@ -3,11 +3,12 @@
 use std::io;
 use std::time::Instant;
 
+use coordinator::Machine as _;
 use model::Offset;
 use wire::records::{BatchError, RecordError, batches};
 
-use super::host::Shard;
-use super::offsets_log::OffsetsLog;
+use super::kind::{Kind, Shard};
+use super::state_log::StateLog;
 
 /// What is read from the log at a time.
 const LOAD_BYTES: usize = 4 << 20;
@@ -23,6 +24,11 @@ pub(super) enum LoadError {
     Batch { from: Offset, error: BatchError },
     #[error("the records of the batch at offset {from} are damaged: {error}")]
     Records { from: Offset, error: RecordError },
+    #[error(
+        "the batch at offset {0} is damaged; another replica is asked for it, and where there is none, restore \
+         its file from a backup"
+    )]
+    Damaged(Offset),
     #[error("a record of it makes the coordinator panic")]
     Panicked,
 }
@@ -30,14 +36,16 @@ pub(super) enum LoadError {
 /// What a load did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Loaded {
+    /// The offset after the last record.
+    pub(super) end: i64,
     pub(super) records: u64,
     pub(super) bytes: usize,
     pub(super) passed_over: usize,
     pub(super) millis: u128,
 }
 
-/// Replays the log to its end. The log of a leader holds what is committed, or will be: only a leader appends to it.
-pub(super) fn load(log: &dyn OffsetsLog, shard: &mut Shard) -> Result<Loaded, LoadError> {
+/// Replays the log to its end. Its last records may not be committed, and never become so if this leader dies.
+pub(super) fn load<K: Kind>(log: &dyn StateLog, shard: &mut Shard<K>) -> Result<Loaded, LoadError> {
     let start = Instant::now();
     let mut loaded = Loaded::default();
     let (mut next, end) = log.bounds()?;
@@ -55,6 +63,12 @@ pub(super) fn load(log: &dyn OffsetsLog, shard: &mut Shard) -> Result<Loaded, Lo
                 Err(error) => return Err(LoadError::Batch { from: next, error }),
             };
             let header = batch.header();
+            let is_beyond = header.base_offset >= end && header.base_offset >= log.bounds()?.1;
+            // It is not passed over: it may be what ends a transaction.
+            if batch.verify_crc().is_err() || header.next_offset() <= next || is_beyond {
+                log.suspect(next);
+                return Err(LoadError::Damaged(next));
+            }
             let passed = shard.load_batch(&batch);
             let passed = passed.map_err(|error| LoadError::Records {
                 from: header.base_offset,
@@ -65,13 +79,15 @@ pub(super) fn load(log: &dyn OffsetsLog, shard: &mut Shard) -> Result<Loaded, Lo
                 loaded.passed_over += 1;
                 if loaded.passed_over <= TOLD_ONE_BY_ONE {
                     tracing::warn!(
-                        "the record at offset {offset} of __consumer_offsets is passed over: {error}"
+                        "the record at offset {offset} of {} is passed over: {error}",
+                        K::TOPIC
                     );
                 }
             }
             next = header.next_offset();
         }
     }
+    loaded.end = next.0;
     loaded.millis = start.elapsed().as_millis();
     Ok(loaded)
 }

@@ -18,7 +18,7 @@ use storage::{SimDisk, SimFaults};
 use wire::internal::metadata_log::{PartitionRecord, RemoveTopicRecord, TopicRecord};
 use wire::records::{Batch, BatchPrefix, NewTimestamps};
 
-use super::offsets_log::{Fate, OffsetsLog};
+use super::state_log::{Fate, StateLog};
 use super::{Groups, Unavailable, Waiter};
 use crate::config::NodeConfig;
 use crate::replicas::fixture::Fixture;
@@ -45,6 +45,8 @@ struct Memory {
     held: bool,
     refuse: Option<WriteError>,
     unreadable: bool,
+    /// What a repair would make of `batches`.
+    sound: Vec<(Offset, Bytes)>,
     reads: usize,
     /// Begun, that is.
     appends: usize,
@@ -70,7 +72,7 @@ impl MemoryLog {
     }
 }
 
-impl OffsetsLog for MemoryLog {
+impl StateLog for MemoryLog {
     fn append(self: Arc<Self>, batch: &Bytes, _: i64, then: Then) -> Result<Offset, WriteError> {
         self.state.lock().appends += 1;
         let _throttle = self.throttle.lock();
@@ -94,8 +96,22 @@ impl OffsetsLog for MemoryLog {
         Ok(first)
     }
 
+    fn await_commit(&self, end: Offset, then: Then) {
+        let mut state = self.state.lock();
+        if state.high_watermark < end.0 {
+            return state.waiting.push(then);
+        }
+        drop(state);
+        then(Fate::Committed);
+    }
+
     fn high_watermark(&self) -> Offset {
         Offset(self.state.lock().high_watermark)
+    }
+
+    fn suspect(&self, _: Offset) {
+        let mut state = self.state.lock();
+        state.batches = state.sound.clone();
     }
 
     fn bounds(&self) -> io::Result<(Offset, Offset)> {
@@ -144,9 +160,15 @@ impl Stage {
         let found = logs.clone();
         let find = move |partition: i32| {
             let log = found.get(usize::try_from(partition).ok()?)?;
-            Some(Arc::clone(log) as Arc<dyn OffsetsLog>)
+            Some(Arc::clone(log) as Arc<dyn StateLog>)
         };
-        let groups = Groups::start(&config, Box::new(find), &Arc::default()).unwrap();
+        let groups = Groups::on_logs(
+            &config,
+            Box::new(find),
+            coordinator::GroupConfig::default().catalog,
+            &Arc::default(),
+        )
+        .unwrap();
         let mut stage = Stage {
             groups,
             logs,
@@ -265,6 +287,7 @@ fn commit(group: &str, offset: i64) -> CommitOffsets {
         generation: -1,
         member: "".into(),
         instance: None,
+        knows_member_epochs: true,
         retention_ms: None,
         offsets,
     }
@@ -341,7 +364,7 @@ fn a_partition_that_is_lost_answers_everybody_and_is_loaded_again() {
         answer.try_recv(),
         Ok(Answer::Commit(Err(GroupError::NotCoordinator)))
     );
-    stage.logs.iter().for_each(|log| log.state.lock().held = false);
+    stage.logs.iter().for_each(|log| log.settle(Fate::Committed));
     stage.serves_again("a");
     assert_eq!(stage.committed("a"), Some(5), "it was in the log after all");
 }
@@ -369,6 +392,54 @@ fn who_takes_over_serves_what_was_committed() {
     assert_eq!(second.settled("a"), Ok(()));
     assert_eq!(second.committed("a"), Some(99));
     assert!(second.logs.iter().any(|log| log.state.lock().reads > 0));
+}
+
+#[test]
+fn who_takes_over_has_a_damaged_batch_repaired_before_it_serves() {
+    let first = Stage::new();
+    for offset in [1, 2] {
+        assert!(is_ok(&first.commit("a", offset).unwrap()));
+    }
+    for log in &first.logs {
+        let mut state = log.state.lock();
+        state.sound = state.batches.clone();
+        if let Some((_, batch)) = state.batches.last_mut() {
+            let mut bytes = batch.to_vec();
+            bytes[30] ^= 1;
+            *batch = bytes.into();
+        }
+    }
+    let second = Stage::on(first.logs.clone());
+    second.serves_again("a");
+    assert_eq!(second.committed("a"), Some(2));
+    for log in &second.logs {
+        let state = log.state.lock();
+        assert_eq!(state.batches, state.sound);
+    }
+}
+
+#[test]
+fn who_takes_over_serves_nothing_before_its_whole_log_is_committed() {
+    let first = Stage::new();
+    let log = first.logs[1].clone();
+    log.hold();
+    let _unanswered = first.commit("a", 5).unwrap();
+    log.state.lock().waiting.clear();
+    let second = Stage::on(first.logs.clone());
+    // After a loss it is loaded again, and waits again.
+    for fate in [Fate::Lost, Fate::Committed] {
+        let waits = (0..6_000).any(|_| {
+            std::thread::sleep(Duration::from_millis(5));
+            !log.state.lock().waiting.is_empty()
+        });
+        assert!(waits);
+        second.groups.host("a").unwrap().tick();
+        assert_eq!(second.commit("a", 6).err(), Some(Unavailable::Loading));
+        assert_eq!(second.settled("b"), Ok(()), "other shards serve");
+        log.settle(fate);
+    }
+    assert_eq!(second.settled("a"), Ok(()));
+    assert_eq!(second.committed("a"), Some(5));
 }
 
 #[test]
@@ -449,7 +520,13 @@ fn a_shard_that_could_not_be_led_for_want_of_room_serves_once_there_is_some() {
         ..SimFaults::default()
     });
     let id = fixture.topic(CONSUMER_OFFSETS, 1, &[]);
-    let groups = Groups::of_replicas(&fixture.config, fixture.replicas().clone(), &Arc::default()).unwrap();
+    let groups = Groups::of_replicas(
+        &fixture.config,
+        fixture.replicas().clone(),
+        coordinator::GroupConfig::default().catalog,
+        &Arc::default(),
+    )
+    .unwrap();
     let mut stage = Stage {
         groups,
         logs: Vec::new(),
@@ -467,7 +544,7 @@ fn a_shard_that_could_not_be_led_for_want_of_room_serves_once_there_is_some() {
         Err(Unavailable::NotHere),
         "it cannot be led yet"
     );
-    // There is room again: the publisher tries again, and the replica leads.
+    // There is room again: the loader tries again, and the replica leads.
     disk.set_faults(SimFaults::default());
     std::fs::create_dir_all(fixture.dir.path().join("data")).unwrap();
     fixture.look_for_room("other");

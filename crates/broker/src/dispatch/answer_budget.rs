@@ -39,6 +39,13 @@ impl Default for AnswerBudget {
 }
 
 impl AnswerBudget {
+    /// Makes room for what is as large as the cluster has it, whoever asks: up to four times the usual.
+    pub fn widened(self, bytes: usize) -> AnswerBudget {
+        AnswerBudget {
+            left: self.left + bytes.min(3 * ELEMENT_BYTES_MAX),
+        }
+    }
+
     /// Whether there is room at all: asked before something is made whose size is not known.
     pub fn check(&self) -> Result<(), AnswerFull> {
         if self.left == 0 { Err(AnswerFull) } else { Ok(()) }

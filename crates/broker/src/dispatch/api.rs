@@ -20,8 +20,16 @@ pub struct ApiSpec {
     pub key: ApiKey,
     /// The lowest version that ApiVersions shows, where it is not the lowest that is served.
     advertised_min: Option<i16>,
+    /// Whether ApiVersions shows it only on a node that has a collector of metrics.
+    pub needs_collector: bool,
     /// Whether controllers' listeners serve it, where Apache Kafka's do.
     on_controller: bool,
+    /// Whether brokers' listeners serve it, where Apache Kafka's do.
+    on_broker: bool,
+    /// Whether only the active controller can do it: brokers forward it.
+    pub by_controller: bool,
+    /// Whether the broker that is asked does a part of it first, and forwards the rest itself.
+    pub has_part_of_broker: bool,
     /// When a request may start.
     pub order: Order,
     /// Where the handler runs.
@@ -59,7 +67,11 @@ impl ApiSpec {
         ApiSpec {
             key: R::API_KEY,
             advertised_min: None,
+            needs_collector: false,
             on_controller: true,
+            on_broker: true,
+            by_controller: false,
+            has_part_of_broker: false,
             order: Order::Alone,
             place,
         }
@@ -73,10 +85,44 @@ impl ApiSpec {
         }
     }
 
+    /// Another handler serves it on brokers' listeners.
+    pub const fn not_on_broker(self) -> ApiSpec {
+        ApiSpec {
+            on_broker: false,
+            ..self
+        }
+    }
+
+    /// Only the active controller can do it: brokers forward it.
+    pub const fn by_controller(self) -> ApiSpec {
+        ApiSpec {
+            by_controller: true,
+            ..self
+        }
+    }
+
+    /// The active controller does what the broker that is asked leaves of it: the handler runs on both, and tells them apart
+    /// by the listener.
+    pub const fn by_broker_and_controller(self) -> ApiSpec {
+        ApiSpec {
+            by_controller: true,
+            has_part_of_broker: true,
+            ..self
+        }
+    }
+
     /// ApiVersions shows it from a version on that is not served.
     pub const fn advertised_from(self, version: i16) -> ApiSpec {
         ApiSpec {
             advertised_min: Some(version),
+            ..self
+        }
+    }
+
+    /// ApiVersions shows it only on a node that has a collector of metrics.
+    pub const fn advertised_with_collector(self) -> ApiSpec {
+        ApiSpec {
+            needs_collector: true,
             ..self
         }
     }
@@ -92,7 +138,7 @@ impl ApiSpec {
     /// Whether a listener of this kind serves it.
     pub fn is_on(&self, role: ListenerUse) -> bool {
         match (role, self.key.listeners()) {
-            (ListenerUse::Broker, Listeners::Broker | Listeners::Both) => true,
+            (ListenerUse::Broker, Listeners::Broker | Listeners::Both) => self.on_broker,
             (ListenerUse::Controller, Listeners::Controller | Listeners::Both) => self.on_controller,
             (ListenerUse::Broker, Listeners::Controller) | (ListenerUse::Controller, Listeners::Broker) => {
                 false
@@ -112,12 +158,33 @@ impl ApiSpec {
     }
 }
 
+/// What a request is charged for, beside the time it takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Charge {
+    /// Nothing: another node asks.
+    Exempt,
+    /// Its time alone.
+    Time,
+    /// Its own bytes.
+    Produced,
+    /// The bytes of its answer.
+    Fetched,
+}
+
 /// The code of one API: translates a request to what the cores understand, and their answer back.
 pub trait Handler: 'static {
     /// The request; its response goes with it.
     type Request: Request<Response: Send + 'static>;
     /// The facts.
     const SPEC: ApiSpec;
+
+    /// What quotas charge for a request.
+    fn charge(_request: &Self::Request) -> Charge {
+        match Self::SPEC.key.listeners() {
+            Listeners::Controller => Charge::Exempt,
+            Listeners::Broker | Listeners::Both => Charge::Time,
+        }
+    }
 
     /// Answers one request. `context.api_version` is one that [`ApiSpec`] serves.
     fn handle(
@@ -140,6 +207,8 @@ pub trait Awaited<R>: Send {
 pub enum Keeps {
     /// Slices of it, and with them the whole.
     Request,
+    /// All of it, and its turn: no request of its connection starts before there is one more step.
+    Turn,
     /// Nothing; what it has instead takes so many bytes.
     Bytes(usize),
 }
@@ -181,6 +250,22 @@ impl<R> Reply<R> {
             then: Some(then),
         });
         Reply::Later { answer, keeps }
+    }
+}
+
+impl<R: Send + 'static> Reply<R> {
+    /// Waits for a future, on the connection's thread.
+    pub fn of_future(future: impl Future<Output = Reply<R>> + Send + 'static, keeps: Keeps) -> Reply<R> {
+        let answer = Box::new(OfFuture(Box::pin(future)));
+        Reply::Later { answer, keeps }
+    }
+}
+
+struct OfFuture<R>(Pin<Box<dyn Future<Output = Reply<R>> + Send>>);
+
+impl<R> Awaited<R> for OfFuture<R> {
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<R>> {
+        self.0.as_mut().poll(context)
     }
 }
 

@@ -1,11 +1,14 @@
 //! What a handler knows about the request beside its body.
 
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use wire::Str;
 
 use super::listener::ListenerInfo;
+use super::node::steady_ms;
 
 /// One request's circumstances. Cheap to clone, for work that outlives the call; but `client_id` is a slice of the
 /// received frame: copy it out before keeping it.
@@ -60,6 +63,7 @@ impl RequestContext {
                 }),
                 principal: ANONYMOUS.into(),
                 software: OnceLock::new(),
+                muted_until_ms: AtomicI64::default(),
             }),
         }
     }
@@ -78,6 +82,29 @@ pub struct ConnectionInfo {
     pub principal: Arc<str>,
     /// What the client said about itself in ApiVersions, when it did (KIP-511).
     pub software: OnceLock<ClientSoftware>,
+    /// Until when nothing is read from it, by the steady clock: its client used more than its quota.
+    pub muted_until_ms: AtomicI64,
+}
+
+impl ConnectionInfo {
+    /// Reads nothing from the client for so long.
+    pub(crate) fn mute(&self, ms: i32) {
+        if ms > 0 {
+            let until = steady_ms().saturating_add(ms.into());
+            self.muted_until_ms.fetch_max(until, Ordering::Relaxed);
+        }
+    }
+
+    /// For how long nothing is to be read from it.
+    pub(crate) fn muted(&self) -> Option<Duration> {
+        match self.muted_until_ms.load(Ordering::Relaxed) {
+            0 => None,
+            until => u64::try_from(until - steady_ms())
+                .ok()
+                .filter(|ms| *ms > 0)
+                .map(Duration::from_millis),
+        }
+    }
 }
 
 /// A client's library.

@@ -9,9 +9,10 @@ mod registry;
 mod serve;
 
 pub use answer_budget::{AnswerBudget, AnswerFull};
-pub use api::{ApiSpec, Awaited, Handler, Keeps, Order, Place, Reply};
+pub use api::{ApiSpec, Awaited, Charge, Handler, Keeps, Order, Place, Reply};
 pub use context::{ANONYMOUS, ClientSoftware, ConnectionInfo, RequestContext};
 pub use listener::ListenerInfo;
+pub(crate) use node::BrokerParts;
 pub use node::{Node, now_ms, steady_ms};
 pub use registry::{Api, ApiTable, api};
 pub(crate) use serve::{CloseReason, Outcome, Pending, Request, parse};

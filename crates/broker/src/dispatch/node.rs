@@ -1,33 +1,89 @@
 //! What every handler can reach: the handles to the parts of this node.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use crate::config::NodeConfig;
-use crate::controller::Controller;
-use crate::coordinators::Groups;
+use crate::controller::{Controller, QuorumMember};
+use crate::coordinators::{Groups, Transactions};
+use crate::followers::Followers;
 use crate::halt::Halt;
 use crate::metadata::MetadataCache;
+use crate::metrics::Metrics;
+use crate::peers::Peers;
+use crate::quotas::Quotas;
 use crate::replicas::{ProducerIds, Replicas};
+use crate::running::Running;
+use crate::telemetry::Telemetry;
 
 /// The parts of a running node. Shared by all threads; each part guards itself.
 pub struct Node {
     /// What the node was told at its start.
     pub(crate) config: Arc<NodeConfig>,
+    /// What of that has changed since.
+    pub(crate) running: Arc<Running>,
     /// The id of the cluster, from `meta.properties`.
     pub(crate) cluster_id: Arc<str>,
     /// What this node knows of the cluster.
     pub(crate) metadata: Arc<MetadataCache>,
-    /// Decides on changes of the metadata.
-    pub(crate) controller: Arc<Controller>,
+    /// This node's part in the quorum; decides on changes of the metadata where it leads.
+    pub(crate) controller: Controller,
+    /// Who this node is to the others of the quorum.
+    pub(crate) member: QuorumMember,
+    /// The way to other nodes.
+    pub(crate) peers: Arc<Peers>,
+    /// What clients may use.
+    pub(crate) quotas: Quotas,
+    /// The metrics that clients push.
+    pub(crate) telemetry: Telemetry,
+    /// What is counted, for who watches this node.
+    pub(crate) metrics: Arc<Metrics>,
+    /// What a part calls when going on would do harm.
+    pub(crate) halt: Arc<Halt>,
+    /// What only a broker has; there once its logs are open.
+    pub(crate) broker: OnceLock<BrokerParts>,
+}
+
+/// The parts of a broker.
+pub(crate) struct BrokerParts {
     /// The partitions here.
     pub(crate) replicas: Arc<Replicas>,
+    /// What is fetched from other brokers.
+    pub(crate) followers: Arc<Followers>,
     /// Ids for producers.
     pub(crate) producer_ids: Arc<ProducerIds>,
     /// The groups this node coordinates.
     pub(crate) groups: Arc<Groups>,
-    /// What a part calls when going on would do harm.
-    pub(crate) halt: Arc<Halt>,
+    /// The transactions this node coordinates.
+    pub(crate) transactions: Arc<Transactions>,
+}
+
+impl Node {
+    fn broker(&self) -> &BrokerParts {
+        self.broker
+            .get()
+            .expect("listeners of brokers are served once the broker's parts are there")
+    }
+
+    /// The partitions here.
+    pub(crate) fn replicas(&self) -> &Arc<Replicas> {
+        &self.broker().replicas
+    }
+
+    /// Ids for producers.
+    pub(crate) fn producer_ids(&self) -> &Arc<ProducerIds> {
+        &self.broker().producer_ids
+    }
+
+    /// The groups this node coordinates.
+    pub(crate) fn groups(&self) -> &Arc<Groups> {
+        &self.broker().groups
+    }
+
+    /// The transactions this node coordinates.
+    pub(crate) fn transactions(&self) -> &Arc<Transactions> {
+        &self.broker().transactions
+    }
 }
 
 /// Milliseconds by a clock that nobody sets: what deadlines are reckoned in. Counted from the first call.

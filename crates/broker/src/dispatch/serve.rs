@@ -4,8 +4,8 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
+use std::time::Instant;
 
 use bytes::Bytes;
 use wire::api::ApiKey;
@@ -17,8 +17,11 @@ use super::api::{Awaited, Handler, Keeps, Order, Place, Reply};
 use super::context::{ConnectionInfo, RequestContext};
 use super::node::Node;
 use super::registry::{Api, ApiTable, ServeApi};
+use crate::cluster::forward;
+use crate::config::ListenerUse;
 use crate::handlers::cluster::api_versions;
-use crate::metrics;
+use crate::metrics::Metrics;
+use crate::quotas::Used;
 
 /// The largest request that is read and answered on a network thread, but for those that carry records: some
 /// milliseconds of work.
@@ -44,7 +47,7 @@ impl Outcome {
         match self {
             Outcome::Answer(frame) => frame.iter().map(in_memory).sum(),
             Outcome::Pending(pending) => match pending.keeps() {
-                Keeps::Request => request_bytes,
+                Keeps::Request | Keeps::Turn => request_bytes,
                 Keeps::Bytes(bytes) => bytes,
             },
             Outcome::Blocking(_) => request_bytes,
@@ -94,12 +97,14 @@ pub(crate) struct Request {
     api: &'static Api,
     header: RequestHeader,
     body: Reader,
+    /// The whole, where it may have to travel on.
+    frame: Option<Bytes>,
 }
 
 /// Reads a frame's header. `Err` is what becomes of a frame that no handler sees: nearly always the end of its
 /// connection.
 pub(crate) fn parse(apis: &ApiTable, frame: Bytes) -> Result<Request, Outcome> {
-    let mut body = Reader::of_request(frame);
+    let mut body = Reader::of_request(frame.clone());
     let (key, header) = match RequestHeader::read_any(&mut body) {
         Ok(read) => read,
         Err(error) => return Err(Outcome::Close(CloseReason::Malformed(error))),
@@ -109,7 +114,14 @@ pub(crate) fn parse(apis: &ApiTable, frame: Bytes) -> Result<Request, Outcome> {
     };
     let version = header.request_api_version;
     if api.spec.serves(version) {
-        return Ok(Request { api, header, body });
+        let travels = api.spec.by_controller && !api.spec.has_part_of_broker;
+        let frame = travels.then_some(frame);
+        return Ok(Request {
+            api,
+            header,
+            body,
+            frame,
+        });
     }
     if key == ApiKey::ApiVersions {
         let answer = api_versions::unsupported_version();
@@ -122,6 +134,10 @@ pub(crate) fn parse(apis: &ApiTable, frame: Bytes) -> Result<Request, Outcome> {
 }
 
 impl Request {
+    pub(crate) fn api(&self) -> ApiKey {
+        self.api.spec.key
+    }
+
     pub(crate) fn order(&self) -> Order {
         self.api.spec.order
     }
@@ -129,22 +145,42 @@ impl Request {
     /// Where it is to be run: what takes long because there is much of it holds up no network thread.
     pub(crate) fn place(&self) -> Place {
         match self.api.spec.place {
-            Place::Inline if self.body.remaining() > INLINE_BYTES_MAX => Place::RequestHandler,
+            // Records are large and quickly dealt with; where they are not, their handler leaves by itself.
+            _ if self.body.remaining() > INLINE_BYTES_MAX && self.api() != ApiKey::Produce => {
+                Place::RequestHandler
+            }
             place => place,
         }
     }
 
+    /// Whether only the active controller can do it.
+    pub(crate) fn is_by_controller(&self) -> bool {
+        self.api.spec.by_controller
+    }
+
+    /// Runs the handler on this thread, or has the active controller do what only it can.
+    pub(crate) fn run(mut self, node: &Arc<Node>, connection: &Arc<ConnectionInfo>) -> Outcome {
+        let is_clients = connection.listener.used_by == ListenerUse::Broker;
+        match self
+            .frame
+            .take()
+            .filter(|_| is_clients && !node.controller.is_active())
+        {
+            Some(frame) => Outcome::Pending(Box::new(forward(node, connection, frame, self))),
+            None => self.run_here(node, connection),
+        }
+    }
+
     /// Runs the handler on this thread.
-    pub(crate) fn run(self, node: &Arc<Node>, connection: &Arc<ConnectionInfo>) -> Outcome {
+    pub(crate) fn run_here(self, node: &Arc<Node>, connection: &Arc<ConnectionInfo>) -> Outcome {
         let (serve, context, body) = self.parts(connection);
         serve(node, context, body)
     }
 
     /// Leaves the handler to a request handler thread.
     pub(crate) fn defer(self, node: &Arc<Node>, connection: &Arc<ConnectionInfo>) -> Outcome {
-        let (serve, context, body) = self.parts(connection);
-        let node = node.clone();
-        Outcome::Blocking(Box::new(move || serve(&node, context, body)))
+        let (node, connection) = (node.clone(), connection.clone());
+        Outcome::Blocking(Box::new(move || self.run(&node, &connection)))
     }
 
     fn parts(self, connection: &Arc<ConnectionInfo>) -> (ServeApi, RequestContext, Reader) {
@@ -161,6 +197,7 @@ impl Request {
 /// One API's way from the body's bytes to the outcome.
 pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut body: Reader) -> Outcome {
     let head = Head::new(H::SPEC.key, context.api_version, context.correlation_id);
+    let request_bytes = body.remaining();
     let request = match H::Request::decode(&mut body, context.api_version) {
         Ok(request) => request,
         Err(error) => {
@@ -173,18 +210,77 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
     };
     if body.remaining() > 0 {
         // Apache Kafka does not look; some clients depend on that (bad input 13).
-        metrics::COUNTERS.trailing_bytes.fetch_add(1, Ordering::Relaxed);
+        Metrics::add(&node.metrics.trailing_bytes, 1);
     }
     drop(body);
-    outcome(head, H::handle(node, &context, request))
+    if !node.metadata.has_quotas() {
+        return outcome(head, None, H::handle(node, &context, request));
+    }
+    let charge = H::charge(&request);
+    let begun = Instant::now();
+    let reply = H::handle(node, &context, request);
+    let bill = Bill {
+        node: node.clone(),
+        used: Used {
+            charge,
+            request_bytes,
+            answer_bytes: 0,
+            time: begun.elapsed(),
+        },
+        context,
+    };
+    outcome(head, Some(Box::new(bill)), reply)
 }
 
-fn outcome<R: Message + Send + 'static>(head: Head, reply: Reply<R>) -> Outcome {
+/// What a request has used so far, and whose it is.
+struct Bill {
+    node: Arc<Node>,
+    context: RequestContext,
+    used: Used,
+}
+
+impl Bill {
+    /// For how long the client has to wait after an answer of so many bytes. Its connection is not listened to meanwhile.
+    fn settle(mut self, answer_bytes: usize) -> i32 {
+        self.used.answer_bytes = answer_bytes;
+        let (node, context) = (&self.node, &self.context);
+        let wait_ms = node.quotas.charge(&node.metadata.image(), context, &self.used);
+        context.connection.mute(wait_ms);
+        if wait_ms > 0 {
+            crate::metrics::Metrics::add(&node.metrics.throttled_ms, wait_ms.unsigned_abs().into());
+        }
+        wait_ms
+    }
+}
+
+/// Nothing where nobody has a quota.
+type Billed = Option<Box<Bill>>;
+
+fn outcome<R: Message + Send + 'static>(head: Head, bill: Billed, reply: Reply<R>) -> Outcome {
     match reply {
-        Reply::Now(response) => encode(head, &response),
-        Reply::Later { answer, keeps } => Outcome::Pending(Box::new(Later { head, answer, keeps })),
-        Reply::Blocking(work) => Outcome::Blocking(Box::new(move || outcome(head, work()))),
-        Reply::None => Outcome::Nothing,
+        Reply::Now(response) => answer(head, bill, response),
+        Reply::Later { answer, keeps } => Outcome::Pending(Box::new(Later {
+            head,
+            bill,
+            answer,
+            keeps,
+        })),
+        Reply::Blocking(work) => Outcome::Blocking(Box::new(move || {
+            let begun = Instant::now();
+            let reply = work();
+            let mut bill = bill;
+            if let Some(bill) = &mut bill {
+                bill.used.time += begun.elapsed();
+            }
+            outcome(head, bill, reply)
+        })),
+        Reply::None => {
+            // With acks=0 nobody can be told to wait, and is not listened to all the same.
+            if let Some(bill) = bill {
+                bill.settle(0);
+            }
+            Outcome::Nothing
+        }
         Reply::Close(reason) => Outcome::Close(CloseReason::Handler(reason)),
     }
 }
@@ -203,6 +299,21 @@ impl Head {
             key,
             version,
             correlation_id,
+        }
+    }
+}
+
+/// Writes an answer, which says how long its client has to wait, if it does.
+fn answer<R: Message>(head: Head, bill: Billed, mut response: R) -> Outcome {
+    let written = encode(head, &response);
+    let (Some(bill), Outcome::Answer(frame)) = (bill, &written) else {
+        return written;
+    };
+    match bill.settle(frame.iter().map(Segment::len).sum()) {
+        0 => written,
+        wait_ms => {
+            response.set_throttle_time_ms(wait_ms);
+            encode(head, &response)
         }
     }
 }
@@ -239,6 +350,7 @@ fn in_memory(segment: &Segment) -> usize {
 
 struct Later<R> {
     head: Head,
+    bill: Billed,
     answer: Box<dyn Awaited<R>>,
     keeps: Keeps,
 }
@@ -246,7 +358,7 @@ struct Later<R> {
 impl<R: Message + Send + 'static> Pending for Later<R> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Outcome> {
         let reply = ready!(self.answer.poll(context));
-        Poll::Ready(outcome(self.head, reply))
+        Poll::Ready(outcome(self.head, self.bill.take(), reply))
     }
 
     fn keeps(&self) -> Keeps {

@@ -147,9 +147,9 @@ fn who_votes_must_be_said_once() {
     assert!(refusal(&unsaid, &configured()).contains("you must specify one of the following: --standalone"));
     assert!(refusal(&said, &standalone()).contains("You cannot specify controller.quorum.voters"));
     assert!(refusal(&unsaid, &given("1@h:9093")).contains("expected id@hostname:port:directory"));
-    assert!(refusal(&unsaid, &given("2@h:9093:Jtflsnh6DUEpc2Xx0hyhLw")).contains("node 2 is not this node"));
-    let two = "1@h:9093:Jtflsnh6DUEpc2Xx0hyhLw,2@h:9093:rQSb2DJqQRiuGYqiwWhCqg";
-    assert!(refusal(&unsaid, &given(two)).contains("quorums of one"));
+    assert!(refusal(&unsaid, &given(",")).contains("No voters given"));
+    let twice = "1@h:9093:Jtflsnh6DUEpc2Xx0hyhLw,1@h:9093:rQSb2DJqQRiuGYqiwWhCqg";
+    assert!(refusal(&unsaid, &given(twice)).contains("Node id 1 was specified more than once."));
     assert!(!path.exists(), "nothing was written");
     format(&real(), &unsaid, &given("1@h:9093:Jtflsnh6DUEpc2Xx0hyhLw"), 0).unwrap();
     let dirs = open_log_dirs(&real(), &unsaid).unwrap();
@@ -157,6 +157,73 @@ fn who_votes_must_be_said_once() {
         dirs.metadata_dir.directory_id.to_string(),
         "Jtflsnh6DUEpc2Xx0hyhLw"
     );
+}
+
+/// The directory of the metadata log: what it was formatted as, and the length of its first snapshot.
+fn formatted_as(
+    more: &[(&str, &str)],
+    initial_controllers: InitialControllers,
+) -> (FormattedAs, Option<u64>) {
+    let dir = tempfile::tempdir().unwrap();
+    let options = FormatOptions {
+        initial_controllers,
+        ..standalone()
+    };
+    let formatted = format(&real(), &config(&[dir.path()], more), &options, 0).unwrap();
+    let snapshot = std::fs::metadata(quorum::first_snapshot(dir.path()));
+    (formatted.dirs[0].1, snapshot.ok().map(|file| file.len()))
+}
+
+/// Each row was formatted with Apache Kafka 4.4.0 too: the kinds are its words, the lengths those of its files.
+#[test]
+fn nodes_of_a_cluster_are_formatted_as_apache_kafka_does() {
+    let three =
+        "3@h3:9095:07R5amHmR32VDA6jHkGbTA,1@h:9093:Jtflsnh6DUEpc2Xx0hyhLw,2@h2:9094:rQSb2DJqQRiuGYqiwWhCqg";
+    let others = "2@h2:9094:rQSb2DJqQRiuGYqiwWhCqg,3@h3:9095:07R5amHmR32VDA6jHkGbTA";
+    let given = |list: &str| InitialControllers::Given(list.to_owned());
+    let broker = [
+        ("process.roles", "broker"),
+        ("listeners", "PLAINTEXT://127.0.0.1:0"),
+        ("controller.quorum.bootstrap.servers", "localhost:1"),
+    ];
+    let everywhere = ("listeners", "PLAINTEXT://:0,CONTROLLER://:9093");
+    let voters = ("controller.quorum.voters", "1@a:1,2@b:1,3@c:1");
+    for (more, initial, expected) in [
+        (&[][..], given(three), (FormattedAs::DynamicVoter, Some(575))),
+        (&[], given(others), (FormattedAs::DynamicObserver, Some(532))),
+        (&[], InitialControllers::None, (FormattedAs::Metadata, Some(427))),
+        (
+            &[everywhere],
+            InitialControllers::Standalone,
+            (FormattedAs::DynamicVoter, Some(494)),
+        ),
+        (
+            &[voters],
+            InitialControllers::Configured,
+            (FormattedAs::Metadata, Some(411)),
+        ),
+        (
+            &[voters],
+            InitialControllers::None,
+            (FormattedAs::Metadata, Some(411)),
+        ),
+        (
+            &broker,
+            InitialControllers::Configured,
+            (FormattedAs::Metadata, None),
+        ),
+        (&broker, InitialControllers::None, (FormattedAs::Metadata, None)),
+        (&broker, given(others), (FormattedAs::DynamicObserver, None)),
+    ] {
+        assert_eq!(
+            formatted_as(more, initial.clone()),
+            expected,
+            "{more:?} {initial:?}"
+        );
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let refused = refusal(&config(&[dir.path()], &broker), &standalone());
+    assert_eq!(refused, "You can only use --standalone on a controller.");
 }
 
 #[test]

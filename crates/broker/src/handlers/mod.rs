@@ -5,37 +5,79 @@ pub mod cluster;
 pub mod configs;
 pub mod data;
 pub mod groups;
+pub mod quorum;
+pub mod telemetry;
 pub mod topics;
+pub mod transactions;
 
 use std::collections::BTreeSet;
 
 use crate::dispatch::{Api, api};
+use groups::consumer_group_describe::ConsumerGroupDescribe;
+use groups::consumer_group_heartbeat::ConsumerGroupHeartbeat;
+use telemetry::get_telemetry_subscriptions::GetTelemetrySubscriptions;
 
 /// Every API, by ascending key.
 pub static APIS: &[Api] = &[
-    api::<data::produce::Produce>(),                                     // 0
-    api::<data::fetch::Fetch>(),                                         // 1
-    api::<data::list_offsets::ListOffsets>(),                            // 2
-    api::<topics::metadata::Metadata>(),                                 // 3
-    api::<groups::offset_commit::OffsetCommit>(),                        // 8
-    api::<groups::offset_fetch::OffsetFetch>(),                          // 9
-    api::<groups::find_coordinator::FindCoordinator>(),                  // 10
-    api::<groups::join_group::JoinGroup>(),                              // 11
-    api::<groups::heartbeat::Heartbeat>(),                               // 12
-    api::<groups::leave_group::LeaveGroup>(),                            // 13
-    api::<groups::sync_group::SyncGroup>(),                              // 14
-    api::<groups::describe_groups::DescribeGroups>(),                    // 15
-    api::<groups::list_groups::ListGroups>(),                            // 16
-    api::<cluster::api_versions::ApiVersions>(),                         // 18
-    api::<topics::create_topics::CreateTopics>(),                        // 19
-    api::<topics::delete_topics::DeleteTopics>(),                        // 20
-    api::<data::init_producer_id::InitProducerId>(),                     // 22
-    api::<data::offset_for_leader_epoch::OffsetForLeaderEpoch>(),        // 23
-    api::<configs::describe_configs::DescribeConfigs>(),                 // 32
-    api::<topics::describe_log_dirs::DescribeLogDirs>(),                 // 35
-    api::<topics::create_partitions::CreatePartitions>(),                // 37
-    api::<cluster::describe_cluster::DescribeCluster>(),                 // 60
-    api::<topics::describe_topic_partitions::DescribeTopicPartitions>(), // 75
+    api::<data::produce::Produce>(),                                      // 0
+    api::<data::fetch::Fetch>(),                                          // 1
+    api::<quorum::fetch::FetchMetadata>(),                                // 1
+    api::<data::list_offsets::ListOffsets>(),                             // 2
+    api::<topics::metadata::Metadata>(),                                  // 3
+    api::<groups::offset_commit::OffsetCommit>(),                         // 8
+    api::<groups::offset_fetch::OffsetFetch>(),                           // 9
+    api::<groups::find_coordinator::FindCoordinator>(),                   // 10
+    api::<groups::join_group::JoinGroup>(),                               // 11
+    api::<groups::heartbeat::Heartbeat>(),                                // 12
+    api::<groups::leave_group::LeaveGroup>(),                             // 13
+    api::<groups::sync_group::SyncGroup>(),                               // 14
+    api::<groups::describe_groups::DescribeGroups>(),                     // 15
+    api::<groups::list_groups::ListGroups>(),                             // 16
+    api::<cluster::api_versions::ApiVersions>(),                          // 18
+    api::<topics::create_topics::CreateTopics>(),                         // 19
+    api::<topics::delete_topics::DeleteTopics>(),                         // 20
+    api::<data::delete_records::DeleteRecords>(),                         // 21
+    api::<transactions::init_producer_id::InitProducerId>(),              // 22
+    api::<data::offset_for_leader_epoch::OffsetForLeaderEpoch>(),         // 23
+    api::<transactions::add_partitions_to_txn::AddPartitionsToTxn>(),     // 24
+    api::<transactions::add_offsets_to_txn::AddOffsetsToTxn>(),           // 25
+    api::<transactions::end_txn::EndTxn>(),                               // 26
+    api::<transactions::write_txn_markers::WriteTxnMarkers>(),            // 27
+    api::<transactions::txn_offset_commit::TxnOffsetCommit>(),            // 28
+    api::<configs::describe_configs::DescribeConfigs>(),                  // 32
+    api::<configs::alter_configs::AlterConfigs>(),                        // 33
+    api::<topics::describe_log_dirs::DescribeLogDirs>(),                  // 35
+    api::<topics::create_partitions::CreatePartitions>(),                 // 37
+    api::<groups::delete_groups::DeleteGroups>(),                         // 42
+    api::<cluster::elect_leaders::ElectLeaders>(),                        // 43
+    api::<configs::incremental_alter_configs::IncrementalAlterConfigs>(), // 44
+    api::<groups::offset_delete::OffsetDelete>(),                         // 47
+    api::<configs::describe_client_quotas::DescribeClientQuotas>(),       // 48
+    api::<configs::alter_client_quotas::AlterClientQuotas>(),             // 49
+    api::<quorum::vote::Vote>(),                                          // 52
+    api::<quorum::begin_quorum_epoch::BeginQuorumEpoch>(),                // 53
+    api::<quorum::end_quorum_epoch::EndQuorumEpoch>(),                    // 54
+    api::<quorum::describe_quorum::DescribeQuorum>(),                     // 55
+    api::<cluster::alter_partition::AlterPartition>(),                    // 56
+    api::<cluster::update_features::UpdateFeatures>(),                    // 57
+    api::<quorum::envelope::Envelope>(),                                  // 58
+    api::<quorum::fetch_snapshot::FetchSnapshot>(),                       // 59
+    api::<cluster::describe_cluster::DescribeCluster>(),                  // 60
+    api::<data::describe_producers::DescribeProducers>(),                 // 61
+    api::<cluster::broker_registration::BrokerRegistration>(),            // 62
+    api::<cluster::broker_heartbeat::BrokerHeartbeat>(),                  // 63
+    api::<cluster::unregister_broker::UnregisterBroker>(),                // 64
+    api::<transactions::describe_transactions::DescribeTransactions>(),   // 65
+    api::<transactions::list_transactions::ListTransactions>(),           // 66
+    api::<cluster::allocate_producer_ids::AllocateProducerIds>(),         // 67
+    api::<ConsumerGroupHeartbeat>(),                                      // 68
+    api::<ConsumerGroupDescribe>(),                                       // 69
+    api::<cluster::controller_registration::ControllerRegistration>(),    // 70
+    api::<GetTelemetrySubscriptions>(),                                   // 71
+    api::<telemetry::push_telemetry::PushTelemetry>(),                    // 72
+    api::<cluster::assign_replicas_to_dirs::AssignReplicasToDirs>(),      // 73
+    api::<configs::list_config_resources::ListConfigResources>(),         // 74
+    api::<topics::describe_topic_partitions::DescribeTopicPartitions>(),  // 75
 ];
 
 /// The members of `all`, each once, in their order.
@@ -56,16 +98,42 @@ mod tests {
             let placed = APIS.iter().filter(|api| api.spec.place == place);
             placed.map(|api| api.spec.key.name()).collect()
         };
-        // They look at everything there is, or ask the disk.
+        // They look at everything there is, compile patterns, or ask the disk.
         let long = [
             "DescribeGroups",
             "ListGroups",
+            "DeleteRecords",
             "DescribeConfigs",
+            "AlterConfigs",
             "DescribeLogDirs",
+            "DeleteGroups",
+            "IncrementalAlterConfigs",
+            "DescribeClientQuotas",
+            "DescribeProducers",
+            "DescribeTransactions",
+            "ListTransactions",
+            "ConsumerGroupHeartbeat",
+            "ConsumerGroupDescribe",
+            "GetTelemetrySubscriptions",
+            "PushTelemetry",
+            "ListConfigResources",
         ];
         assert_eq!(at(Place::RequestHandler), long);
         // They append to a log.
-        let writing = ["Produce", "OffsetCommit", "JoinGroup", "LeaveGroup", "SyncGroup"];
+        let writing = [
+            "Produce",
+            "OffsetCommit",
+            "JoinGroup",
+            "LeaveGroup",
+            "SyncGroup",
+            "InitProducerId",
+            "AddPartitionsToTxn",
+            "AddOffsetsToTxn",
+            "EndTxn",
+            "WriteTxnMarkers",
+            "TxnOffsetCommit",
+            "OffsetDelete",
+        ];
         assert_eq!(at(Place::InlineWhileFast), writing);
     }
 }

@@ -1,20 +1,34 @@
 //! The image that requests are answered from.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use arc_swap::ArcSwap;
-use metadata::Image;
+use metadata::{Delta, Image};
+use model::Offset;
+use tokio::sync::watch;
 
 /// The published image: everything in it is committed, and this node has acted on it.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct MetadataCache {
     image: ArcSwap<Image>,
+    /// The position of the image, for who waits for a later one.
+    reached: watch::Sender<Offset>,
+    /// Whether anybody has a quota: asked for each request.
+    has_quotas: AtomicBool,
+    topics_changed: AtomicI64,
+    /// Until when no controller fences this broker, by the steady clock.
+    session_end_ms: AtomicI64,
 }
 
 impl MetadataCache {
     /// Begins with an image.
     pub(crate) fn new(image: Arc<Image>) -> MetadataCache {
         MetadataCache {
+            reached: watch::Sender::new(image.position.offset),
+            has_quotas: AtomicBool::new(!image.quotas.is_empty()),
+            topics_changed: AtomicI64::new(image.position.offset.0),
+            session_end_ms: AtomicI64::new(i64::MAX),
             image: ArcSwap::new(image),
         }
     }
@@ -24,7 +38,51 @@ impl MetadataCache {
         self.image.load_full()
     }
 
-    pub(super) fn publish(&self, image: Arc<Image>) {
-        self.image.store(image);
+    /// Whether anybody has a quota.
+    pub(crate) fn has_quotas(&self) -> bool {
+        self.has_quotas.load(Ordering::Relaxed)
+    }
+
+    /// The position of the last image in which a topic came, went or grew.
+    pub(crate) fn topics_changed(&self) -> Offset {
+        Offset(self.topics_changed.load(Ordering::Acquire))
+    }
+
+    /// A heartbeat was taken.
+    pub(crate) fn session_lasts(&self, until_ms: i64) {
+        self.session_end_ms.store(until_ms, Ordering::Relaxed);
+    }
+
+    /// Whether others may have taken over what the image says that this broker leads.
+    pub(crate) fn may_be_deposed(&self, steady_ms: i64) -> bool {
+        steady_ms >= self.session_end_ms.load(Ordering::Relaxed) && self.image().cluster.brokers().count() > 1
+    }
+
+    /// Waits until an image is published for which something holds, and yields it.
+    pub(crate) async fn wait_for(&self, mut holds: impl FnMut(&Image) -> bool) -> Arc<Image> {
+        let mut reached = self.reached.subscribe();
+        loop {
+            let image = self.image();
+            if holds(&image) {
+                return image;
+            }
+            // The sender is this cache's.
+            let _ = reached.changed().await;
+        }
+    }
+
+    pub(super) fn publish(&self, image: Arc<Image>, delta: &Delta) {
+        let offset = image.position.offset;
+        self.has_quotas.store(!image.quotas.is_empty(), Ordering::Relaxed);
+        let before = self.image.swap(image.clone());
+        let size = |image: &Image, id| image.topics.by_id(id).map(|topic| topic.partition_count());
+        if delta
+            .topics
+            .keys()
+            .any(|id| size(&before, *id) != size(&image, *id))
+        {
+            self.topics_changed.store(offset.0, Ordering::Release);
+        }
+        self.reached.send_replace(offset);
     }
 }

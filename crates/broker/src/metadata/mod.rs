@@ -1,8 +1,11 @@
-//! What this node knows of the cluster: the image of the metadata log, handed to whoever asks, and its own registration.
+//! What this node knows of the cluster: the image of the metadata log, handed to whoever asks, who acts on it, and how this
+//! node presents itself.
 
 mod cache;
-pub(crate) mod publisher;
+mod loader;
 pub(crate) mod registration;
 
 pub(crate) use cache::MetadataCache;
-pub(crate) use publisher::Listeners;
+#[cfg(test)]
+pub(crate) use loader::Listener;
+pub(crate) use loader::{Listeners, Loader};

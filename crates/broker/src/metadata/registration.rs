@@ -1,86 +1,194 @@
 //! How this node presents itself to its cluster.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use controller::{BrokerRegistration, ControllerRegistration};
-use metadata::image::{Endpoint, supported_features};
-use model::Uuid;
+use metadata::Image;
+use metadata::image::{ConfigKind, LevelRange, REPLICATION, supported_features};
+use model::{BrokerEpoch, BrokerId, Uuid};
 use quorum::{Voter, VoterEndpoint};
+use wire::messages::assign_replicas_to_dirs::{
+    AssignReplicasToDirsRequest, AssignReplicasToDirsRequestDirectoryData,
+    AssignReplicasToDirsRequestPartitionData, AssignReplicasToDirsRequestTopicData,
+};
+use wire::messages::broker_registration::{
+    BrokerRegistrationRequest, DoubtfulTopic, Feature, Listener as BrokerListener,
+};
+use wire::messages::controller_registration::{
+    ControllerRegistrationRequest, Feature as ControllerFeature, Listener as ControllerListener,
+};
 
-use crate::config::{self, ListenerUse, NodeConfig};
+use crate::config::{Durability, Endpoint, NodeConfig};
 
-/// The addresses clients are told, by the protocol of their listeners.
+/// What a broker says of what it had before this start.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Kept {
+    /// The registration since which all logs but the doubtful ones have everything that ever counted.
+    pub(crate) since: Option<BrokerEpoch>,
+    /// Logs that may lack something.
+    pub(crate) doubtful: Vec<(Uuid, i32)>,
+}
+
+/// The registration of this node as a broker: the addresses clients are told, and what its disks have kept.
 pub(crate) fn broker(
     config: &NodeConfig,
-    advertised: &[config::Endpoint],
+    cluster_id: &str,
+    advertised: &[Endpoint],
     log_dirs: Vec<Uuid>,
     incarnation_id: Uuid,
-) -> BrokerRegistration {
-    BrokerRegistration {
-        id: config.node_id,
+    kept: &Kept,
+) -> BrokerRegistrationRequest {
+    let since = kept.since.map_or(-1, |epoch| epoch.0);
+    // Others read from it that this broker tells how much of a log is durable.
+    let replication = (Arc::from(REPLICATION), LevelRange { min: 0, max: 1 });
+    let features = supported_features().into_iter().chain([replication]);
+    BrokerRegistrationRequest {
+        broker_id: config.node_id.0,
+        cluster_id: cluster_id.into(),
         incarnation_id,
-        endpoints: advertised
+        listeners: advertised
             .iter()
-            .map(|endpoint| with_protocol(config, endpoint))
+            .map(|endpoint| BrokerListener {
+                name: endpoint.name.as_str().into(),
+                host: endpoint.host.as_str().into(),
+                port: endpoint.port,
+                security_protocol: protocol(config, endpoint),
+            })
             .collect(),
-        features: supported_features(),
-        rack: config.rack.as_deref().map(Arc::from),
+        features: features
+            .map(|(name, levels)| Feature {
+                name: (&*name).into(),
+                min_supported_version: levels.min,
+                max_supported_version: levels.max,
+            })
+            .collect(),
+        rack: config.rack.as_deref().map(Into::into),
         log_dirs,
+        // Who does not know our fields must draw the careful conclusion from Kafka's.
+        previous_broker_epoch: if kept.doubtful.is_empty() { since } else { -1 },
+        kept_broker_epoch: since,
+        doubtful: doubtful(&kept.doubtful),
+        ..BrokerRegistrationRequest::default()
     }
 }
 
-/// The addresses other controllers would be told.
-pub(crate) fn controller(config: &NodeConfig, incarnation_id: Uuid) -> ControllerRegistration {
-    ControllerRegistration {
-        id: config.node_id.0,
+/// The logs of this node that may lack something after an end that was not in order: all that counted was on stable
+/// storage, but for topics that are acknowledged from the page cache.
+pub(crate) fn doubtful_after_crash(config: &NodeConfig, image: &Image) -> Vec<(Uuid, i32)> {
+    let id = config.node_id;
+    let of_cluster = image.configs.of(ConfigKind::BROKER, "").get("log.durability");
+    let is_durable = |topic: &str| {
+        let set = image.configs.topic(topic).get("durability").or(of_cluster);
+        set.map_or(config.logs.durability == Durability::Fsync, |value| {
+            &**value == "fsync"
+        })
+    };
+    let in_doubt = image.topics.iter().filter(|topic| !is_durable(&topic.name));
+    in_doubt
+        .flat_map(|topic| {
+            let held = topic
+                .partitions
+                .iter()
+                .filter(|(_, partition)| partition.replicas.contains(&id));
+            held.map(|(index, _)| (topic.id, *index)).collect::<Vec<_>>()
+        })
+        .collect()
+}
+
+fn doubtful(all: &[(Uuid, i32)]) -> Vec<DoubtfulTopic> {
+    let mut topics: Vec<DoubtfulTopic> = Vec::new();
+    let mut sorted = all.to_vec();
+    sorted.sort_unstable();
+    sorted.dedup();
+    for (topic_id, partition) in sorted {
+        match topics.last_mut().filter(|topic| topic.topic_id == topic_id) {
+            Some(topic) => topic.partitions.push(partition),
+            None => topics.push(DoubtfulTopic {
+                topic_id,
+                partitions: vec![partition],
+            }),
+        }
+    }
+    topics
+}
+
+/// Where replicas of this broker lie.
+pub(crate) fn places(
+    id: BrokerId,
+    epoch: BrokerEpoch,
+    places: &[((Uuid, i32), Uuid)],
+) -> AssignReplicasToDirsRequest {
+    let mut by_dir: BTreeMap<Uuid, BTreeMap<Uuid, Vec<i32>>> = BTreeMap::new();
+    for ((topic_id, partition), dir) in places {
+        let topics = by_dir.entry(*dir).or_default();
+        topics.entry(*topic_id).or_default().push(*partition);
+    }
+    let partition = |partition_index| AssignReplicasToDirsRequestPartitionData { partition_index };
+    let topic = |(topic_id, partitions): (Uuid, Vec<i32>)| AssignReplicasToDirsRequestTopicData {
+        topic_id,
+        partitions: partitions.into_iter().map(partition).collect(),
+    };
+    let directories = by_dir
+        .into_iter()
+        .map(|(id, topics)| AssignReplicasToDirsRequestDirectoryData {
+            id,
+            topics: topics.into_iter().map(topic).collect(),
+        });
+    AssignReplicasToDirsRequest {
+        broker_id: id.0,
+        broker_epoch: epoch.0,
+        directories: directories.collect(),
+    }
+}
+
+/// The registration of this node as a controller: the addresses brokers and other controllers are told.
+pub(crate) fn controller(
+    config: &NodeConfig,
+    endpoints: &[Endpoint],
+    incarnation_id: Uuid,
+) -> ControllerRegistrationRequest {
+    ControllerRegistrationRequest {
+        controller_id: config.node_id.0,
         incarnation_id,
-        endpoints: controller_endpoints(config)
-            .map(|endpoint| with_protocol(config, &endpoint))
+        zk_migration_ready: false,
+        listeners: endpoints
+            .iter()
+            .map(|endpoint| ControllerListener {
+                name: endpoint.name.as_str().into(),
+                host: endpoint.host.as_str().into(),
+                port: endpoint.port,
+                security_protocol: protocol(config, endpoint),
+            })
             .collect(),
-        features: supported_features(),
+        features: supported_features()
+            .into_iter()
+            .map(|(name, levels)| ControllerFeature {
+                name: (&*name).into(),
+                min_supported_version: levels.min,
+                max_supported_version: levels.max,
+            })
+            .collect(),
     }
 }
 
 /// This node as a voter of its quorum.
-pub(crate) fn voter(config: &NodeConfig, directory_id: Uuid) -> Voter {
-    let endpoint = |endpoint: config::Endpoint| VoterEndpoint {
-        name: endpoint.name.into(),
-        host: endpoint.host.into(),
+pub(crate) fn voter(config: &NodeConfig, endpoints: &[Endpoint], directory_id: Uuid) -> Voter {
+    let endpoint = |endpoint: &Endpoint| VoterEndpoint {
+        name: endpoint.name.as_str().into(),
+        host: endpoint.host.as_str().into(),
         port: endpoint.port,
     };
     Voter {
         id: config.node_id.0,
         directory_id,
-        endpoints: controller_endpoints(config).map(endpoint).collect(),
+        endpoints: endpoints.iter().map(endpoint).collect(),
     }
 }
 
-fn controller_endpoints(config: &NodeConfig) -> impl Iterator<Item = config::Endpoint> {
-    let bound = config
-        .listeners
-        .iter()
-        .filter(|listener| listener.used_by == ListenerUse::Controller);
-    bound.map(|listener| {
-        let endpoint = listener.endpoint.clone();
-        // An address to call, where the listener takes any.
-        let host = if endpoint.host.is_empty() {
-            "localhost".to_owned()
-        } else {
-            endpoint.host
-        };
-        config::Endpoint { host, ..endpoint }
-    })
-}
-
-fn with_protocol(config: &NodeConfig, endpoint: &config::Endpoint) -> Endpoint {
+fn protocol(config: &NodeConfig, endpoint: &Endpoint) -> i16 {
     let listener = config
         .listeners
         .iter()
         .find(|listener| listener.endpoint.name == endpoint.name);
-    Endpoint {
-        name: Arc::from(&*endpoint.name),
-        host: Arc::from(&*endpoint.host),
-        port: endpoint.port,
-        security_protocol: listener.map_or(0, |listener| listener.protocol.id()),
-    }
+    listener.map_or(0, |listener| listener.protocol.id())
 }

@@ -1,15 +1,155 @@
-//! Counters of what happened in this process.
+//! What a node counts of its work, and the page that monitoring reads: `/metrics` of `http.listener`.
+//!
+//! To count costs an addition; all else happens when somebody asks. Names are those that dashboards for Apache Kafka know:
+//! what its JMX exporter makes of its metrics, and those of kafka_exporter for offsets and groups.
 
-use std::sync::atomic::AtomicU64;
+mod cluster;
+mod groups;
+mod otlp;
+mod page;
+mod partitions;
+mod process;
+mod recent;
+mod requests;
+mod scrubbing;
+mod traffic;
 
-/// Counts since the process started.
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use crate::dispatch::Node;
+pub(crate) use otlp::push;
+pub(crate) use page::CONTENT_TYPE;
+use page::{Kind, Page};
+use recent::Recent;
+pub(crate) use requests::Requests;
+pub use scrubbing::Scrubbing;
+pub(crate) use traffic::{Traffic, TrafficThen};
+
+/// How often rates and shares are looked at, for what they were lately.
+pub(crate) const LOOK_EVERY: Duration = Duration::from_secs(15);
+
+/// What a node has counted since it started.
 #[derive(Debug, Default)]
-pub struct Counters {
+pub struct Metrics {
     /// Requests with bytes behind their body: read, answered, counted (bad input 13).
     pub trailing_bytes: AtomicU64,
+    /// What the scrubbers have done.
+    pub scrubbing: Scrubbing,
+    /// Answered requests.
+    pub(crate) requests: Requests,
+    /// For how long request handlers were at work, in microseconds.
+    pub(crate) handlers_busy_us: AtomicU64,
+    /// Open connections by listener.
+    pub(crate) connections: Mutex<std::collections::BTreeMap<String, u64>>,
+    /// In-sync sets that were proposed with fewer members, and with more.
+    pub(crate) in_sync_shrinks: AtomicU64,
+    pub(crate) in_sync_expands: AtomicU64,
+    /// Partitions that got a leader who may lack records.
+    pub(crate) unclean_elections: AtomicU64,
+    /// For how long clients were told to wait for their quotas, in milliseconds.
+    pub(crate) throttled_ms: AtomicU64,
+    recent: Mutex<Recent>,
 }
 
-/// The counters of this process.
-pub static COUNTERS: Counters = Counters {
-    trailing_bytes: AtomicU64::new(0),
-};
+impl Metrics {
+    /// Adds to a counter.
+    pub(crate) fn add(counter: &AtomicU64, count: u64) {
+        counter.fetch_add(count, Ordering::Relaxed);
+    }
+
+    /// A connection of a listener was opened; it is counted until what this yields is dropped.
+    pub(crate) fn connected(self: &Arc<Metrics>, listener: &str) -> Connected {
+        *self.connections.lock().entry(listener.to_owned()).or_default() += 1;
+        Connected {
+            metrics: Arc::clone(self),
+            listener: listener.to_owned(),
+        }
+    }
+
+    /// Takes note of how things are now, so that the next page can say how they went lately.
+    pub(crate) fn look(&self) {
+        self.recent.lock().look(self);
+    }
+}
+
+/// A connection that is counted.
+#[derive(Debug)]
+pub(crate) struct Connected {
+    metrics: Arc<Metrics>,
+    listener: String,
+}
+
+impl Drop for Connected {
+    fn drop(&mut self) {
+        if let Some(count) = self.metrics.connections.lock().get_mut(&self.listener) {
+            *count -= 1;
+        }
+    }
+}
+
+fn write_connections(page: &mut Page, metrics: &Metrics) {
+    let mut open = page.family(
+        "kafka_server_socket_server_metrics_connection_count",
+        Kind::Gauge,
+        "Open connections.",
+    );
+    for (listener, count) in metrics.connections.lock().iter() {
+        open.add(&[("listener", listener)], count);
+    }
+    page.one(
+        "gracchus_quota_throttle_time_ms_total",
+        Kind::Counter,
+        "Milliseconds that clients were made to wait for their quotas of bytes and time.",
+        metrics.throttled_ms.load(Ordering::Relaxed),
+    );
+}
+
+fn write_telemetry(page: &mut Page, node: &Node) {
+    let Some(outbox) = &node.telemetry.outbox else {
+        return;
+    };
+    page.one(
+        "gracchus_client_metrics_instances",
+        Kind::Gauge,
+        "Clients that have lately asked for their subscription or pushed.",
+        node.telemetry.instance_count(),
+    );
+    let mut pushes = page.family(
+        "gracchus_client_metrics_pushes_total",
+        Kind::Counter,
+        "Pushes of clients that were forwarded to the collector, or dropped.",
+    );
+    for (outcome, count) in [("forwarded", &outbox.forwarded), ("dropped", &outbox.dropped)] {
+        pushes.add(&[("outcome", outcome)], count.load(Ordering::Relaxed));
+    }
+}
+
+/// The page, in the text format of Prometheus.
+pub(crate) async fn page(node: &Arc<Node>) -> String {
+    fill(node, Page::default()).await
+}
+
+async fn fill(node: &Arc<Node>, mut page: Page) -> String {
+    process::write(&mut page);
+    requests::write(&mut page, &node.metrics);
+    recent::write(&mut page, node);
+    cluster::write(&mut page, node).await;
+    write_connections(&mut page, &node.metrics);
+    write_telemetry(&mut page, node);
+    if node.broker.get().is_some() {
+        page.one(
+            "kafka_log_logcleanermanager_uncleanable_partitions_count",
+            Kind::Gauge,
+            "Partitions whose compaction has failed and is not tried again: the log says why.",
+            node.replicas().uncleanable(),
+        );
+        scrubbing::write(&mut page, &node.metrics.scrubbing);
+        let led = partitions::write(&mut page, node);
+        groups::write(&mut page, node, led).await;
+    }
+    page.finish()
+}

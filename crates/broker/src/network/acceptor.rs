@@ -4,20 +4,22 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use rustix::io::Errno;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
-use tokio::sync::watch;
+use tokio::sync::oneshot;
 use transport::TcpOptions;
 
 use super::connection::Accepted;
-use super::limits::{ConnectionLimits, Refused};
+use super::limits::{ListenerLimits, Refused};
 use super::log_limit::LogLimit;
-use super::processor::{Phase, ProcessorHandle, hand_over};
+use super::processors::Processors;
+use super::server::{Bound, bind_one};
+use crate::config::{Listener, NetworkConfig};
 use crate::dispatch::{ANONYMOUS, ApiTable, ConnectionInfo, ListenerInfo};
 
 /// The pause when the process or the system has no room for another connection (rule 111).
@@ -25,74 +27,113 @@ const BACK_OFF: Duration = Duration::from_millis(100);
 
 static NEXT_CONNECTION_ID: AtomicU64 = AtomicU64::new(1);
 
+/// The pause until a listener that could not be opened is tried again.
+const BIND_AGAIN: Duration = Duration::from_secs(1);
+
+/// Where an acceptor has its socket from.
+pub(super) enum Socket {
+    /// The start of the node has opened it.
+    Bound(Bound),
+    /// It opens it itself: a name may take long to look up, and a port may be in use for a while.
+    ToBind(Box<NetworkConfig>),
+}
+
 /// A listener's acceptor.
 pub(super) struct Acceptor {
-    pub(super) listener: Arc<ListenerInfo>,
+    pub(super) listener: Listener,
     pub(super) apis: Arc<ApiTable>,
     pub(super) options: TcpOptions,
-    pub(super) limits: Arc<ConnectionLimits>,
-    pub(super) processors: Vec<ProcessorHandle>,
+    pub(super) limits: Arc<ListenerLimits>,
+    /// The processors of this listener alone, if it has any.
+    pub(super) own: Arc<Processors>,
+    pub(super) shared: Arc<Processors>,
     pub(super) refusals: LogLimit,
 }
 
 impl Acceptor {
-    /// Starts its thread, which ends with the phase `Serving`.
-    pub(super) fn start(
-        self,
-        socket: std::net::TcpListener,
-        phase: watch::Receiver<Phase>,
-    ) -> io::Result<JoinHandle<()>> {
+    /// Starts its thread, which ends when the sender of `closed` is dropped.
+    pub(super) fn start(self, socket: Socket, closed: oneshot::Receiver<()>) -> io::Result<JoinHandle<()>> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let guard = runtime.enter();
-        let socket = TcpListener::from_std(socket)?;
-        drop(guard);
-        std::thread::Builder::new()
-            .name(format!("acceptor-{}", self.listener.name))
-            .spawn(move || runtime.block_on(self.run(socket, phase)))
-    }
-
-    async fn run(self, socket: TcpListener, mut phase: watch::Receiver<Phase>) {
-        let ended = async move {
-            // An error means that the reactor is gone.
-            let _ = phase.wait_for(|phase| *phase > Phase::Serving).await;
-        };
-        tokio::select! {
-            () = ended => {}
-            () = self.accept_for_ever(&socket) => {}
+        let thread = std::thread::Builder::new().name(format!("acceptor-{}", self.listener.endpoint.name));
+        match socket {
+            Socket::Bound(bound) => {
+                let guard = runtime.enter();
+                let socket = std::future::ready((TcpListener::from_std(bound.socket)?, bound.info));
+                drop(guard);
+                thread.spawn(move || runtime.block_on(self.run(socket, closed)))
+            }
+            Socket::ToBind(config) => {
+                thread.spawn(move || runtime.block_on(self.run(self.bind(&config), closed)))
+            }
         }
     }
 
-    async fn accept_for_ever(&self, socket: &TcpListener) {
+    async fn run(
+        &self,
+        socket: impl Future<Output = (TcpListener, Arc<ListenerInfo>)>,
+        closed: oneshot::Receiver<()>,
+    ) {
+        let serving = async {
+            let (socket, listener) = socket.await;
+            self.accept_for_ever(&socket, &listener).await;
+        };
+        tokio::select! {
+            _ = closed => {}
+            () = serving => {}
+        }
+        // Only starting a thread can fail.
+        let _ = self.own.resize(0);
+    }
+
+    async fn bind(&self, config: &NetworkConfig) -> (TcpListener, Arc<ListenerInfo>) {
+        loop {
+            let bound = bind_one(&self.listener, config).map_err(io::Error::other);
+            match bound.and_then(|bound| Ok((TcpListener::from_std(bound.socket)?, bound.info))) {
+                Ok((socket, listener)) => {
+                    tracing::info!("listener {listener} is open; it is not advertised");
+                    return (socket, listener);
+                }
+                Err(error) if self.refusals.permit().is_some() => {
+                    tracing::error!("{error}; it is tried again")
+                }
+                Err(_) => {}
+            }
+            tokio::time::sleep(BIND_AGAIN).await;
+        }
+    }
+
+    async fn accept_for_ever(&self, socket: &TcpListener, listener: &Arc<ListenerInfo>) {
         loop {
             self.limits.wait_for_room().await;
             match socket.accept().await {
-                Ok((socket, peer)) => self.accepted(socket, peer).await,
+                Ok((socket, peer)) => self.accepted(socket, peer, listener).await,
                 Err(error) if is_shortage(&error) => {
                     self.limits.none_left();
                     if let Some(left_out) = self.refusals.permit() {
                         tracing::warn!(
-                            listener = %self.listener, left_out, %error,
+                            %listener, left_out, %error,
                             "no connection can be accepted; raise the limit of open files (ulimit -n)"
                         );
                     }
                     tokio::time::sleep(BACK_OFF).await;
                 }
                 // The client is gone already, or a firewall said no: the next one may be well.
-                Err(error) => tracing::debug!(listener = %self.listener, %error, "accept failed"),
+                Err(error) => tracing::debug!(%listener, %error, "accept failed"),
             }
         }
     }
 
-    async fn accepted(&self, socket: tokio::net::TcpStream, peer: SocketAddr) {
+    async fn accepted(&self, socket: tokio::net::TcpStream, peer: SocketAddr, listener: &Arc<ListenerInfo>) {
         let wait = self.limits.throttle();
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
         }
+        // Meanwhile another listener may have taken the place, or the limit may have been lowered.
+        self.limits.wait_for_room().await;
         let permit = match self.limits.take(peer.ip()) {
             Ok(permit) => permit,
             Err(Refused::AddressFull(max)) => {
                 if let Some(left_out) = self.refusals.permit() {
-                    let listener = &self.listener;
                     tracing::warn!(%peer, %listener, left_out, "connection refused: {max} are open from this address");
                 }
                 return;
@@ -108,9 +149,10 @@ impl Acceptor {
         let info = Arc::new(ConnectionInfo {
             id: NEXT_CONNECTION_ID.fetch_add(1, Ordering::Relaxed),
             peer: SocketAddr::new(peer.ip().to_canonical(), peer.port()),
-            listener: self.listener.clone(),
+            listener: listener.clone(),
             principal: ANONYMOUS.into(),
             software: OnceLock::new(),
+            muted_until_ms: AtomicI64::default(),
         });
         let accepted = Accepted {
             socket,
@@ -118,7 +160,7 @@ impl Acceptor {
             apis: self.apis.clone(),
             permit,
         };
-        hand_over(&self.processors, accepted).await;
+        self.own.take(accepted, &self.shared).await;
     }
 }
 

@@ -244,7 +244,7 @@ mod tests {
             return;
         };
         let queue = RequestQueue::new(1);
-        let handlers = RequestHandlers::start(queue.clone(), 1).unwrap();
+        let handlers = RequestHandlers::start(queue.clone(), 1, &Arc::default()).unwrap();
         let mut cold = ColdReads::default();
         let first = cold.poll_resident(&range, &queue, &mut Context::from_waker(std::task::Waker::noop()));
         assert_eq!(first, Poll::Pending);

@@ -15,6 +15,7 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 use transport::{ConnectionError, FramedConnection};
 use wire::Segment;
+use wire::api::ApiKey;
 
 use super::cold_read::{ColdReads, read_small};
 use super::deadlines::{Activity, Deadlines};
@@ -22,8 +23,9 @@ use super::limits::{ByteShare, ConnectionPermit};
 use super::processor::Shared;
 use super::request_queue::{PermitWait, RequestQueue};
 use crate::dispatch::{
-    ApiTable, CloseReason, ConnectionInfo, Order, Outcome, Pending, Place, Request, parse,
+    ApiTable, CloseReason, ConnectionInfo, Keeps, Order, Outcome, Pending, Place, Request, parse,
 };
+use crate::metrics::Connected;
 
 /// Requests of one connection that may wait for their answers.
 const AWAITED_MAX: usize = 1024;
@@ -69,8 +71,27 @@ struct Awaited {
     /// What it holds at present.
     bytes: usize,
     order: Order,
+    timed: Option<Timed>,
     /// A request handler works on it: its appends may be yet to come, so nothing behind it starts.
     with_handler: bool,
+}
+
+impl Awaited {
+    /// Whether a request that started now could take effect before this one.
+    fn has_yet_to_act(&self) -> bool {
+        match &self.outcome {
+            Outcome::Blocking(_) => true,
+            Outcome::Pending(pending) => self.with_handler || pending.keeps() == Keeps::Turn,
+            Outcome::Answer(_) | Outcome::Nothing | Outcome::Close(_) => false,
+        }
+    }
+}
+
+/// Which request, and since when it is here.
+#[derive(Clone, Copy)]
+struct Timed {
+    api: ApiKey,
+    since: Instant,
 }
 
 /// Whether something was done that may let something else be done.
@@ -102,11 +123,13 @@ pub(super) struct Connection {
     cold_reads: ColdReads,
     deadlines: Deadlines,
     permit: ConnectionPermit,
+    _connected: Connected,
 }
 
 impl Connection {
     pub(super) fn new(accepted: Accepted, shared: Rc<Shared>) -> std::io::Result<Connection> {
         let socket = tokio::net::TcpStream::from_std(accepted.socket)?;
+        let connected = shared.node.metrics.connected(&accepted.info.listener.name);
         Ok(Connection {
             framed: FramedConnection::new(socket, shared.settings.frame_max),
             info: accepted.info,
@@ -121,6 +144,7 @@ impl Connection {
             deadlines: Deadlines::new(shared.settings.timeouts, Instant::now()),
             shared,
             permit: accepted.permit,
+            _connected: connected,
         })
     }
 
@@ -165,8 +189,11 @@ impl Connection {
     fn activity(&self) -> Activity {
         let received = self.framed.received();
         let has_begun = received.partial() > 0;
+        let muted = self.info.muted();
         Activity {
-            is_busy: self.held_back.is_some()
+            muted,
+            is_busy: muted.is_some()
+                || self.held_back.is_some()
                 || !self.awaited.is_empty()
                 || !self.framed.sending().is_empty(),
             has_begun,
@@ -216,7 +243,7 @@ impl Connection {
                     match parse(&self.apis, frame) {
                         Ok(request) => (request, bytes),
                         Err(outcome) => {
-                            self.await_outcome(outcome, 0, Order::Alone);
+                            self.await_outcome(outcome, 0, Order::Alone, None);
                             continue;
                         }
                     }
@@ -227,8 +254,12 @@ impl Connection {
                 self.held_back = Some((request, bytes));
                 return Ok(Step::Blocked);
             }
+            let timed = Timed {
+                api: request.api(),
+                since: now,
+            };
             let outcome = self.start(request, now);
-            self.await_outcome(outcome, bytes, order);
+            self.await_outcome(outcome, bytes, order, Some(timed));
         }
     }
 
@@ -236,10 +267,8 @@ impl Connection {
         let last = self.awaited.back();
         self.closing.is_none()
             && !self.shared.draining()
-            && last.is_none_or(|last| {
-                let may_block = last.with_handler || matches!(last.outcome, Outcome::Blocking(_));
-                last.order == Order::Pipelined && !may_block
-            })
+            && self.info.muted().is_none()
+            && last.is_none_or(|last| last.order == Order::Pipelined && !last.has_yet_to_act())
             && self.awaited.len() < AWAITED_MAX
             && (self.awaited_bytes < AWAITED_BYTES_MAX || self.awaited.is_empty())
             && self.framed.sending().len() < OUT_BYTES_MAX
@@ -260,11 +289,11 @@ impl Connection {
         }
     }
 
-    fn await_outcome(&mut self, outcome: Outcome, bytes: usize, order: Order) {
+    fn await_outcome(&mut self, outcome: Outcome, bytes: usize, order: Order, timed: Option<Timed>) {
         if self.awaited.is_empty() {
             // The common case costs no place in the line.
             match outcome {
-                Outcome::Answer(frame) => return self.enqueue(frame),
+                Outcome::Answer(frame) => return self.enqueue(frame, timed),
                 Outcome::Nothing => return,
                 Outcome::Close(reason) => {
                     self.closing = Some(reason);
@@ -283,6 +312,7 @@ impl Connection {
             frame_bytes: bytes,
             bytes: holds,
             order,
+            timed,
             with_handler: false,
         });
     }
@@ -298,7 +328,10 @@ impl Connection {
         }
     }
 
-    fn enqueue(&mut self, mut frame: Vec<Segment>) {
+    fn enqueue(&mut self, mut frame: Vec<Segment>, timed: Option<Timed>) {
+        if let Some(Timed { api, since }) = timed {
+            self.shared.node.metrics.requests.answered(api, since.elapsed());
+        }
         read_small(&mut frame);
         self.framed.enqueue(frame);
     }
@@ -362,7 +395,7 @@ impl Connection {
             self.awaited_bytes -= first.bytes;
             step = Step::Progress;
             match first.outcome {
-                Outcome::Answer(frame) => self.enqueue(frame),
+                Outcome::Answer(frame) => self.enqueue(frame, first.timed),
                 Outcome::Close(reason) => {
                     self.closing = Some(reason);
                     self.awaited.clear();

@@ -55,6 +55,8 @@ fn positive(milliseconds: i64) -> Option<Duration> {
 /// What a connection is about, as far as time matters.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Activity {
+    /// For how long nothing is read from it, whatever comes.
+    pub(super) muted: Option<Duration>,
     /// A request was started, or its answer has not left: the client waits, and is not idle.
     pub(super) is_busy: bool,
     /// A part of a request is here.
@@ -172,6 +174,7 @@ impl Deadlines {
     fn next(&self, now: Instant, activity: Activity) -> Instant {
         let ends = self.ends(activity).into_iter().flatten().map(|(at, _)| at);
         let starved = self.starved.map(|_| now + STARVED_TICK);
+        let muted = activity.muted.map(|muted| now + muted);
         let release = activity.holds_buffer.then(|| now + RELEASE_AFTER);
         // Whether there is memory may be another question by then.
         let unread = self.unread.map(|_| now + UNREAD_MAX);
@@ -182,6 +185,7 @@ impl Deadlines {
             _ => now + limit,
         });
         ends.chain(starved)
+            .chain(muted)
             .chain(release)
             .chain(unread)
             .chain(look)
@@ -222,6 +226,7 @@ mod tests {
     }
 
     const IDLE: Activity = Activity {
+        muted: None,
         is_busy: false,
         has_begun: false,
         holds_buffer: false,

@@ -1,16 +1,17 @@
-//! What connections may take together: their number, all in all and for each address, how fast they come, and the bytes
-//! of their requests.
+//! What connections may take together: their number, all in all, for each listener and for each address, how fast they
+//! come, and the bytes of their requests.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::config::NetworkConfig;
+use crate::config::{Listener, NetworkConfig, NodeConfig};
 use crate::descriptors::Descriptors;
 
 /// The share of the memory that requests may take together when nothing else is configured.
@@ -102,12 +103,35 @@ fn memory_bytes() -> usize {
 /// How many connections there are, and may be.
 #[derive(Debug)]
 pub(crate) struct ConnectionLimits {
+    allowed: ArcSwap<Allowed>,
+    counts: Mutex<Counts>,
+    /// Told when there may be room again.
+    freed: Notify,
+    rate: CreationRate,
+}
+
+/// How many connections there may be.
+#[derive(Debug)]
+struct Allowed {
     max: usize,
     max_per_ip: usize,
     overrides: HashMap<IpAddr, usize>,
-    counts: Mutex<Counts>,
-    freed: Notify,
-    rate: CreationRate,
+}
+
+impl Allowed {
+    /// What is configured, and never more connections than the process has descriptors for. `look_up` yields the addresses
+    /// of a host that has a limit of its own.
+    fn new(config: &NetworkConfig, look_up: impl Fn(&str) -> Vec<IpAddr>) -> Allowed {
+        let overrides = config.max_connections_per_ip_overrides.iter();
+        let overrides = overrides.flat_map(|(host, limit)| look_up(host).into_iter().map(|ip| (ip, *limit)));
+        Allowed {
+            max: config
+                .max_connections
+                .min(Descriptors::of_process().for_connections()),
+            max_per_ip: config.max_connections_per_ip,
+            overrides: overrides.collect(),
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -126,22 +150,36 @@ pub(crate) enum Refused {
 }
 
 impl ConnectionLimits {
-    /// The configured limits, and never more connections than the process has descriptors for.
+    /// The configured limits.
     pub(crate) fn new(config: &NetworkConfig) -> ConnectionLimits {
-        let overrides = config
-            .max_connections_per_ip_overrides
-            .iter()
-            .flat_map(|(host, limit)| resolve(host).into_iter().map(|ip| (ip, *limit)))
-            .collect();
         ConnectionLimits {
-            max: config
-                .max_connections
-                .min(Descriptors::of_process().for_connections()),
-            max_per_ip: config.max_connections_per_ip,
-            overrides,
+            allowed: ArcSwap::from_pointee(Allowed::new(config, resolve)),
             counts: Mutex::default(),
             freed: Notify::new(),
             rate: CreationRate::new(config.max_connection_creation_rate, Instant::now()),
+        }
+    }
+
+    /// Other limits from now on. Connections beyond them stay until they end. Those of hosts that have names hold once the
+    /// names are looked up, which may take its time: nobody waits for that.
+    pub(super) fn reconfigure(self: &Arc<ConnectionLimits>, config: &NetworkConfig) {
+        let without_names = Arc::new(Allowed::new(config, |host| address(host).into_iter().collect()));
+        self.allowed.store(without_names.clone());
+        self.rate.set(config.max_connection_creation_rate);
+        self.freed.notify_waiters();
+        let mut hosts = config.max_connections_per_ip_overrides.iter();
+        if hosts.any(|(host, _)| address(host).is_none()) {
+            let (limits, config) = (self.clone(), config.clone());
+            let looked_up = std::thread::Builder::new()
+                .name("look-up".to_owned())
+                .spawn(move || {
+                    let all = Arc::new(Allowed::new(&config, resolve));
+                    // Unless there are other limits by now.
+                    limits.allowed.compare_and_swap(&without_names, all);
+                });
+            if let Err(error) = looked_up {
+                tracing::error!("limits of hosts that have names are without effect: {error}");
+            }
         }
     }
 
@@ -151,10 +189,15 @@ impl ConnectionLimits {
     }
 
     /// Waits until there is room for one more connection.
-    pub(crate) async fn wait_for_room(&self) {
+    async fn wait_for_room(&self) {
+        self.wait_until(|all| all < self.allowed.load().max).await;
+    }
+
+    /// Waits until something holds that may come to hold when a connection ends; it is given their number.
+    async fn wait_until(&self, holds: impl Fn(usize) -> bool) {
         loop {
             let freed = self.freed.notified();
-            if self.counts.lock().all < self.max {
+            if holds(self.counts.lock().all) {
                 return;
             }
             freed.await;
@@ -168,15 +211,15 @@ impl ConnectionLimits {
 
     /// Whether one more of every eight would find no place, or the last that came found none.
     fn is_crowded(&self) -> bool {
-        let counts = self.counts.lock();
-        counts.all >= self.max - self.max / 8
-            || counts.refused_until.is_some_and(|until| Instant::now() < until)
+        let (counts, max) = (self.counts.lock(), self.allowed.load().max);
+        counts.all >= max - max / 8 || counts.refused_until.is_some_and(|until| Instant::now() < until)
     }
 
     /// Counts a connection from `ip`, or says why it cannot stay.
     pub(crate) fn take(self: &Arc<ConnectionLimits>, ip: IpAddr) -> Result<ConnectionPermit, Refused> {
         let ip = ip.to_canonical();
-        let max = self.overrides.get(&ip).copied().unwrap_or(self.max_per_ip);
+        let allowed = self.allowed.load();
+        let max = allowed.overrides.get(&ip).copied().unwrap_or(allowed.max_per_ip);
         let mut counts = self.counts.lock();
         // Nothing is kept of who is refused: anybody can come from many addresses.
         if counts.by_ip.get(&ip).copied().unwrap_or(0) >= max {
@@ -187,31 +230,116 @@ impl ConnectionLimits {
         Ok(ConnectionPermit {
             limits: self.clone(),
             ip,
+            of_listener: None,
         })
+    }
+}
+
+/// The limits that one listener goes by: its own, and those of all.
+#[derive(Debug)]
+pub(super) struct ListenerLimits {
+    of_all: Arc<ConnectionLimits>,
+    /// Brokers reach each other by it, and clients have another: they must not keep replication out.
+    is_protected: bool,
+    open: AtomicUsize,
+    max: AtomicUsize,
+    rate: CreationRate,
+}
+
+impl ListenerLimits {
+    pub(super) fn new(
+        of_all: Arc<ConnectionLimits>,
+        now: &NodeConfig,
+        listener: &Listener,
+    ) -> ListenerLimits {
+        let limits = ListenerLimits {
+            of_all,
+            is_protected: now.advertised.len() > 1 && listener.endpoint.name == now.inter_broker_listener,
+            open: AtomicUsize::new(0),
+            max: AtomicUsize::new(usize::MAX),
+            rate: CreationRate::new(u32::MAX, Instant::now()),
+        };
+        limits.reconfigure(now, listener);
+        limits
+    }
+
+    /// Other limits from now on. Connections beyond them stay until they end.
+    pub(super) fn reconfigure(&self, now: &NodeConfig, listener: &Listener) {
+        let own = now.of_listener(&listener.endpoint.name);
+        self.max
+            .store(own.max_connections.unwrap_or(usize::MAX), Ordering::SeqCst);
+        self.rate
+            .set(own.max_connection_creation_rate.unwrap_or(u32::MAX));
+        self.of_all.freed.notify_waiters();
+    }
+
+    /// Waits until there is room for one more connection.
+    pub(super) async fn wait_for_room(&self) {
+        let has_room = |_| self.open.load(Ordering::SeqCst) < self.max.load(Ordering::SeqCst);
+        self.of_all.wait_until(has_room).await;
+        if self.is_protected {
+            let descriptors = Descriptors::of_process().for_connections();
+            self.of_all.wait_until(|all| all < descriptors).await;
+        } else {
+            self.of_all.wait_for_room().await;
+        }
+    }
+
+    /// See [`ConnectionLimits::throttle`].
+    pub(super) fn throttle(&self) -> Duration {
+        let own = self.rate.throttle(Instant::now());
+        match self.is_protected {
+            true => own,
+            false => own.max(self.of_all.throttle()),
+        }
+    }
+
+    /// See [`ConnectionLimits::none_left`].
+    pub(super) fn none_left(&self) {
+        self.of_all.none_left();
+    }
+
+    /// See [`ConnectionLimits::take`].
+    pub(super) fn take(self: &Arc<ListenerLimits>, ip: IpAddr) -> Result<ConnectionPermit, Refused> {
+        let mut permit = self.of_all.take(ip)?;
+        self.open.fetch_add(1, Ordering::SeqCst);
+        permit.of_listener = Some(self.clone());
+        Ok(permit)
     }
 }
 
 /// How fast connections come, and may come.
 #[derive(Debug)]
 struct CreationRate {
-    spacing: Duration,
+    /// What connections have between them, on the average, in nanoseconds.
+    spacing: AtomicU64,
     /// When the connections so far would all have come if each had kept its distance.
     paid: Mutex<Instant>,
 }
 
 impl CreationRate {
     fn new(per_second: u32, now: Instant) -> CreationRate {
-        let spacing = Duration::from_secs(1).checked_div(per_second);
-        CreationRate {
-            spacing: spacing.unwrap_or(RATE_WAIT_MAX),
+        let rate = CreationRate {
+            spacing: AtomicU64::new(0),
             paid: Mutex::new(now),
-        }
+        };
+        rate.set(per_second);
+        rate
+    }
+
+    fn set(&self, per_second: u32) {
+        let spacing = Duration::from_secs(1)
+            .checked_div(per_second)
+            .unwrap_or(RATE_WAIT_MAX);
+        let nanoseconds = u64::try_from(spacing.as_nanos()).unwrap_or(u64::MAX);
+        self.spacing.store(nanoseconds, Ordering::Relaxed);
     }
 
     fn throttle(&self, now: Instant) -> Duration {
         let mut paid = self.paid.lock();
         let latest = now + RATE_WINDOW + RATE_WAIT_MAX;
-        *paid = ((*paid).max(now) + self.spacing).min(latest);
+        let spacing = Duration::from_nanos(self.spacing.load(Ordering::Relaxed));
+        *paid = ((*paid).max(now) + spacing).min(latest);
         paid.duration_since(now).saturating_sub(RATE_WINDOW)
     }
 }
@@ -221,12 +349,14 @@ impl CreationRate {
 pub(crate) struct ConnectionPermit {
     limits: Arc<ConnectionLimits>,
     ip: IpAddr,
+    of_listener: Option<Arc<ListenerLimits>>,
 }
 
 impl ConnectionPermit {
     /// Whether places for connections are short.
     pub(crate) fn is_crowded(&self) -> bool {
-        self.limits.is_crowded()
+        let is_full = |it: &ListenerLimits| it.open.load(Ordering::SeqCst) >= it.max.load(Ordering::SeqCst);
+        self.limits.is_crowded() || self.of_listener.as_deref().is_some_and(is_full)
     }
 }
 
@@ -241,8 +371,15 @@ impl Drop for ConnectionPermit {
             }
         }
         drop(counts);
+        if let Some(listener) = &self.of_listener {
+            listener.open.fetch_sub(1, Ordering::SeqCst);
+        }
         self.limits.freed.notify_waiters();
     }
+}
+
+fn address(host: &str) -> Option<IpAddr> {
+    host.parse().ok().map(|ip: IpAddr| ip.to_canonical())
 }
 
 fn resolve(host: &str) -> Vec<IpAddr> {
@@ -256,10 +393,13 @@ mod tests {
     use super::*;
 
     fn limits(max: usize, max_per_ip: usize) -> Arc<ConnectionLimits> {
-        Arc::new(ConnectionLimits {
+        let allowed = Allowed {
             max,
             max_per_ip,
             overrides: HashMap::from([("127.0.0.9".parse().unwrap(), 3)]),
+        };
+        Arc::new(ConnectionLimits {
+            allowed: ArcSwap::from_pointee(allowed),
             counts: Mutex::default(),
             freed: Notify::new(),
             rate: CreationRate::new(1, Instant::now()),
@@ -319,6 +459,37 @@ mod tests {
         assert!(!waiting.is_finished());
         drop(permit);
         waiting.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn other_limits_hold_for_whoever_waits_and_whoever_comes() {
+        let limits = limits(1, 1);
+        let ip: IpAddr = "127.0.0.1".parse().unwrap();
+        let _permit = limits.take(ip).unwrap();
+        let waiting = tokio::spawn({
+            let limits = limits.clone();
+            async move { limits.wait_for_room().await }
+        });
+        tokio::task::yield_now().await;
+        let more = [("max.connections", "2"), ("max.connections.per.ip", "2")];
+        let config = crate::config::NodeConfig::from_properties(testkit::settings(&more)).unwrap();
+        limits.reconfigure(&config.network);
+        waiting.await.unwrap();
+        let _second = limits.take(ip).unwrap();
+        assert_eq!(limits.take(ip).unwrap_err(), Refused::AddressFull(2));
+    }
+
+    #[test]
+    fn a_listener_has_a_rate_of_its_own() {
+        let more = [("listener.name.plaintext.max.connection.creation.rate", "0")];
+        let config = NodeConfig::from_properties(testkit::settings(&more)).unwrap();
+        let of_all = Arc::new(ConnectionLimits::new(&config.network));
+        let waits = |at: usize| {
+            !ListenerLimits::new(of_all.clone(), &config, &config.listeners[at])
+                .throttle()
+                .is_zero()
+        };
+        assert_eq!((waits(0), waits(1)), (true, false));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! Knows frames and outcomes, never what a request means.
 
 mod acceptor;
+mod acceptors;
 mod cold_read;
 mod connection;
 mod deadlines;
@@ -11,13 +12,14 @@ mod limits;
 mod log_limit;
 mod port_holder;
 mod processor;
+mod processors;
 mod request_queue;
 mod server;
 
 pub(crate) use log_limit::LogLimit;
 pub use port_holder::PortHolder;
 pub use server::BindError;
-pub(crate) use server::{Bound, NetworkServer, bind};
+pub(crate) use server::{Bound, NetworkServer, Serves, bind, bind_http};
 
 #[cfg(test)]
 mod tests;

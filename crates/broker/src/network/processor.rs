@@ -210,7 +210,7 @@ async fn run(
         slow_until: Cell::new(None),
         wakers: RefCell::default(),
     });
-    let mut connections = JoinSet::new();
+    let (mut connections, mut is_given_more) = (JoinSet::new(), true);
     let mut give_back = tokio::time::interval(GIVE_BACK_EVERY);
     loop {
         let phase_now = *phase.borrow_and_update();
@@ -221,14 +221,20 @@ async fn run(
             break;
         }
         tokio::select! {
-            // The sender side lives as long as acceptors do.
-            Some((accepted, counted)) = accepted.recv() => {
-                let (shared, end_log) = (shared.clone(), end_log.clone());
-                connections.spawn_local(async move {
-                    let _counted = counted;
-                    serve(accepted, shared, end_log).await;
-                });
-            }
+            given = accepted.recv(), if is_given_more => match given {
+                Some((accepted, counted)) => {
+                    let (shared, end_log) = (shared.clone(), end_log.clone());
+                    connections.spawn_local(async move {
+                        let _counted = counted;
+                        serve(accepted, shared, end_log).await;
+                    });
+                }
+                // There is one processor too many: what was started is answered, and its clients connect anew.
+                None => {
+                    is_given_more = false;
+                    shared.drain();
+                }
+            },
             Some(_) = connections.join_next(), if !connections.is_empty() => {}
             _ = give_back.tick() => give_back_memory(),
             changed = phase.changed() => {
@@ -252,6 +258,15 @@ fn give_back_memory() {
 
 async fn serve(accepted: Accepted, shared: Rc<Shared>, end_log: Arc<EndLog>) {
     let info = accepted.info.clone();
+    let node = &shared.node;
+    let wait = node
+        .quotas
+        .connected(&node.metadata.image().quotas, info.peer.ip());
+    match wait {
+        Some(Duration::ZERO) => {}
+        Some(wait) => tokio::time::sleep(wait).await,
+        None => return tokio::time::sleep(crate::quotas::CONNECTION_WAIT_MAX).await,
+    }
     match Connection::new(accepted, shared) {
         Ok(connection) => {
             let end = connection.run().await;
@@ -264,6 +279,7 @@ async fn serve(accepted: Accepted, shared: Rc<Shared>, end_log: Arc<EndLog>) {
 #[cfg(test)]
 mod tests {
     use std::sync::OnceLock;
+    use std::sync::atomic::AtomicI64;
 
     use super::*;
     use crate::config::{ListenerUse, NodeConfig};
@@ -284,6 +300,7 @@ mod tests {
             }),
             principal: ANONYMOUS.into(),
             software: OnceLock::new(),
+            muted_until_ms: AtomicI64::default(),
         };
         Accepted {
             socket: std::net::TcpStream::connect(address).unwrap(),

@@ -15,6 +15,8 @@ use std::time::Instant;
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::metrics::Metrics;
+
 type Job = Box<dyn FnOnce() + Send>;
 
 /// The queue; cheap to clone.
@@ -34,6 +36,8 @@ struct State {
     jobs: VecDeque<(Job, QueuePermit)>,
     /// Once no job is taken any more: until when those queued are begun.
     closed: Option<Instant>,
+    /// So many threads are to end, as soon as they have done what they do.
+    surplus: usize,
 }
 
 /// The right to queue one job.
@@ -77,13 +81,16 @@ impl RequestQueue {
         self.shared.work.notify_all();
     }
 
-    fn run_jobs(&self) {
+    fn run_jobs(&self, metrics: &Metrics) {
         while let Some(job) = self.next_job() {
+            let begun = Instant::now();
             // The panic's message and place are printed by the panic hook; what the job owned is dropped, which closes
             // the connection that waits for it, and no other.
             if catch_unwind(AssertUnwindSafe(job)).is_err() {
                 tracing::error!("a request handler panicked; the connection of its request is closed");
             }
+            let busy_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
+            Metrics::add(&metrics.handlers_busy_us, busy_us);
         }
     }
 
@@ -95,6 +102,10 @@ impl RequestQueue {
                 // What they own may take its time to go.
                 drop(state);
                 drop(left);
+                return None;
+            }
+            if state.surplus > 0 {
+                state.surplus -= 1;
                 return None;
             }
             if let Some((job, permit)) = state.jobs.pop_front() {
@@ -144,28 +155,67 @@ impl PermitWait {
 /// The threads behind a queue.
 pub(crate) struct RequestHandlers {
     queue: RequestQueue,
-    threads: Vec<JoinHandle<()>>,
+    metrics: Arc<Metrics>,
+    threads: Mutex<Threads>,
+}
+
+#[derive(Default)]
+struct Threads {
+    /// Those that were started, some of which may have ended.
+    started: Vec<JoinHandle<()>>,
+    /// How many there are to be.
+    wanted: usize,
+    next_number: usize,
 }
 
 impl RequestHandlers {
     /// Starts `threads` threads.
-    pub(crate) fn start(queue: RequestQueue, threads: usize) -> io::Result<RequestHandlers> {
-        let threads = (0..threads)
-            .map(|number| {
-                let queue = queue.clone();
-                std::thread::Builder::new()
-                    .name(format!("request-handler-{number}"))
-                    .spawn(move || queue.run_jobs())
-            })
-            .collect::<io::Result<Vec<_>>>()?;
-        Ok(RequestHandlers { queue, threads })
+    pub(crate) fn start(
+        queue: RequestQueue,
+        threads: usize,
+        metrics: &Arc<Metrics>,
+    ) -> io::Result<RequestHandlers> {
+        let handlers = RequestHandlers {
+            queue,
+            metrics: metrics.clone(),
+            threads: Mutex::default(),
+        };
+        handlers.resize(threads)?;
+        Ok(handlers)
+    }
+
+    /// Has so many threads from now on. Those that are too many end with what they do.
+    pub(super) fn resize(&self, count: usize) -> io::Result<()> {
+        let mut threads = self.threads.lock();
+        threads.started.retain(|thread| !thread.is_finished());
+        while threads.wanted < count {
+            // One that was to end, and has not yet, stays instead.
+            let mut state = self.queue.shared.state.lock();
+            let stays = state.surplus > 0;
+            state.surplus = state.surplus.saturating_sub(1);
+            drop(state);
+            if !stays {
+                let (queue, metrics) = (self.queue.clone(), self.metrics.clone());
+                let thread = std::thread::Builder::new()
+                    .name(format!("request-handler-{}", threads.next_number))
+                    .spawn(move || queue.run_jobs(&metrics))?;
+                threads.started.push(thread);
+                threads.next_number += 1;
+            }
+            threads.wanted += 1;
+        }
+        self.queue.shared.state.lock().surplus += threads.wanted - count;
+        threads.wanted = count;
+        self.queue.shared.work.notify_all();
+        Ok(())
     }
 
     /// Runs what is queued and ends the threads. What was not begun by `deadline` is dropped: whoever stops has waited for
     /// answers until then, and nobody is left to have them.
-    pub(crate) fn stop(self, deadline: Instant) {
+    pub(crate) fn stop(&self, deadline: Instant) {
         self.queue.close(deadline);
-        for thread in self.threads {
+        let threads = std::mem::take(&mut self.threads.lock().started);
+        for thread in threads {
             // A thread ends only here, and panics of jobs are caught.
             let _ = thread.join();
         }
@@ -193,7 +243,7 @@ mod tests {
         queue.submit(first, || {});
         queue.submit(second, || {});
         assert!(queue.try_permit().is_none());
-        let handlers = RequestHandlers::start(queue.clone(), 1).unwrap();
+        let handlers = RequestHandlers::start(queue.clone(), 1, &Arc::default()).unwrap();
         handlers.stop(in_good_time());
         assert_eq!(queue.shared.room.available_permits(), 2);
         assert!(queue.try_permit().is_none(), "a closed queue takes nothing");
@@ -210,8 +260,38 @@ mod tests {
                 done.fetch_add(1, Ordering::Relaxed);
             });
         }
-        RequestHandlers::start(queue, 3).unwrap().stop(in_good_time());
+        RequestHandlers::start(queue, 3, &Arc::default())
+            .unwrap()
+            .stop(in_good_time());
         assert_eq!(done.load(Ordering::Relaxed), 45);
+    }
+
+    #[test]
+    fn threads_come_and_go_while_jobs_are_done() {
+        let queue = RequestQueue::new(100);
+        let handlers = RequestHandlers::start(queue.clone(), 3, &Arc::default()).unwrap();
+        let alive = || {
+            let threads = handlers.threads.lock();
+            threads
+                .started
+                .iter()
+                .filter(|thread| !thread.is_finished())
+                .count()
+        };
+        for wanted in [5, 1, 2] {
+            handlers.resize(wanted).unwrap();
+            while alive() != wanted {
+                std::thread::yield_now();
+            }
+            let (done, is_done) = mpsc::channel();
+            for _ in 0..20 {
+                let done = done.clone();
+                queue.submit(queue.try_permit().unwrap(), move || done.send(()).unwrap());
+            }
+            drop(done);
+            assert_eq!(is_done.iter().count(), 20);
+        }
+        handlers.stop(in_good_time());
     }
 
     #[test]
@@ -232,7 +312,7 @@ mod tests {
             queue.submit(queue.try_permit().unwrap(), move || done.send(number).unwrap());
         }
         drop(done);
-        let handlers = RequestHandlers::start(queue, 1).unwrap();
+        let handlers = RequestHandlers::start(queue, 1, &Arc::default()).unwrap();
         has_started.recv().unwrap();
         handlers.stop(Instant::now());
         assert_eq!(all_done.iter().collect::<Vec<_>>(), [0]);

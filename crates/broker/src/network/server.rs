@@ -3,21 +3,22 @@
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 use transport::TcpOptions;
 
-use super::acceptor::Acceptor;
+use super::acceptor::Socket;
+use super::acceptors::Acceptors;
 use super::deadlines::Timeouts;
 use super::limits::{ByteBudget, ConnectionLimits};
-use super::log_limit::LogLimit;
 use super::port_holder::PortHolder;
-use super::processor::{self, Parts, Phase, Settings};
+use super::processor::{Parts, Phase, Settings};
+use super::processors::Processors;
 use super::request_queue::{RequestHandlers, RequestQueue};
-use crate::config::{Listener, NetworkConfig};
-use crate::dispatch::{Api, ApiTable, ListenerInfo, Node};
+use crate::config::{Endpoint, Listener, ListenerUse, NetworkConfig, NodeConfig, SecurityProtocol};
+use crate::dispatch::{Api, ListenerInfo, Node};
+use crate::running::Reconfigured;
 
 /// The pause between two looks whether all connections have ended.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
@@ -62,7 +63,7 @@ pub enum BindError {
 pub(crate) struct Bound {
     /// What requests will see of it.
     pub(crate) info: Arc<ListenerInfo>,
-    socket: std::net::TcpListener,
+    pub(super) socket: std::net::TcpListener,
 }
 
 /// Opens the listeners, in order. Done before anything else starts, so that a port in use costs nothing.
@@ -73,7 +74,24 @@ pub(crate) fn bind(listeners: &[Listener], config: &NetworkConfig) -> Result<Vec
         .collect()
 }
 
-fn bind_one(listener: &Listener, config: &NetworkConfig) -> Result<Bound, BindError> {
+/// Opens the place where probes are answered, if there is to be one.
+pub(crate) fn bind_http(config: &NetworkConfig) -> Result<Option<std::net::TcpListener>, BindError> {
+    let Some(address) = &config.http_listener else {
+        return Ok(None);
+    };
+    let listener = Listener {
+        endpoint: Endpoint {
+            name: "HTTP".to_owned(),
+            host: address.host.clone(),
+            port: address.port,
+        },
+        protocol: SecurityProtocol::Plaintext,
+        used_by: ListenerUse::Controller,
+    };
+    Ok(Some(bind_one(&listener, config)?.socket))
+}
+
+pub(super) fn bind_one(listener: &Listener, config: &NetworkConfig) -> Result<Bound, BindError> {
     let endpoint = &listener.endpoint;
     let addresses = addresses(&endpoint.host, endpoint.port).map_err(|error| BindError::Resolve {
         listener: endpoint.to_string(),
@@ -129,7 +147,7 @@ fn is_without_family(error: &io::Error) -> bool {
     Errno::from_io_error(error).is_some_and(|errno| errors.contains(&errno))
 }
 
-fn tcp_options(config: &NetworkConfig) -> TcpOptions {
+pub(super) fn tcp_options(config: &NetworkConfig) -> TcpOptions {
     TcpOptions {
         send_buffer_bytes: config.socket_send_buffer_bytes,
         receive_buffer_bytes: config.socket_receive_buffer_bytes,
@@ -137,24 +155,79 @@ fn tcp_options(config: &NetworkConfig) -> TcpOptions {
     }
 }
 
+/// Whom a reactor serves. Threads and memory of the one are not those of the other: what clients can use up must not keep
+/// the nodes of a cluster from hearing of one another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Serves {
+    /// Clients, and brokers as they replicate.
+    Clients,
+    /// The nodes of the quorum, and brokers that speak to the controller.
+    Nodes,
+}
+
+/// Threads for connections, and for requests that may block, where nodes are served: few and small requests.
+const NODES_THREADS: (usize, usize) = (1, 2);
+
 /// The running reactor.
 pub(crate) struct NetworkServer {
     phase: watch::Sender<Phase>,
-    acceptors: Vec<JoinHandle<()>>,
-    processors: Vec<JoinHandle<()>>,
+    sizes: Arc<Sizes>,
+}
+
+/// What of a reactor may change while it runs: its listeners, its threads, and how many connections it takes.
+struct Sizes {
+    serves: Serves,
+    limits: Arc<ConnectionLimits>,
+    processors: Arc<Processors>,
     handlers: RequestHandlers,
+    acceptors: Acceptors,
+}
+
+impl Reconfigured for Sizes {
+    fn reconfigure(&self, now: &NodeConfig) {
+        self.limits.reconfigure(&now.network);
+        let (network_threads, io_threads) = self.serves.threads(&now.network);
+        let socket = |_: &Listener| Socket::ToBind(Box::new(now.network.clone()));
+        let resized = self
+            .processors
+            .resize(network_threads)
+            .and(self.acceptors.become_as(now, socket));
+        if let Err(error) = resized.and_then(|()| self.handlers.resize(io_threads)) {
+            tracing::error!("no thread could be started, it goes on with fewer: {error}");
+        }
+    }
+}
+
+impl Serves {
+    fn listeners(self) -> ListenerUse {
+        match self {
+            Serves::Clients => ListenerUse::Broker,
+            Serves::Nodes => ListenerUse::Controller,
+        }
+    }
+
+    /// Threads for connections, and for requests that may block.
+    fn threads(self, config: &NetworkConfig) -> (usize, usize) {
+        match self {
+            Serves::Clients => (config.network_threads, config.io_threads),
+            Serves::Nodes => NODES_THREADS,
+        }
+    }
 }
 
 impl NetworkServer {
     /// Starts the threads: from now on requests are served.
     pub(crate) fn start(
-        bound: Vec<Bound>,
+        mut bound: Vec<Bound>,
         apis: &'static [Api],
         node: Arc<Node>,
+        serves: Serves,
     ) -> io::Result<NetworkServer> {
-        let config = &node.config.network;
+        let now = node.running.config();
+        let config = &now.network;
+        let (network_threads, io_threads) = serves.threads(config);
         let queue = RequestQueue::new(config.queued_max_requests);
-        let handlers = RequestHandlers::start(queue.clone(), config.io_threads)?;
+        let handlers = RequestHandlers::start(queue.clone(), io_threads, &node.metrics)?;
         let (phase, phase_receiver) = watch::channel(Phase::Serving);
         let parts = Parts {
             node: node.clone(),
@@ -166,55 +239,45 @@ impl NetworkServer {
             queue,
             end_log: Arc::default(),
         };
-        let mut handles = Vec::new();
-        let mut processors = Vec::new();
-        for number in 0..config.network_threads {
-            let (handle, thread) = processor::start(number, parts.clone(), phase_receiver.clone())?;
-            handles.push(handle);
-            processors.push(thread);
-        }
+        let processors = Processors::start(parts, phase_receiver, network_threads)?;
         let limits = Arc::new(ConnectionLimits::new(config));
-        let acceptors = bound
-            .into_iter()
-            .map(|bound| {
-                let acceptor = Acceptor {
-                    apis: Arc::new(ApiTable::new(apis, bound.info.used_by)),
-                    listener: bound.info,
-                    options: tcp_options(config),
-                    limits: limits.clone(),
-                    processors: handles.clone(),
-                    refusals: LogLimit::default(),
-                };
-                acceptor.start(bound.socket, phase_receiver.clone())
-            })
-            .collect::<io::Result<Vec<_>>>()?;
-        Ok(NetworkServer {
-            phase,
-            acceptors,
+        let acceptors = Acceptors::new(serves.listeners(), apis, limits.clone(), processors.clone());
+        // The sockets are those of the node's file, and the metadata may say otherwise.
+        acceptors.become_as(&now, |listener| {
+            let place = bound.iter().position(|it| it.info.name == listener.endpoint.name);
+            match place.filter(|_| node.config.listeners.contains(listener)) {
+                Some(place) => Socket::Bound(bound.swap_remove(place)),
+                None => Socket::ToBind(Box::new(config.clone())),
+            }
+        })?;
+        let sizes = Arc::new(Sizes {
+            serves,
+            limits,
             processors,
             handlers,
-        })
+            acceptors,
+        });
+        node.running.attach(&sizes);
+        Ok(NetworkServer { phase, sizes })
     }
 
     /// Accepts no connection and starts no request any more. What was started goes on.
     pub(crate) fn drain(&self) {
+        self.sizes.acceptors.close();
         self.phase.send_replace(Phase::Draining);
     }
 
     /// Waits until all that was started is answered, at most `patience`, and closes what is left.
     pub(crate) fn stop(self, patience: Duration) {
         self.drain();
-        for acceptor in self.acceptors {
-            let _ = acceptor.join();
-        }
         let deadline = Instant::now() + patience;
-        while self.processors.iter().any(|processor| !processor.is_finished()) && Instant::now() < deadline {
+        let have_ended = || self.sizes.acceptors.have_ended() && self.sizes.processors.have_ended();
+        while !have_ended() && Instant::now() < deadline {
             std::thread::sleep(DRAIN_POLL);
         }
         self.phase.send_replace(Phase::Closed);
-        for processor in self.processors {
-            let _ = processor.join();
-        }
-        self.handlers.stop(deadline);
+        self.sizes.acceptors.join();
+        self.sizes.processors.join();
+        self.sizes.handlers.stop(deadline);
     }
 }

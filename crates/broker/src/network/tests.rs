@@ -27,6 +27,8 @@ static APIS: &[Api] = &[api::<Append>(), api::<Beat>(), api::<Leave>()];
 static STARTED: Mutex<Vec<String>> = Mutex::new(Vec::new());
 /// Who holds it keeps a network thread busy.
 static GATE: Mutex<()> = Mutex::new(());
+/// Who holds it keeps a request handler busy.
+static HANDLER_GATE: Mutex<()> = Mutex::new(());
 static PARKED: Mutex<Vec<(String, oneshot::Sender<ProduceResponse>)>> = Mutex::new(Vec::new());
 
 fn starts_of(test: &str) -> Vec<String> {
@@ -75,6 +77,11 @@ impl Handler for Append {
                     .push(format!("{name} on {}", thread.name().unwrap()));
                 Reply::Now(answer(&name))
             }
+            8 => Reply::blocking(move || {
+                STARTED.lock().push(format!("{name} taken"));
+                drop(HANDLER_GATE.lock());
+                answer(&name)
+            }),
             4 => Reply::blocking(move || {
                 std::thread::sleep(Duration::from_millis(100));
                 STARTED.lock().push(format!("{name} done"));
@@ -270,6 +277,23 @@ fn nothing_starts_behind_work_that_a_request_handler_has_not_done_yet() {
 }
 
 #[test]
+fn a_connection_that_wakes_while_a_request_handler_works_starts_nothing() {
+    let fixture = Fixture::start(&[]);
+    let mut client = fixture.connect();
+    let gate = HANDLER_GATE.lock();
+    client.append("woken1", -1);
+    client.append("woken2", 8);
+    client.append("woken3", 1);
+    wait_for_starts("woken", 3);
+    complete("woken1");
+    assert_eq!(client.next_answered(), Some(1));
+    client.assert_silent();
+    assert_eq!(starts_of("woken"), ["woken1", "woken2", "woken2 taken"]);
+    drop(gate);
+    assert_eq!([2, 3].map(|_| client.next_answered()), [2, 3].map(Some));
+}
+
+#[test]
 fn writes_that_take_long_move_to_the_request_handlers() {
     let fixture = Fixture::start(&[("num.network.threads", "1"), ("num.io.threads", "1")]);
     let mut client = fixture.connect();
@@ -426,7 +450,7 @@ fn what_a_connection_waits_for_is_let_go_of_when_it_ends() {
     let mut other = fixture.connect();
     other.send(7, &create);
     assert_eq!(other.next_answered(), Some(1));
-    let replicas = &fixture.broker.node().replicas;
+    let replicas = fixture.broker.node().replicas();
     let watches = || -> usize {
         let partitions = (0..PARTITIONS).map(|index| replicas.partition("orders", index).unwrap());
         partitions.map(|partition| partition.watches()).sum()
@@ -470,14 +494,16 @@ fn connections_wait_for_room_in_the_request_queue() {
 
 #[test]
 fn a_stop_answers_what_was_started_and_starts_nothing() {
-    let fixture = Fixture::start(&[]);
+    let fixture = Fixture::start(&[("num.network.threads", "1")]);
+    let mut idle = fixture.connect();
     let mut client = fixture.connect();
     client.append("stop1", -1);
     client.append("stop2", -1);
     client.beat("stop3");
     wait_for_starts("stop", 2);
-    let completing = std::thread::spawn(|| {
-        std::thread::sleep(Duration::from_millis(200));
+    let completing = std::thread::spawn(move || {
+        // By then the thread that both share knows of the stop.
+        idle.assert_closed();
         complete("stop1");
         complete("stop2");
     });
@@ -498,6 +524,11 @@ fn a_stop_answers_what_was_started_and_starts_nothing() {
 fn a_connection_with_many_requests_takes_turns_with_the_others_of_its_thread() {
     let fixture = Fixture::start(&[("num.network.threads", "1")]);
     let [mut busy, mut first, mut second] = [(); 3].map(|()| fixture.connect());
+    // A connection that is accepted late would leave the other one alone meanwhile.
+    for client in [&mut first, &mut second] {
+        client.beat("accepted");
+        assert_eq!(client.next_answered(), Some(1));
+    }
     // Both have all their requests with the broker before it begins.
     let gate = GATE.lock();
     busy.append("gate1", 6);

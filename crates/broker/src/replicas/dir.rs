@@ -8,10 +8,14 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 
 use model::{Offset, TopicPartition, Uuid};
 use parking_lot::{Condvar, Mutex};
+use replication::Breach;
 use storage::{LogDir, OffsetMap, Shortage};
+use tokio::sync::Notify;
 
+use super::ballast::Ballast;
 use super::journal::DirJournal;
 use super::partition::HostedPartition;
+use super::scrubber::ScrubberInbox;
 use super::start_log::in_units;
 use super::syncer::SyncQueue;
 use super::waiting::HostedReplica;
@@ -29,6 +33,8 @@ const RESERVED_FRACTION: u64 = 20;
 pub(super) struct DirHealth {
     online: AtomicUsize,
     halt: Arc<Halt>,
+    /// For who tells the controller.
+    news: Notify,
 }
 
 impl DirHealth {
@@ -36,6 +42,7 @@ impl DirHealth {
         Arc::new(DirHealth {
             online: AtomicUsize::new(online),
             halt,
+            news: Notify::new(),
         })
     }
 }
@@ -59,16 +66,22 @@ pub(crate) struct HostedDir {
     full: AtomicBool,
     /// The bytes that may be appended before the room is looked at again.
     room: AtomicI64,
+    ballast: Mutex<Ballast>,
     members: Mutex<BTreeMap<TopicPartition, Arc<HostedPartition>>>,
     pub(super) queue: Mutex<SyncQueue>,
     pub(super) queued: Condvar,
     /// Held while files are synced.
     pub(super) syncing: Mutex<()>,
     pub(super) journal: DirJournal,
+    pub(super) scrubber: ScrubberInbox,
     /// The partitions that the next tick of the upkeep looks at.
     looked_after: Mutex<Vec<Arc<HostedPartition>>>,
+    /// Replicas that have put themselves out of use, by topic and index.
+    pub(super) broken: Mutex<Vec<(Uuid, i32)>>,
     /// What lacks a descriptor is tried again and again.
     shortages: LogLimit,
+    /// Whether one has lacked since the upkeep has looked.
+    pub(super) lacked_descriptor: AtomicBool,
 }
 
 impl HostedDir {
@@ -86,13 +99,17 @@ impl HostedDir {
             failed: AtomicBool::new(false),
             full: AtomicBool::new(false),
             room: AtomicI64::new(0),
+            ballast: Mutex::default(),
             members: Mutex::default(),
             queue: Mutex::default(),
             queued: Condvar::new(),
             syncing: Mutex::default(),
             journal: DirJournal::default(),
+            scrubber: ScrubberInbox::default(),
             looked_after: Mutex::default(),
+            broken: Mutex::default(),
             shortages: LogLimit::new(),
+            lacked_descriptor: AtomicBool::new(false),
         })
     }
 
@@ -200,6 +217,7 @@ impl HostedDir {
     }
 
     pub(super) fn no_descriptor(&self, what: &str, error: &io::Error) {
+        self.lacked_descriptor.store(true, Ordering::Relaxed);
         if let Some(left_out) = self.shortages.permit() {
             tracing::error!(left_out, "{what}: {error}; raise the limit of open files");
         }
@@ -221,6 +239,25 @@ impl HostedDir {
         for partition in self.members() {
             partition.with(|replica, woken| replica.go_offline(woken));
         }
+        self.tell_news();
+    }
+
+    /// One replica is out of use: somebody else should lead.
+    pub(super) fn breached(&self, partition: &HostedPartition, breach: Breach) {
+        let name = partition.topic_partition();
+        tracing::error!("{name} is offline until the next start, what must always hold does not: {breach}");
+        self.broken.lock().push((partition.topic_id(), name.partition));
+        self.tell_news();
+    }
+
+    /// There is something for the controller.
+    pub(super) fn tell_news(&self) {
+        self.health.news.notify_one();
+    }
+
+    /// Returns when there was something for the controller since the last call, from any of the node's directories.
+    pub(super) async fn news(&self) {
+        self.health.news.notified().await;
     }
 
     /// Bytes were appended. The room is looked at when half of what there was is used up: a fast writer does not get
@@ -254,6 +291,16 @@ impl HostedDir {
         } else if free >= reserved.saturating_mul(2) && self.full.swap(false, Ordering::Relaxed) {
             // As loud as the refusal: who saw that one waits for this.
             tracing::warn!("{path} has {} left: records are taken again", in_units(free));
+        }
+    }
+
+    /// Takes the ballast on, or gives it up once records are refused. May wait for the disk.
+    pub(super) fn adjust_ballast(&self) {
+        let (mut ballast, path) = (self.ballast.lock(), self.log_dir.path());
+        if ballast.is_held() == self.is_full()
+            && let Ok(Space { free, reserved, .. }) = Space::of(path)
+        {
+            ballast.adjust(path, free, reserved);
         }
     }
 

@@ -11,11 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
-use model::{ErrorCode, Offset};
+use model::{BrokerEpoch, BrokerId, ErrorCode, Offset};
 use parking_lot::{Mutex, MutexGuard};
 use replication::{
-    DeadlineKey, Fetch, FetchInbox, FetchRefused, Fetched, Isolation, PartitionFetch, PartitionOutcome,
-    Session, SessionError, SlotId, TopicNaming, WatchId,
+    DeadlineKey, Fetch, FetchInbox, FetchRefused, Fetched, FollowerFetch, Isolation, PartitionFetch,
+    PartitionOutcome, Session, SessionError, SlotId, Source, ToldEnd, TopicNaming, WatchId,
 };
 use storage::FirstBatch;
 
@@ -40,6 +40,18 @@ pub(crate) struct FetchLimits {
     pub(crate) min_bytes: u64,
     pub(crate) max_bytes: usize,
     pub(crate) isolation: Isolation,
+}
+
+/// Who fetches.
+#[derive(Clone, Debug)]
+pub(crate) enum Asker {
+    /// A consumer, with the rack it says it is in. By `source` it knows that any replica may answer (KIP-392).
+    Consumer { rack: Option<Arc<str>>, source: Source },
+    /// A broker that follows the partitions.
+    Follower {
+        id: BrokerId,
+        broker_epoch: Option<BrokerEpoch>,
+    },
 }
 
 /// Why a partition of a fetch has no data.
@@ -72,6 +84,8 @@ impl PartitionError {
 pub(crate) struct PartitionAnswer {
     pub(crate) key: FetchKey,
     pub(crate) result: Result<Fetched, PartitionError>,
+    /// The replica that the client should ask instead; there are no records then.
+    pub(crate) preferred_read_replica: Option<BrokerId>,
 }
 
 /// An answer to a fetch.
@@ -113,6 +127,7 @@ struct SessionState {
 struct Found {
     result: Result<Fetched, PartitionError>,
     partition: Option<Arc<HostedPartition>>,
+    preferred_read_replica: Option<BrokerId>,
 }
 
 /// Which partitions an answer names.
@@ -129,6 +144,7 @@ pub(crate) struct Round {
     replicas: Arc<Replicas>,
     session: Arc<FetchSession>,
     limits: FetchLimits,
+    asker: Asker,
     tells: Tells,
     reads: Reads,
     deadline_ms: i64,
@@ -263,7 +279,7 @@ impl Round {
     pub(super) fn new(
         replicas: Arc<Replicas>,
         session: Arc<FetchSession>,
-        limits: FetchLimits,
+        (limits, asker): (FetchLimits, Asker),
         tells: Tells,
     ) -> Arc<Round> {
         let reads = if session.may_be_cold(&replicas.topics()) {
@@ -275,6 +291,7 @@ impl Round {
             replicas,
             session,
             limits,
+            asker,
             tells,
             reads,
             deadline_ms: steady_ms().saturating_add(limits.max_wait_ms),
@@ -366,6 +383,63 @@ impl Round {
         }
     }
 
+    /// Reads one partition, `bytes` having been found in others; `ends` is a watch that this makes superfluous.
+    fn read_partition(
+        &self,
+        partition: &Arc<HostedPartition>,
+        asked: &PartitionFetch,
+        bytes: u64,
+        ends: Option<WatchId>,
+    ) -> Found {
+        let taken = usize::try_from(bytes).unwrap_or(usize::MAX);
+        let preferred = self.replicas.read_replica(partition, &self.asker, asked.offset);
+        // Only the first records of an answer may go beyond its limit. Who follows and wants none only tells of its log.
+        let is_silent = matches!(self.asker, Asker::Follower { .. }) && asked.max_bytes == 0;
+        let first_batch = match bytes == 0 && preferred.is_none() && !is_silent {
+            true => FirstBatch::Whole,
+            false => FirstBatch::Limited,
+        };
+        let max_bytes = match preferred {
+            Some(_) => 0,
+            None => asked.max_bytes.min(self.limits.max_bytes.saturating_sub(taken)),
+        };
+        let fetch = Fetch {
+            offset: asked.offset,
+            max_bytes,
+            first_batch,
+            isolation: self.limits.isolation,
+            source: match &self.asker {
+                Asker::Consumer { source, .. } => *source,
+                Asker::Follower { .. } => Source::Leader,
+            },
+            current_leader_epoch: asked.current_leader_epoch,
+            last_fetched_epoch: asked.last_fetched_epoch,
+        };
+        let result = match self.asker {
+            Asker::Consumer { .. } => partition.fetch(&fetch, ends),
+            Asker::Follower { id, broker_epoch } => {
+                let told = FollowerFetch {
+                    follower: id,
+                    broker_epoch,
+                    end: match is_silent {
+                        true => ToldEnd::Durable,
+                        false => ToldEnd::Log(asked.durable_end_offset),
+                    },
+                    log_start_offset: asked.log_start_offset,
+                    fetch,
+                };
+                let fetched = partition.follower_fetch(&told, ends);
+                self.replicas.propose_if_wanted(partition);
+                fetched
+            }
+        };
+        Found {
+            result: result.map_err(PartitionError::Refused),
+            partition: Some(partition.clone()),
+            preferred_read_replica: preferred,
+        }
+    }
+
     fn set_timer(self: &Arc<Self>) {
         self.timer.get_or_init(|| {
             let round = self.clone();
@@ -436,35 +510,15 @@ impl SessionState {
             let Some((key, fetch)) = self.session.slot(slot) else {
                 continue;
             };
-            let room = round
-                .limits
-                .max_bytes
-                .saturating_sub(usize::try_from(bytes).unwrap_or(usize::MAX));
-            let fetch = Fetch {
-                offset: fetch.offset,
-                max_bytes: fetch.max_bytes.min(room),
-                // Only the first records of an answer may go beyond its limit.
-                first_batch: if bytes == 0 {
-                    FirstBatch::Whole
-                } else {
-                    FirstBatch::Limited
-                },
-                isolation: round.limits.isolation,
-                current_leader_epoch: fetch.current_leader_epoch,
-                last_fetched_epoch: fetch.last_fetched_epoch,
-            };
             let found = match find(&topics, key) {
                 Err(error) => Found {
                     result: Err(error),
                     partition: None,
+                    preferred_read_replica: None,
                 },
                 Ok(partition) => {
                     let watch = self.watches.remove(&slot).map(|(_, watch)| watch);
-                    let result = partition.fetch(&fetch, watch).map_err(PartitionError::Refused);
-                    Found {
-                        result,
-                        partition: Some(partition.clone()),
-                    }
+                    round.read_partition(partition, fetch, bytes, watch)
                 }
             };
             bytes = bytes.saturating_add(found.bytes());
@@ -503,6 +557,7 @@ impl SessionState {
         let Some(Found {
             result: Ok(fetched),
             partition: Some(partition),
+            ..
         }) = self.found.get(&slot)
         else {
             return true;
@@ -543,6 +598,7 @@ impl SessionState {
                 answers.push(PartitionAnswer {
                     key: key.clone(),
                     result: found.result,
+                    preferred_read_replica: found.preferred_read_replica,
                 });
             }
         }
@@ -570,6 +626,7 @@ impl Found {
         self.result
             .as_ref()
             .map_or(true, |fetched| fetched.diverging.is_some())
+            || self.preferred_read_replica.is_some()
     }
 
     fn outcome(&self) -> PartitionOutcome {
@@ -579,7 +636,7 @@ impl Found {
                 caught_up: fetched.caught_up,
                 high_watermark: fetched.seen.high_watermark,
                 log_start_offset: fetched.seen.log_start_offset,
-                remarkable: fetched.diverging.is_some(),
+                remarkable: self.is_remarkable(),
             },
             Err(_) => PartitionOutcome {
                 bytes: 0,

@@ -8,10 +8,11 @@ use model::{BrokerEpoch, BrokerId, Uuid};
 use storage::{Disk, LogDir, RealDisk};
 use tempfile::TempDir;
 use wire::internal::metadata_log::{
-    ConfigRecord, PartitionChangeRecord, PartitionRecord, RemoveTopicRecord, TopicRecord,
+    ConfigRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord,
+    TopicRecord,
 };
 
-use super::{OpenReplicas, Replicas, ReplicasError};
+use super::{AskController, OpenReplicas, Replicas, ReplicasError};
 use crate::config::NodeConfig;
 use crate::descriptors::Descriptors;
 use crate::dispatch::Reply;
@@ -32,6 +33,8 @@ pub(crate) struct Fixture {
     pub(crate) descriptors: Descriptors,
     /// The directory that new partitions are assigned to.
     pub(crate) assigned: Uuid,
+    broker_epoch: i64,
+    ask_controller: AskController,
 }
 
 impl Fixture {
@@ -47,6 +50,15 @@ impl Fixture {
 
     /// The same on another disk.
     pub(crate) fn on(disk: Arc<dyn Disk>, more: &[(&str, &str)]) -> Fixture {
+        Fixture::of_cluster(disk, more, Arc::new(|_, answered| answered(None)))
+    }
+
+    /// A node among others, whose controller is the test.
+    pub(crate) fn of_cluster(
+        disk: Arc<dyn Disk>,
+        more: &[(&str, &str)],
+        ask_controller: AskController,
+    ) -> Fixture {
         let dir = tempfile::tempdir().unwrap();
         let settings = testkit::settings_in(&dir.path().join("data"), more);
         let config = NodeConfig::from_properties(settings).unwrap();
@@ -60,13 +72,16 @@ impl Fixture {
             topics: 0,
             descriptors: Descriptors::of_process(),
             assigned: Uuid([1; 16]),
+            broker_epoch: 0,
+            ask_controller,
         };
         fixture.open().unwrap();
         fixture
     }
 
-    /// Opens what is on the disk.
+    /// Opens what is on the disk, with a new registration: what this node led it leads in a new epoch.
     pub(crate) fn open(&mut self) -> Result<(), ReplicasError> {
+        self.register();
         let dirs = self.config.log_dirs.iter().zip(1u8..).map(|(path, number)| {
             let log_dir = LogDir::open(self.disk.clone(), path).unwrap();
             let last_shutdown = log_dir.take_last_shutdown().unwrap();
@@ -74,17 +89,48 @@ impl Fixture {
                 log_dir: Arc::new(log_dir),
                 directory_id: Uuid([number; 16]),
                 last_shutdown,
+                lives: Default::default(),
             }
         });
         let open = OpenReplicas {
+            opening: Arc::default(),
             config: self.config.clone(),
             halt: self.halt.clone(),
             dirs: dirs.collect(),
             image: Arc::new(self.image.clone()),
             descriptors: self.descriptors,
+            ask_controller: self.ask_controller.clone(),
+            metrics: Arc::default(),
         };
-        self.replicas = Some(Replicas::open(open)?);
+        let replicas = Replicas::open(open)?;
+        replicas.set_broker_epoch(BrokerEpoch(self.broker_epoch));
+        replicas.become_as(&self.image);
+        self.replicas = Some(replicas);
         Ok(())
+    }
+
+    fn register(&mut self) {
+        self.broker_epoch += 1;
+        let registration = RegisterBrokerRecord {
+            broker_id: self.config.node_id.0,
+            broker_epoch: self.broker_epoch,
+            ..RegisterBrokerRecord::default()
+        };
+        let led = self.image.topics.partitions();
+        let led = led.filter(|(_, _, partition)| partition.leader == Some(NODE));
+        let led = led.map(|(topic, partition_id, _)| {
+            MetadataRecord::PartitionChange(PartitionChangeRecord {
+                partition_id,
+                topic_id: topic.id,
+                leader: NODE.0,
+                ..PartitionChangeRecord::default()
+            })
+        });
+        let mut records = vec![MetadataRecord::RegisterBroker(registration)];
+        records.extend(led);
+        for record in records {
+            self.image.apply(&record, &mut Delta::default()).unwrap();
+        }
     }
 
     pub(crate) fn replicas(&self) -> &Arc<Replicas> {
@@ -106,8 +152,8 @@ impl Fixture {
         }
     }
 
-    /// Writes metadata records and has the replicas act on them.
-    pub(crate) fn apply(&mut self, records: impl IntoIterator<Item = MetadataRecord>) {
+    /// Writes metadata records and has the replicas act on them. Yields what changed.
+    pub(crate) fn apply(&mut self, records: impl IntoIterator<Item = MetadataRecord>) -> Delta {
         let mut delta = Delta::default();
         for record in records {
             self.image.apply(&record, &mut delta).unwrap();
@@ -115,6 +161,7 @@ impl Fixture {
         if let Some(replicas) = &self.replicas {
             replicas.apply(&self.image, &delta);
         }
+        delta
     }
 
     /// A topic with that many partitions, which this node leads.
@@ -150,7 +197,7 @@ impl Fixture {
         topic_id
     }
 
-    /// Has the replicas try again what they could not do, as the publisher does now and then.
+    /// Has the replicas try again what they could not do, as the loader does now and then.
     pub(crate) fn try_again(&self) {
         let mut delta = Delta::default();
         for (id, partition) in self.replicas().unhosted() {

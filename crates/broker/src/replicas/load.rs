@@ -26,6 +26,9 @@ use crate::config::{Durability, Layers, NodeConfig, TopicConfig};
 use crate::descriptors::Descriptors;
 use crate::dispatch::now_ms;
 
+/// What an unclean start may read of a directory that it would not have to, in equal shares (ADR 0042).
+const WHOLE_BYTES: u64 = 512 << 20;
+
 /// At least so many logs are opened at a time: after an unclean end each waits for a few syncs, which the disk merges.
 const LOADING: usize = 8;
 
@@ -119,7 +122,7 @@ impl Loaded {
 /// The typed settings of a topic.
 pub(super) fn topic_config(image: &Image, node: &NodeConfig, topic: &str) -> Arc<TopicConfig> {
     let layers = Layers::of_topic(image, node, image.configs.topic(topic));
-    Arc::new(TopicConfig::of(&layers, node))
+    Arc::new(TopicConfig::of(&layers))
 }
 
 /// Opens everything. A directory that fails is out of use when there are others, and an error when there are none.
@@ -230,6 +233,7 @@ fn load_dir(
     let live = live.map(|folder| folder.topic_partition.clone()).collect();
     load.tell_of_lost(&live);
     load.tell_of_damaged_journal();
+    open.opening.found.fetch_add(folders.len(), Ordering::Relaxed);
     let jobs = Mutex::new(folders.into_iter());
     let threads = open.config.logs.recovery_threads_per_data_dir.max(LOADING);
     let results = Mutex::new(Vec::new());
@@ -240,6 +244,7 @@ fn load_dir(
                     let Some(folder) = jobs.lock().next() else { return };
                     let loaded = load.folder(&folder);
                     results.lock().push(loaded);
+                    open.opening.opened.fetch_add(1, Ordering::Relaxed);
                 }
             });
         }
@@ -248,8 +253,16 @@ fn load_dir(
     load.tell_of_refused();
     load.tell_of_lost_in_journal(&loaded.iter().filter_map(Loaded::topic_partition).collect());
     // Everything that was replayed is durable: only what belongs to logs that could not be opened is kept.
-    let kept = loaded.iter().filter_map(Loaded::offline_key).collect();
+    let kept: BTreeSet<JournalKey> = loaded.iter().filter_map(Loaded::offline_key).collect();
     let mut repairs = load.repairs.into_inner();
+    repairs
+        .remember_lacking(log_dir)
+        .map_err(|error| disk_error(path, error))?;
+    // Nobody can say what they have.
+    let unopened = kept
+        .iter()
+        .map(|key| (key.topic_id, key.topic_partition.partition));
+    repairs.lacking.extend(unopened);
     let replayed = match load.is_journal_left.into_inner() {
         false => Replayed::Whole,
         true => {
@@ -389,15 +402,23 @@ impl DirLoad<'_> {
         self.repairs.lock().tell(what);
     }
 
+    /// Tells of a partition that lacks records, people and the controller.
+    fn tell_lacking(&self, topic_id: Uuid, partition: i32, what: String) {
+        let mut repairs = self.repairs.lock();
+        repairs.lacking.push((topic_id, partition));
+        repairs.tell(what);
+    }
+
     /// Tells of partitions whose clients were told of records, and whose folder is not there any more (rule 106).
     fn tell_of_lost(&self, found: &BTreeSet<TopicPartition>) {
         for (partition, committed) in &self.checkpoints.high_watermarks {
             let is_lost = *committed > Offset::ZERO && !found.contains(partition);
-            if is_lost && self.expected(partition).is_some() {
+            if is_lost && let Some(topic_id) = self.expected(partition) {
                 let dir = self.dir.log_dir().path().display();
-                self.tell(format!(
+                let what = format!(
                     "{partition} has no folder in {dir} but was committed up to {committed}: records are lost"
-                ));
+                );
+                self.tell_lacking(topic_id, partition.partition, what);
             }
         }
     }
@@ -422,9 +443,10 @@ impl DirLoad<'_> {
         } in self.journal.keys()
         {
             if !found.contains(topic_partition) && self.expected(topic_partition) == Some(*topic_id) {
-                self.tell(format!(
+                let what = format!(
                     "{topic_partition} has no folder in {dir} but records in the journal: they are lost"
-                ));
+                );
+                self.tell_lacking(*topic_id, topic_partition.partition, what);
                 self.is_journal_left.store(true, Ordering::Relaxed);
             }
         }
@@ -468,18 +490,20 @@ impl DirLoad<'_> {
         let end = log.log_end_offset();
         if end < high_watermark {
             // Rule 106: clients may have seen these records.
-            self.tell(format!(
+            let what = format!(
                 "{partition} ends at {end} but was committed up to {high_watermark}: records are lost"
-            ));
+            );
+            self.tell_lacking(topic_id, partition.partition, what);
             if config.durability == Durability::Fsync && self.journal.is_present() {
                 // It had them, and nothing else tells that its last round is damaged.
                 self.is_journal_left.store(true, Ordering::Relaxed);
             }
         } else if self.journal.is_in_part() {
-            self.tell(format!(
+            let what = format!(
                 "{partition} ends at {end}: whatever was acknowledged behind that was in the damaged journal only, and \
                  is lost"
-            ));
+            );
+            self.tell_lacking(topic_id, partition.partition, what);
         }
         let hosted = HostedPartition::new(log, topic_id, self.dir.clone(), config, high_watermark);
         Ok(Loaded::Partition(Arc::new(hosted)))
@@ -524,6 +548,7 @@ impl DirLoad<'_> {
             Known {
                 journal: &journal,
                 committed,
+                whole_bytes: WHOLE_BYTES / self.checkpoints.recovery_points.len().max(1) as u64,
             },
             self.now_ms,
         )?;
@@ -694,6 +719,12 @@ mod tests {
         let left = fixture.replicas().repairs()[0].left.join("\n");
         let lost = "orders-0 ends at 1 but was committed up to 2";
         assert!(left.contains(lost), "{left}");
+        let topic_id = fixture.replicas().topics().by_name("orders").unwrap().id;
+        assert_eq!(
+            fixture.replicas().repairs()[0].lacking,
+            [(topic_id, 0)],
+            "it may not lead"
+        );
         // From here on the directory can end in order again.
         drop(orders);
         fixture.close();
@@ -762,5 +793,23 @@ mod tests {
             name.to_string_lossy().ends_with("-stray")
         });
         assert_eq!(strays.count(), 0);
+    }
+
+    #[test]
+    fn that_a_log_lacks_records_is_known_until_the_controller_was_told() {
+        let mut fixture = Fixture::new();
+        let topic_id = fixture.topic("orders", 1, &[]);
+        super::super::tests::commit(&fixture.replicas().partition("orders", 0).unwrap(), b"x");
+        fixture.close();
+        std::fs::write(
+            fixture.dir.path().join("data/orders-0/00000000000000000000.log"),
+            b"",
+        )
+        .unwrap();
+        for _ in 0..2 {
+            fixture.open().unwrap();
+            assert_eq!(fixture.replicas().repairs()[0].lacking, [(topic_id, 0)]);
+            fixture.close();
+        }
     }
 }

@@ -3,16 +3,29 @@
 //!
 //! Protocol versions are not known here, nor sockets; rules of a partition are `replication`'s.
 
+mod attempts;
+mod ballast;
+mod by_image;
+mod cleaner;
 mod contents;
+mod deletion;
 mod dir;
+mod early;
 mod fetch;
+mod follow;
+mod handover;
+mod in_sync;
 mod journal;
 mod load;
 mod partition;
 mod produce;
 mod producer_ids;
+mod read_replica;
 mod repairs;
 mod roles;
+mod scrubber;
+mod settings;
+mod skipped;
 mod start_log;
 mod stop;
 mod syncer;
@@ -24,29 +37,39 @@ mod waiting;
 #[cfg(test)]
 pub(crate) mod fixture;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 
-use arc_swap::Guard;
+use arc_swap::{ArcSwap, Guard};
 use metadata::Image;
-use model::{TopicPartition, Uuid};
+use model::{BrokerEpoch, TopicPartition, Uuid};
 use parking_lot::Mutex;
 use replication::{
     CacheLimits, Newcomer, PartitionFetch, Session, SessionCache, SessionError, SessionRequest, TopicNaming,
 };
 use storage::{OpenError, Shutdown};
+use tokio::sync::watch;
 
+pub(crate) use attempts::{Attempt, Verification};
 pub(crate) use contents::DirContent;
-pub(crate) use fetch::{FetchAnswer, FetchKey, FetchLimits, PartitionAnswer, PartitionError, Reads, Round};
-pub(crate) use partition::HostedPartition;
+pub(crate) use fetch::{
+    Asker, FetchAnswer, FetchKey, FetchLimits, PartitionAnswer, PartitionError, Reads, Round,
+};
+pub(crate) use follow::Cut;
+#[cfg(test)]
+pub(crate) use in_sync::AlterPartitionAnswered;
+pub(crate) use in_sync::AskController;
+pub(crate) use partition::{Figures, HostedPartition};
 pub(crate) use produce::{SlotEnd, Waits};
 pub(crate) use producer_ids::{ProducerIds, Taken};
 pub use repairs::Repairs;
+pub(crate) use settings::ReplicationSettings;
+pub(crate) use skipped::Sequence;
 pub(crate) use syncer::sync_now;
 pub(crate) use table::{Hosted, HostedTopic, TopicKey, Topics};
 pub(crate) use waiting::ProduceToken;
@@ -55,6 +78,9 @@ use crate::config::NodeConfig;
 use crate::descriptors::Descriptors;
 use crate::dispatch::now_ms;
 use crate::halt::Halt;
+use crate::metrics::Metrics;
+use crate::probes::Opening;
+use crate::running::Reconfigured;
 use crate::storage_dirs::OpenedDir;
 use dir::HostedDir;
 use fetch::{FetchSession, Lasting, Tells};
@@ -68,6 +94,8 @@ const SESSION_PARTITIONS_MAX: usize = 1_000_000;
 
 /// What the replicas start from.
 pub(crate) struct OpenReplicas {
+    /// For who wants to know how far it is.
+    pub(crate) opening: Arc<Opening>,
     /// What the node was told.
     pub(crate) config: Arc<NodeConfig>,
     /// What is called when going on would do harm.
@@ -78,6 +106,10 @@ pub(crate) struct OpenReplicas {
     pub(crate) image: Arc<Image>,
     /// The files that may be open.
     pub(crate) descriptors: Descriptors,
+    /// How changes of in-sync sets reach the active controller.
+    pub(crate) ask_controller: AskController,
+    /// What is counted.
+    pub(crate) metrics: Arc<Metrics>,
 }
 
 /// Why the replicas cannot be opened.
@@ -109,10 +141,26 @@ pub(crate) struct Replicas {
     timers: Arc<Timers>,
     sessions: Mutex<SessionCache<Arc<FetchSession>>>,
     upkeep: upkeep::Upkeep,
+    cleaners: cleaner::Cleaners,
     /// Partitions to be made once there is room.
     unhosted: Mutex<BTreeSet<(Uuid, i32)>>,
+    /// Partitions that lie in another directory than the metadata log says, and in which.
+    misplaced: Mutex<BTreeMap<(Uuid, i32), Uuid>>,
     threads: Mutex<Vec<JoinHandle<()>>>,
     stopping: AtomicBool,
+    /// Others are about to lead: clients' records wait.
+    holds_writes: watch::Sender<bool>,
+    replication: ReplicationSettings,
+    ask_controller: AskController,
+    metrics: Arc<Metrics>,
+    in_sync_changes: Mutex<in_sync::InSyncChanges>,
+    /// The epoch of this broker's registration; -1 before there is one.
+    broker_epoch: AtomicI64,
+    racks: ArcSwap<by_image::Racks>,
+    /// Directories that take no new partitions.
+    cordoned: ArcSwap<Vec<Uuid>>,
+    /// How many logs of a directory are closed at a time, at least.
+    closing_threads: AtomicUsize,
     /// What each directory was found in, and what was done about it.
     repairs: Vec<Repairs>,
 }
@@ -124,10 +172,33 @@ pub(crate) struct FetchParts {
     pub(crate) partitions: Vec<(FetchKey, PartitionFetch)>,
     pub(crate) forgotten: Vec<FetchKey>,
     pub(crate) limits: FetchLimits,
+    pub(crate) asker: Asker,
+}
+
+impl Reconfigured for Replicas {
+    fn reconfigure(&self, now: &NodeConfig) {
+        let threads = now.logs.recovery_threads_per_data_dir;
+        self.closing_threads.store(threads, Ordering::Relaxed);
+        for dir in &self.dirs {
+            dir.scrubber.reconfigure(now.scrubber);
+        }
+        self.cleaners.reconfigure(&now.cleaner);
+        let is_cordoned =
+            |dir: &&Arc<HostedDir>| now.cordoned_log_dirs.iter().any(|it| it == dir.log_dir().path());
+        let cordoned: Vec<Uuid> = self.dirs.iter().filter(is_cordoned).map(|dir| dir.id()).collect();
+        if **self.cordoned.load() != cordoned {
+            self.cordoned.store(Arc::new(cordoned));
+            // The controller places partitions.
+            if let Some(dir) = self.dirs.first() {
+                dir.tell_news();
+            }
+        }
+    }
 }
 
 impl Replicas {
-    /// Opens every partition, repairing what a crash left, leads what the image says, and starts the threads.
+    /// Opens every partition, repairing what a crash left, and starts the threads. Nothing is led or followed before
+    /// [`Replicas::set_broker_epoch`] and [`Replicas::become_as`].
     pub(crate) fn open(open: OpenReplicas) -> Result<Arc<Replicas>, ReplicasError> {
         let load::Opened {
             dirs,
@@ -149,16 +220,37 @@ impl Replicas {
                 eviction_ms: SESSION_EVICTION_MS,
             })),
             upkeep: upkeep::Upkeep::new(&open.config),
+            cleaners: cleaner::Cleaners::new(&open.config.cleaner),
             unhosted: Mutex::default(),
+            misplaced: Mutex::default(),
             threads: Mutex::default(),
             stopping: AtomicBool::new(false),
+            holds_writes: watch::Sender::new(false),
+            replication: ReplicationSettings::of(&open.config),
+            ask_controller: open.ask_controller.clone(),
+            metrics: open.metrics.clone(),
+            in_sync_changes: Mutex::default(),
+            broker_epoch: AtomicI64::new(-1),
+            racks: ArcSwap::default(),
+            cordoned: ArcSwap::default(),
+            closing_threads: AtomicUsize::new(0),
             repairs,
             config: open.config,
             dirs,
         });
         replicas.start_threads(&open.halt)?;
-        replicas.lead_all(&open.image);
         Ok(replicas)
+    }
+
+    /// The epoch of this broker's registration. Metadata from before it is not acted on: by that this broker may still lead,
+    /// in an epoch in which the process before it has written other records.
+    pub(crate) fn set_broker_epoch(&self, epoch: BrokerEpoch) {
+        self.broker_epoch.store(epoch.0, Ordering::Release);
+    }
+
+    /// See [`Replicas::set_broker_epoch`].
+    pub(crate) fn broker_epoch(&self) -> Option<BrokerEpoch> {
+        Some(BrokerEpoch(self.broker_epoch.load(Ordering::Acquire))).filter(|epoch| epoch.0 >= 0)
     }
 
     fn start_threads(self: &Arc<Self>, halt: &Arc<Halt>) -> std::io::Result<()> {
@@ -169,12 +261,26 @@ impl Replicas {
         }
         threads.push(self.timers.start(halt)?);
         threads.push(upkeep::start(self, halt)?);
+        cleaner::start(self, &mut threads)?;
         Ok(())
     }
 
     /// What the start had to repair, a directory after the other.
     pub(crate) fn repairs(&self) -> &[Repairs] {
         &self.repairs
+    }
+
+    /// The replicas that after a crash may lack what was acknowledged before it was durable.
+    pub(crate) fn counted_early(&self) -> Vec<(Uuid, i32)> {
+        let mut marked = Vec::new();
+        for topic in self.topics().iter() {
+            for (index, hosted) in &topic.partitions {
+                if matches!(hosted, Hosted::Online(hosted) if hosted.counted_early()) {
+                    marked.push((topic.id, *index));
+                }
+            }
+        }
+        marked
     }
 
     /// The partitions of now.
@@ -194,6 +300,11 @@ impl Replicas {
         &self.timers
     }
 
+    /// What the node was told about replication.
+    pub(crate) fn replication(&self) -> &ReplicationSettings {
+        &self.replication
+    }
+
     /// `fetch.max.bytes`: the most bytes of one answer.
     pub(crate) fn fetch_max_bytes(&self) -> i32 {
         self.config.fetch.max_bytes
@@ -206,7 +317,12 @@ impl Replicas {
     /// Finds or makes the session of a fetch, or says why it is refused. The round is to be started where it may run.
     pub(crate) fn prepare_fetch(self: &Arc<Self>, parts: FetchParts) -> Result<Arc<Round>, SessionError> {
         let (session, tells) = self.session_of(&parts)?;
-        Ok(Round::new(self.clone(), session, parts.limits, tells))
+        Ok(Round::new(
+            self.clone(),
+            session,
+            (parts.limits, parts.asker),
+            tells,
+        ))
     }
 
     fn session_of(&self, parts: &FetchParts) -> Result<(Arc<FetchSession>, Tells), SessionError> {
@@ -218,15 +334,15 @@ impl Replicas {
             }
             SessionRequest::Open { closes } => {
                 self.close_session(closes);
-                Ok((self.open_session(session()), Tells::Everything))
+                Ok((self.open_session(session(), &parts.asker), Tells::Everything))
             }
             SessionRequest::Resume { id, epoch } => self.resume_session(id, epoch, parts),
         }
     }
 
-    fn open_session(&self, session: Session<FetchKey>) -> Arc<FetchSession> {
+    fn open_session(&self, session: Session<FetchKey>, asker: &Asker) -> Arc<FetchSession> {
         let newcomer = Newcomer {
-            privileged: false,
+            privileged: matches!(asker, Asker::Follower { .. }),
             size: session.len(),
             random: random(),
         };

@@ -7,29 +7,32 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, Ordering};
 
 use bytes::Bytes;
-use metadata::image;
-use model::{LeaderEpoch, Offset, TopicPartition, Uuid};
+use model::{BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid};
 use parking_lot::{Mutex, MutexGuard};
 use replication::{
-    Accepted, Acks, AppendRefused, Durability, Fetch, FetchPlan, FetchRefused, Fetched, FoundOffset,
-    Isolation, LeaderRefusal, Leadership, OffsetPlan, OffsetQuery, OffsetsRefused, ProduceOutcome, Replica,
-    Seen, WatchId,
+    Accepted, Acks, AppendRefused, Breach, Durability, Fetch, FetchPlan, FetchRefused, Fetched,
+    FollowerFetch, FoundOffset, Isolation, LeaderRefusal, OffsetPlan, OffsetQuery, OffsetsRefused,
+    ProduceOutcome, Replica, RoleByImage, Seen, Source, WatchId,
 };
 use storage::{
-    AppendError, EpochEnd, FirstBatch, JournalKey, JudgedBatches, Log, Origin, Piece, ReadError, Unsynced,
+    AppendError, Appended, EpochEnd, FirstBatch, JournalKey, JudgedBatches, Log, Origin, Piece, ReadError,
+    Unsynced,
 };
 
+use super::attempts::Attempts;
+use super::cleaner::CleanerMark;
 use super::dir::HostedDir;
+use super::early::EarlyMark;
+use super::follow::OnDurable;
+use super::skipped::Skipped;
 use super::syncer::SyncNeed;
 use super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
 use crate::config::{self, TopicConfig};
 use crate::dispatch::steady_ms;
+use crate::metrics::{Traffic, TrafficThen};
 
 /// So many appended bytes count as certainly in the page cache.
 const WARM_BYTES: usize = 256 << 20;
-
-/// So many damaged places of a partition are told of; whoever has more knows by then.
-const DAMAGE_TOLD_MAX: usize = 100;
 
 /// One replica of this broker.
 pub(crate) struct HostedPartition {
@@ -43,10 +46,29 @@ pub(crate) struct HostedPartition {
     looked_after: AtomicBool,
     /// Records from here on were appended lately, and are in the page cache.
     warm_from: AtomicI64,
+    pub(super) cleaner: Mutex<CleanerMark>,
     /// Held while files are removed by their names, which a partition made in place of this one will have too.
     pub(super) removing: Mutex<()>,
     /// The places where damage has stopped a reader, by segment and byte.
     pub(super) damage_told: Mutex<BTreeSet<(Offset, u64)>>,
+    /// Whether its records count before they are durable, or did.
+    early: EarlyMark,
+    traffic: Traffic,
+    pub(super) attempts: Attempts,
+    pub(super) skipped: Skipped,
+}
+
+/// What metrics tell of a replica.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Figures {
+    pub(crate) log_start_offset: Offset,
+    pub(crate) log_end_offset: Offset,
+    pub(crate) high_watermark: Offset,
+    pub(crate) bytes: u64,
+    pub(crate) segments: usize,
+    /// `min.insync.replicas`.
+    pub(crate) min_in_sync: usize,
+    pub(crate) traffic: TrafficThen,
 }
 
 struct State {
@@ -62,6 +84,10 @@ struct State {
     warm_sample: Offset,
     /// How often waiting produces were abandoned since they were last looked through.
     abandoned: usize,
+    /// Whether somebody looks for late followers already.
+    is_lag_watched: bool,
+    /// Who tells the leader that more is durable here.
+    on_durable: Option<OnDurable>,
 }
 
 impl HostedPartition {
@@ -75,12 +101,9 @@ impl HostedPartition {
     ) -> HostedPartition {
         let end = log.log_end_offset();
         let topic_partition = log.topic_partition().clone();
-        let replica = Replica::new(
-            log,
-            durability(&config),
-            config.min_insync_replicas,
-            high_watermark,
-        );
+        let early = EarlyMark::of(&log);
+        let config = early.permit(&config);
+        let replica = Replica::new(log, durability(&config), high_watermark);
         HostedPartition {
             topic_partition,
             topic_id,
@@ -93,13 +116,41 @@ impl HostedPartition {
                 bytes_since_sample: 0,
                 warm_sample: end,
                 abandoned: 0,
+                is_lag_watched: false,
+                on_durable: None,
             }),
             sync_need: AtomicU8::new(SyncNeed::None as u8),
             looked_after: AtomicBool::new(false),
             warm_from: AtomicI64::new(end.0),
+            cleaner: Mutex::default(),
             removing: Mutex::new(()),
             damage_told: Mutex::default(),
+            attempts: Attempts::default(),
+            skipped: Skipped::default(),
+            early,
+            traffic: Traffic::default(),
         }
+    }
+
+    /// What metrics tell of it; `None` once it was closed or deleted.
+    pub(crate) fn figures(&self) -> Option<Figures> {
+        let state = self.lock();
+        let replica = state.replica.as_ref()?;
+        let log = replica.log();
+        Some(Figures {
+            log_start_offset: log.log_start_offset(),
+            log_end_offset: log.log_end_offset(),
+            high_watermark: replica.high_watermark(),
+            bytes: log.size(),
+            segments: log.segment_count(),
+            min_in_sync: state.config.min_insync_replicas,
+            traffic: self.traffic.now(),
+        })
+    }
+
+    /// Whether after a crash it may lack what was acknowledged before it was durable.
+    pub(super) fn counted_early(&self) -> bool {
+        self.early.is_there()
     }
 
     pub(crate) fn topic_partition(&self) -> &TopicPartition {
@@ -147,7 +198,20 @@ impl HostedPartition {
         woken: &mut Wakes,
         act: impl FnOnce(&mut HostedReplica, &mut Wakes) -> T,
     ) -> Option<T> {
-        self.lock().replica.as_mut().map(|replica| act(replica, woken))
+        let (result, breach) = {
+            let mut state = self.lock();
+            let replica = state.replica.as_mut()?;
+            (act(replica, woken), replica.take_breach())
+        };
+        self.tell_of_breach(breach);
+        Some(result)
+    }
+
+    /// What must hold did not: the replica has put itself out of use.
+    fn tell_of_breach(&self, breach: Option<Breach>) {
+        if let Some(breach) = breach {
+            self.dir.breached(self, breach);
+        }
     }
 
     /// Appends what a client or a coordinator sent. Where the answer has to wait, `park` gives what waits.
@@ -198,7 +262,7 @@ impl HostedPartition {
             )));
         }
         let mut woken = Wakes::new();
-        let (result, sync_need, needs_upkeep) = {
+        let (result, sync_need, needs_upkeep, breach) = {
             let mut state = self.lock();
             let Some(replica) = state.replica.as_mut() else {
                 return Err(LeaderRefusal::NotLeader.into());
@@ -210,16 +274,19 @@ impl HostedPartition {
             {
                 replica.park_produce(accepted.required, park());
             }
+            let breach = replica.take_breach();
+            let has_followers_behind = replica.has_followers_behind();
             let sync_need = match &result {
                 Ok(accepted) => state.appended(accepted, acks, &self.warm_from),
                 Err(_) => SyncNeed::None,
             };
-            (
-                result,
-                sync_need,
-                sync_need == SyncNeed::None && state.waits_for_flush(),
-            )
+            let needs_upkeep = sync_need == SyncNeed::None && state.waits_for_flush()
+                || has_followers_behind && !state.is_lag_watched;
+            (result, sync_need, needs_upkeep, breach)
         };
+        self.traffic
+            .produced(result.as_ref().ok().map(|accepted| &accepted.appended));
+        self.tell_of_breach(breach);
         self.dir.queue_for_sync(self, sync_need);
         if needs_upkeep {
             self.look_after();
@@ -270,8 +337,8 @@ impl HostedPartition {
 
     /// Reads; `ends` is a watch that this read makes superfluous.
     pub(crate) fn fetch(&self, fetch: &Fetch, ends: Option<WatchId>) -> Result<Fetched, FetchRefused> {
-        self.read_as_planned(
-            |replica| {
+        let fetched = self.read_as_planned(
+            |replica, _| {
                 if let Some(watch) = ends {
                     replica.unwatch(watch);
                 }
@@ -279,19 +346,44 @@ impl HostedPartition {
             },
             FetchPlan::read,
             read_error_of,
-        )
+        );
+        let bytes = fetched.as_ref().ok().map(|fetched| fetched.records.len());
+        self.traffic.fetched(bytes);
+        fetched
+    }
+
+    /// The same for a follower, whose words about its own log are taken note of.
+    pub(super) fn follower_fetch(
+        &self,
+        asked: &FollowerFetch,
+        ends: Option<WatchId>,
+    ) -> Result<Fetched, FetchRefused> {
+        let fetched = self.read_as_planned(
+            |replica, woken| {
+                if let Some(watch) = ends {
+                    replica.unwatch(watch);
+                }
+                replica.plan_follower_fetch(asked, woken)
+            },
+            FetchPlan::read,
+            read_error_of,
+        );
+        if let Ok(fetched) = &fetched {
+            self.traffic.fetched_by_follower(fetched.records.len());
+        }
+        fetched
     }
 
     /// Plans under the lock and reads without it. A read that the disk fails is planned once more: between the two a
     /// deletion or the retention may have taken the files away, and that is no fault of the disk.
     pub(super) fn read_as_planned<P, T, E: From<LeaderRefusal>>(
         &self,
-        plan: impl Fn(&mut HostedReplica) -> Result<P, E>,
+        plan: impl Fn(&mut HostedReplica, &mut Wakes) -> Result<P, E>,
         read: impl Fn(P) -> Result<T, E>,
         read_error: impl Fn(&E) -> Option<&ReadError>,
     ) -> Result<T, E> {
         let attempt = || {
-            let planned = self.with(|replica, _| plan(replica));
+            let planned = self.with(&plan);
             read(planned.ok_or(LeaderRefusal::NotLeader)??)
         };
         let failed = |result: &Result<T, E>| {
@@ -312,29 +404,6 @@ impl HostedPartition {
             _ => {}
         }
         result
-    }
-
-    /// Says where readers are stopped by damage, once for each place, and where they can go on.
-    fn tell_of_damage(&self, segment: Offset, position: u64, error: &dyn std::fmt::Display) {
-        let mut told = self.damage_told.lock();
-        if told.len() >= DAMAGE_TOLD_MAX || !told.insert((segment, position)) {
-            return;
-        }
-        drop(told);
-        let next = self.with(|replica, _| replica.log().reader().segment_after(segment));
-        let way_on = match next.flatten() {
-            Some(next) => format!(
-                "consumers that come there are refused until they are set to offset {next}, where the next segment \
-                 begins, or until the records before it are deleted"
-            ),
-            None => "nothing behind can be read".to_owned(),
-        };
-        let folder = self.dir.log_dir().partition_path(&self.topic_partition);
-        let file = folder.join(format!("{:020}.log", segment.0));
-        tracing::error!(
-            "{} is damaged at byte {position}: {error}; {way_on}",
-            file.display()
-        );
     }
 
     /// See [`Replica::watch`].
@@ -388,7 +457,7 @@ impl HostedPartition {
         current_leader_epoch: Option<LeaderEpoch>,
     ) -> Result<FoundOffset, OffsetsRefused> {
         self.read_as_planned(
-            |replica| Ok(replica.plan_offset(query, isolation, current_leader_epoch)?),
+            |replica, _| Ok(replica.plan_offset(query, isolation, current_leader_epoch)?),
             OffsetPlan::find,
             |refused| match refused {
                 OffsetsRefused::Log(error) => Some(error),
@@ -414,10 +483,16 @@ impl HostedPartition {
             max_bytes,
             first_batch: FirstBatch::Whole,
             isolation: Isolation::LogEnd,
+            source: Source::Leader,
             current_leader_epoch: None,
             last_fetched_epoch: None,
         };
         self.fetch(&fetch, None)
+    }
+
+    /// Who leads, and in which epoch, as far as this replica knows.
+    pub(crate) fn leader(&self) -> Option<(BrokerId, LeaderEpoch)> {
+        self.with(|replica, _| replica.known_leader()).flatten()
     }
 
     /// The offset below which records are committed; `None` when the partition is gone.
@@ -435,36 +510,104 @@ impl HostedPartition {
         offset.0 < self.warm_from.load(Ordering::Relaxed)
     }
 
-    /// Acts on what the metadata log says of it.
-    pub(super) fn apply_role(&self, partition: &image::Partition, broker: model::BrokerId) {
-        self.with(|replica, woken| {
-            if partition.leader != Some(broker) {
-                return replica.resign(partition.partition_epoch, woken);
+    /// Becomes what the metadata log says.
+    pub(super) fn apply_role(self: &Arc<Self>, role: &RoleByImage, partition_epoch: i32) {
+        let is_recovering = self.with(|replica, woken| {
+            match role {
+                RoleByImage::Leads(leadership) => replica.lead(leadership, woken),
+                RoleByImage::Follows(following) => replica.follow(*following, partition_epoch, woken),
+                RoleByImage::Waits => replica.resign(partition_epoch, woken),
             }
-            let leadership = Leadership {
-                leader_epoch: partition.leader_epoch,
-                partition_epoch: partition.partition_epoch,
-                replicas: partition.replicas.len(),
-                in_sync: partition.isr.len(),
-            };
-            replica.lead(leadership, woken);
+            replica.is_recovering()
         });
+        if is_recovering == Some(true) {
+            // Nobody is answered before.
+            self.dir.queue_for_sync(self, SyncNeed::Waiting);
+        }
+    }
+
+    /// Whether somebody has to begin to look for late followers.
+    pub(super) fn begins_lag_watch(&self) -> bool {
+        let mut state = self.lock();
+        let is_needed = state
+            .replica
+            .as_ref()
+            .is_some_and(HostedReplica::has_followers_behind);
+        is_needed && !std::mem::replace(&mut state.is_lag_watched, true)
+    }
+
+    /// Looks who is late. Whether somebody has to look again.
+    pub(super) fn look_for_late_followers(&self, steady_ms: i64, lag_max_ms: i64, woken: &mut Wakes) -> bool {
+        let mut state = self.lock();
+        let replica = state.replica.as_mut();
+        let goes_on = replica.is_some_and(|it| it.look_for_late_followers(steady_ms, lag_max_ms, woken));
+        state.is_lag_watched = goes_on;
+        goes_on
+    }
+
+    /// Takes note of what a leader sent, and has it synced where that is asked for.
+    pub(super) fn fetched(self: &Arc<Self>, appended: &Appended) {
+        self.traffic.replicated(appended);
+        let (sync_need, needs_upkeep) = {
+            let mut state = self.lock();
+            let sync_need = state.fetched(appended, &self.warm_from);
+            (sync_need, sync_need == SyncNeed::None && state.waits_for_flush())
+        };
+        self.dir.queue_for_sync(self, sync_need);
+        if needs_upkeep {
+            self.look_after();
+        }
+        self.dir.used(appended.bytes);
+    }
+
+    /// Who is to hear that more is durable, as long as this broker follows.
+    pub(super) fn set_on_durable(&self, on_durable: Option<OnDurable>) {
+        self.lock().on_durable = on_durable;
+    }
+
+    /// What was given out by [`HostedPartition::take_unsynced`] is durable now.
+    pub(super) fn synced(&self, unsynced: &Unsynced) {
+        self.with(|replica, woken| replica.synced(unsynced, woken));
+        self.tell_leader();
+    }
+
+    /// The leader waits for what is durable here.
+    pub(super) fn tell_leader(&self) {
+        let on_durable = self.lock().on_durable.clone();
+        if let Some(on_durable) = on_durable {
+            on_durable();
+        }
     }
 
     /// Another configuration of its topic.
     pub(super) fn set_config(self: &Arc<Self>, config: &Arc<TopicConfig>) {
+        let config = &self.early.permit(config);
         let mut woken = Wakes::new();
-        {
+        let sync_need = {
             let mut state = self.lock();
             state.config = config.clone();
             if let Some(replica) = state.replica.as_mut() {
                 replica.set_log_config(Arc::new(config.log.clone()));
-                replica.set_commit_rules(durability(config), config.min_insync_replicas, &mut woken);
+                replica.set_durability(durability(config), &mut woken);
             }
-        }
+            state.need_of_change()
+        };
         wake(woken);
+        self.dir.queue_for_sync(self, sync_need);
+        // What kept its log from being compacted may be gone with it.
+        let mut cleaner = self.cleaner.lock();
+        if *cleaner == CleanerMark::GivenUp {
+            *cleaner = CleanerMark::Free;
+        }
+        drop(cleaner);
         // Should `flush.ms` run from now on.
         self.look_after();
+    }
+
+    /// The replica, for tests to look at.
+    #[cfg(test)]
+    pub(crate) fn look<T>(&self, at: impl FnOnce(&HostedReplica) -> T) -> T {
+        at(self.lock().replica.as_ref().unwrap())
     }
 
     /// Nothing becomes durable any more.
@@ -537,6 +680,8 @@ impl HostedPartition {
         if let Some((reader, since)) = kept.flatten() {
             reader.learn_ages(since)?;
         }
+        self.with(|replica, _| self.early.look(replica));
+        self.early.settle()?;
         let deleted = self.with(|replica, woken| replica.delete_old_segments(now_ms, woken));
         Ok(deleted.unwrap_or(Ok(0))?)
     }
@@ -591,17 +736,21 @@ impl State {
         }
     }
 
+    /// Whether what is there is to be durable from now on, and is not.
+    fn need_of_change(&self) -> SyncNeed {
+        let dirty = |it: &HostedReplica| it.log().synced_offset() < it.log().log_end_offset();
+        match self.config.durability {
+            config::Durability::Fsync if self.replica.as_ref().is_some_and(dirty) => SyncNeed::Waiting,
+            _ => SyncNeed::None,
+        }
+    }
+
     /// Takes note of an append. Returns who waits for it to be synced.
     fn appended(&mut self, accepted: &Accepted, acks: Acks, warm_from: &AtomicI64) -> SyncNeed {
         if accepted.appended.duplicate {
             return SyncNeed::None;
         }
-        self.bytes_since_sample = self.bytes_since_sample.saturating_add(accepted.appended.bytes);
-        if self.bytes_since_sample >= WARM_BYTES {
-            warm_from.store(self.warm_sample.0, Ordering::Relaxed);
-            self.warm_sample = accepted.appended.first_offset;
-            self.bytes_since_sample = 0;
-        }
+        self.note_warm(&accepted.appended, warm_from);
         let Some(replica) = &self.replica else {
             return SyncNeed::None;
         };
@@ -615,7 +764,34 @@ impl State {
                 _ => SyncNeed::Waiting,
             };
         }
+        self.need_of_flush()
+    }
+
+    /// Takes note of what a leader sent. Returns who waits for it to be synced: whoever produced, as far as anybody here can
+    /// know.
+    fn fetched(&mut self, appended: &Appended, warm_from: &AtomicI64) -> SyncNeed {
+        self.note_warm(appended, warm_from);
+        match self.config.durability {
+            config::Durability::Fsync => SyncNeed::Waiting,
+            config::Durability::PageCache => self.need_of_flush(),
+        }
+    }
+
+    fn note_warm(&mut self, appended: &Appended, warm_from: &AtomicI64) {
+        self.bytes_since_sample = self.bytes_since_sample.saturating_add(appended.bytes);
+        if self.bytes_since_sample >= WARM_BYTES {
+            warm_from.store(self.warm_sample.0, Ordering::Relaxed);
+            self.warm_sample = appended.first_offset;
+            self.bytes_since_sample = 0;
+        }
+    }
+
+    /// In page-cache durability only `flush.messages` and `flush.ms` ask for a sync.
+    fn need_of_flush(&mut self) -> SyncNeed {
         self.unsynced_since_ms.get_or_insert_with(steady_ms);
+        let Some(replica) = &self.replica else {
+            return SyncNeed::None;
+        };
         let unsynced = replica
             .log()
             .log_end_offset()

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use storage::{RecoveryReport, Shutdown};
+use model::Uuid;
+use storage::{LogDir, RecoveryReport, Shutdown};
 
 /// See the module.
 #[derive(Clone, Debug)]
@@ -19,6 +20,9 @@ pub struct Repairs {
     pub replayed_bytes: u64,
     /// What is missing, not served, or kept for somebody to look at, a line each.
     pub left: Vec<String>,
+    /// Partitions that lack records which were committed, by topic and index: here they may not lead before they have copied
+    /// them.
+    pub lacking: Vec<(Uuid, i32)>,
 }
 
 impl Repairs {
@@ -30,6 +34,7 @@ impl Repairs {
             cut_bytes: 0,
             replayed_bytes: 0,
             left: Vec::new(),
+            lacking: Vec::new(),
         }
     }
 
@@ -38,6 +43,19 @@ impl Repairs {
         self.logs += usize::from(report.first_fault.is_some() || report.replayed_bytes > 0);
         self.cut_bytes += report.truncated_bytes;
         self.replayed_bytes += report.replayed_bytes;
+    }
+
+    /// Adds what earlier starts found and could not tell the controller of, and notes all for the next: before the journal and the
+    /// checkpoints go that show it.
+    pub(super) fn remember_lacking(&mut self, dir: &LogDir) -> std::io::Result<()> {
+        let known = dir.lacking()?;
+        self.lacking.extend(&known);
+        self.lacking.sort_unstable();
+        self.lacking.dedup();
+        match self.lacking == known {
+            true => Ok(()),
+            false => dir.note_lacking(&self.lacking),
+        }
     }
 
     /// Something is left for somebody to see to.

@@ -3,16 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use metadata::image::{ConfigKind, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition, Topic};
+use metadata::image::{
+    ConfigKind, DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition, Topic,
+};
 use metadata::{Delta, Image, TopicFate};
 use model::{BrokerId, Offset, TopicPartition, Uuid};
 use parking_lot::Mutex;
+use replication::RoleByImage;
 use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
 
 use super::Replicas;
-use super::dir::HostedDir;
+use super::by_image::racks;
+use super::dir::{HostedDir, is_out_of_space};
 use super::load::{is_replica, topic_config, unique};
 use super::partition::HostedPartition;
+use super::syncer::sync_now;
 use super::table::Hosted;
 use crate::config::TopicConfig;
 use crate::dispatch::now_ms;
@@ -27,12 +32,17 @@ struct Job<'a> {
     partition: &'a Arc<Partition>,
     hosted: Option<Arc<HostedPartition>>,
     config: Arc<TopicConfig>,
+    role: RoleByImage,
 }
 
 impl Replicas {
     /// Acts on a change of the metadata. When this returns, what the image says is led here is served here. Called by
-    /// the publisher of images, one change at a time, before anybody else is shown the image.
-    pub(crate) fn apply(&self, image: &Image, delta: &Delta) {
+    /// the loader, one change at a time, before anybody else is shown the image. What is older than this
+    /// broker's registration is left to [`Replicas::become_as`].
+    pub(crate) fn apply(self: &Arc<Self>, image: &Image, delta: &Delta) {
+        if !self.is_acted_on(image) {
+            return;
+        }
         let deleted = delta
             .topics
             .iter()
@@ -49,13 +59,54 @@ impl Replicas {
                 .filter_map(move |index| Some((topic, *index, topic.partition(*index)?)))
         });
         self.host(image, jobs.collect());
+        self.apply_brokers(image, delta);
         self.apply_configs(image, delta);
     }
 
-    /// Leads everything that an image says, at the start.
-    pub(super) fn lead_all(&self, image: &Image) {
+    /// Becomes what an image says as a whole, at the start: makes, leads and follows what it has, and deletes what it has not.
+    pub(crate) fn become_as(self: &Arc<Self>, image: &Image) {
+        if !self.is_acted_on(image) {
+            return;
+        }
+        let topics = self.topics();
+        let gone = topics
+            .iter()
+            .filter(|topic| image.topics.by_id(topic.id).is_none());
+        self.delete_topics(gone.map(|topic| topic.id).collect());
         self.leave_hidden(image);
+        self.racks.store(Arc::new(racks(image)));
         self.host(image, image.topics.partitions().collect());
+    }
+
+    /// Whether an image has the registration of this process: by an older one it might lead in an epoch in which the process
+    /// before it has written.
+    fn is_acted_on(&self, image: &Image) -> bool {
+        let registered = image
+            .cluster
+            .broker(self.config.node_id)
+            .map(|broker| broker.epoch);
+        self.broker_epoch().is_some_and(|epoch| registered >= Some(epoch))
+    }
+
+    /// Brokers came, went, or may be in sync again: it concerns who leads partitions that they have.
+    fn apply_brokers(self: &Arc<Self>, image: &Image, delta: &Delta) {
+        if delta.brokers.is_empty() {
+            return;
+        }
+        self.racks.store(Arc::new(racks(image)));
+        let node = self.config.node_id;
+        let others = || delta.brokers.iter().filter(|broker| **broker != node);
+        if others().next().is_none() {
+            return;
+        }
+        let is_concerned = |partition: &Partition| {
+            partition.leader == Some(node) && others().any(|broker| partition.replicas.contains(broker))
+        };
+        let led = image
+            .topics
+            .partitions()
+            .filter(|(_, _, partition)| is_concerned(partition));
+        self.host(image, led.collect());
     }
 
     /// While a directory is out of use, a partition that is in none of the others may lie there. Where the metadata log
@@ -95,6 +146,20 @@ impl Replicas {
         failed.map(|dir| dir.id()).collect()
     }
 
+    /// The directories that take no new partitions.
+    pub(crate) fn cordoned_dirs(&self) -> Vec<Uuid> {
+        Vec::clone(&self.cordoned.load())
+    }
+
+    /// Returns when there was something for the controller since the last call: a directory failed, or a replica lies where
+    /// the controller does not know it.
+    pub(crate) async fn news(&self) {
+        match self.dirs.first() {
+            Some(dir) => dir.news().await,
+            None => std::future::pending().await,
+        }
+    }
+
     /// Puts a directory out of use.
     #[cfg(test)]
     pub(crate) fn fail_dir(&self, path: &std::path::Path) {
@@ -104,7 +169,7 @@ impl Replicas {
             .fail("test");
     }
 
-    fn host(&self, image: &Image, partitions: Vec<(&Arc<Topic>, i32, &Arc<Partition>)>) {
+    fn host(self: &Arc<Self>, image: &Image, partitions: Vec<(&Arc<Topic>, i32, &Arc<Partition>)>) {
         let mut configs: BTreeMap<Uuid, Arc<TopicConfig>> = BTreeMap::new();
         let mut jobs = Vec::new();
         for (topic, index, partition) in partitions {
@@ -117,7 +182,12 @@ impl Replicas {
             }
             let hosted = match hosted {
                 // Out of use until the broker starts anew, but for want of room.
-                Some(Hosted::Offline) if !self.unhosted.lock().contains(&(topic.id, index)) => continue,
+                Some(Hosted::Offline)
+                    if !self.unhosted.lock().contains(&(topic.id, index))
+                        && !self.is_made_anew(partition) =>
+                {
+                    continue;
+                }
                 Some(Hosted::Online(hosted)) => Some(hosted),
                 Some(Hosted::Offline) | None => None,
             };
@@ -131,6 +201,7 @@ impl Replicas {
                 partition,
                 hosted,
                 config,
+                role: RoleByImage::of(image, &topic.name, partition, self.config.node_id),
             });
         }
         let made = self.run(jobs);
@@ -144,7 +215,7 @@ impl Replicas {
     }
 
     /// Runs the jobs, several at a time, and returns the partitions that are new to the table.
-    fn run<'a>(&self, jobs: Vec<Job<'a>>) -> Vec<(&'a Arc<Topic>, i32, Hosted)> {
+    fn run<'a>(self: &Arc<Self>, jobs: Vec<Job<'a>>) -> Vec<(&'a Arc<Topic>, i32, Hosted)> {
         let threads = jobs.len().min(PARALLEL);
         let jobs = Mutex::new(jobs.into_iter());
         let made = Mutex::new(Vec::new());
@@ -167,7 +238,7 @@ impl Replicas {
         made.into_inner()
     }
 
-    fn run_one(&self, job: &Job<'_>) -> Hosted {
+    fn run_one(self: &Arc<Self>, job: &Job<'_>) -> Hosted {
         let hosted = match &job.hosted {
             Some(hosted) => hosted.clone(),
             None => match self.create(job) {
@@ -175,9 +246,26 @@ impl Replicas {
                 None => return Hosted::Offline,
             },
         };
-        hosted.apply_role(job.partition, self.config.node_id);
+        self.take_role(&hosted, &job.role, job.partition.partition_epoch);
         self.unhosted.lock().remove(&(job.topic.id, job.index));
+        self.note_place(job, hosted.dir().id());
         Hosted::Online(hosted)
+    }
+
+    fn take_role(self: &Arc<Self>, hosted: &Arc<HostedPartition>, role: &RoleByImage, partition_epoch: i32) {
+        hosted.apply_role(role, partition_epoch);
+        let RoleByImage::Leads(leadership) = role else {
+            return;
+        };
+        if leadership.is_recovering {
+            // There may be no follower whose fetch would be the occasion to say that it is over.
+            sync_now(std::slice::from_ref(hosted));
+        }
+        if leadership.members.len() > 1 || leadership.is_recovering {
+            // A follower that never asks is late one day, though nobody produces.
+            self.watch_lag(hosted);
+            self.propose_if_wanted(hosted);
+        }
     }
 
     /// Has a partition tried again later, unless its directory does not work.
@@ -223,10 +311,66 @@ impl Replicas {
     /// anew, empty, beside the directory that holds its records would hide them.
     fn dir_for(&self, job: &Job<'_>) -> Option<&Arc<HostedDir>> {
         let working = || self.dirs.iter().filter(|dir| !dir.is_failed());
+        let cordoned = self.cordoned.load();
+        // One that takes no new partitions is better than none.
+        let fewest = || working().min_by_key(|dir| (cordoned.contains(&dir.id()), dir.member_count()));
         match assigned_dir(job.partition, self.config.node_id) {
-            None => working().min_by_key(|dir| dir.member_count()),
+            None => fewest(),
+            Some(_) if self.is_made_anew(job.partition) => fewest(),
             Some(id) => working().find(|dir| dir.id() == id),
         }
+    }
+
+    /// Whether the directory of a replica is gone for good, as after a change of the disk, and others have the records: then
+    /// it is copied again. Where this broker would have to lead, or a directory is only out of use, records may come back.
+    fn is_made_anew(&self, partition: &Partition) -> bool {
+        let node = self.config.node_id;
+        let is_led_elsewhere = partition.leader.is_some_and(|leader| leader != node);
+        let works = |dir: &&Arc<HostedDir>| !dir.is_failed();
+        let all_work = self.dirs.iter().filter(works).count() == self.config.log_dirs.len();
+        let assigned = assigned_dir(partition, node);
+        is_led_elsewhere && all_work && assigned.is_some_and(|id| self.dirs.iter().all(|dir| dir.id() != id))
+    }
+
+    /// Remembers where a replica lies for the controller, if that believes something else.
+    fn note_place(&self, job: &Job<'_>, dir: Uuid) {
+        let key = (job.topic.id, job.index);
+        let told = job.partition.directory_of(self.config.node_id);
+        let is_known = told.is_none_or(|told| told == dir || told == DIRECTORY_MIGRATING);
+        let mut misplaced = self.misplaced.lock();
+        match is_known {
+            true => drop(misplaced.remove(&key)),
+            false => drop(misplaced.insert(key, dir)),
+        }
+        if !is_known && let Some(dir) = self.dirs.first() {
+            dir.tell_news();
+        }
+    }
+
+    /// Replicas that lie in another directory than the metadata log says, and in which.
+    pub(crate) fn misplaced(&self) -> Vec<((Uuid, i32), Uuid)> {
+        self.misplaced
+            .lock()
+            .iter()
+            .map(|(key, dir)| (*key, *dir))
+            .collect()
+    }
+
+    /// Replicas that do not work while their directory does, and that others in sync wait for. The controller knows of
+    /// directories only: told that they lie in one that is lost, it takes them out of the in-sync set and has another lead.
+    pub(crate) fn lost(&self, image: &Image) -> Vec<((Uuid, i32), Uuid)> {
+        let mut all = Vec::from_iter(self.unhosted.lock().iter().copied());
+        for dir in &self.dirs {
+            all.extend(dir.broken.lock().iter());
+        }
+        let is_waited_for = |(id, index): &(Uuid, i32)| {
+            let partition = image.topics.by_id(*id).and_then(|topic| topic.partition(*index));
+            partition.is_some_and(|it| it.isr.len() > 1 && it.isr.contains(&self.config.node_id))
+        };
+        all.into_iter()
+            .filter(is_waited_for)
+            .map(|key| (key, DIRECTORY_LOST))
+            .collect()
     }
 
     fn hosted(&self, topic: Uuid, index: i32) -> Option<Hosted> {
@@ -238,6 +382,7 @@ impl Replicas {
             return;
         }
         self.unhosted.lock().retain(|(id, _)| !ids.contains(id));
+        self.misplaced.lock().retain(|(id, _), _| !ids.contains(id));
         let mut removed = Vec::new();
         self.table
             .update(|topics| removed.extend(ids.into_iter().filter_map(|id| topics.remove(id))));
@@ -304,7 +449,7 @@ impl Replicas {
         }
     }
 
-    /// Gives the folder of a partition out of use its other name; whether it has it.
+    /// Gives the folder of a partition out of use its other name; whether the old one is free.
     fn rename(&self, hosted: &HostedPartition) -> bool {
         let dir = hosted.dir();
         dir.leave(hosted.topic_partition());
@@ -320,6 +465,8 @@ impl Replicas {
                     .remove_later(dir.clone(), retired, hosted.file_delete_delay_ms());
                 true
             }
+            // A name takes room too. Left where it is, the folder would fill the disk until the next start.
+            Err(error) if is_out_of_space(&error) && dir.log_dir().remove_folder(&path).is_ok() => true,
             Err(error) => {
                 dir.write_failed(hosted.topic_partition(), &error);
                 false
@@ -327,7 +474,7 @@ impl Replicas {
         }
     }
 
-    fn apply_configs(&self, image: &Image, delta: &Delta) {
+    fn apply_configs(self: &Arc<Self>, image: &Image, delta: &Delta) {
         let node = self.config.node_id.0.to_string();
         let of_broker = |name: &str| name.is_empty() || name == node;
         let all = delta
@@ -338,9 +485,14 @@ impl Replicas {
         let configure = |name: &str| {
             let Some(topic) = topics.by_name(name) else { return };
             let config = topic_config(image, &self.config, name);
-            for hosted in topic.partitions.values() {
-                if let Hosted::Online(partition) = hosted {
-                    partition.set_config(&config);
+            let known = image.topics.by_id(topic.id);
+            for (index, hosted) in &topic.partitions {
+                let Hosted::Online(hosted) = hosted else { continue };
+                hosted.set_config(&config);
+                // With the least that must be in sync comes who is.
+                if let Some(partition) = known.and_then(|known| known.partition(*index)) {
+                    let role = RoleByImage::of(image, name, partition, self.config.node_id);
+                    self.take_role(hosted, &role, partition.partition_epoch);
                 }
             }
         };

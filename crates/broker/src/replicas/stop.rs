@@ -27,7 +27,7 @@ impl Replicas {
     /// closed (rule 93). Nothing else in them is open any more, the metadata log neither.
     pub(crate) fn close(&self, broker_epoch: BrokerEpoch) {
         self.join_threads();
-        let threads = self.config.logs.recovery_threads_per_data_dir.max(CLOSING);
+        let threads = self.closing_threads.load(Ordering::Relaxed).max(CLOSING);
         for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
             let closed =
                 close_dir(dir, threads).and_then(|()| dir.log_dir().mark_clean_shutdown(broker_epoch));
@@ -42,7 +42,9 @@ impl Replicas {
     fn join_threads(&self) {
         self.stopping.store(true, Ordering::Release);
         self.upkeep.stop();
+        self.cleaners.stop();
         self.dirs.iter().for_each(|dir| dir.stop_syncing());
+        self.dirs.iter().for_each(|dir| dir.scrubber.stop());
         self.timers.stop();
         let threads: Vec<_> = std::mem::take(&mut *self.threads.lock());
         for thread in threads {

@@ -184,10 +184,8 @@ impl HostedDir {
             let Some(unsynced) = partition.take_unsynced() else {
                 continue;
             };
-            match self.sync_one(&unsynced) {
-                Ok(()) => {
-                    partition.with(|replica, woken| replica.synced(&unsynced, woken));
-                }
+            match self.sync_one(partition, &unsynced) {
+                Ok(()) => partition.synced(&unsynced),
                 // The folder of a partition that was deleted meanwhile is not where it was.
                 Err(_) if partition.is_gone() => {}
                 Err(error) => return Err(error),
@@ -198,15 +196,40 @@ impl HostedDir {
 
     /// Waits where the process has no descriptor for the folder: no file has failed then, and whoever waits for the sync
     /// goes on once there is one (rule 111).
-    fn sync_one(&self, unsynced: &Unsynced) -> std::io::Result<()> {
+    fn sync_one(&self, partition: &Arc<HostedPartition>, unsynced: &Unsynced) -> std::io::Result<()> {
         loop {
             match unsynced.sync() {
                 Err(error) if has_no_descriptor(&error) && !self.is_failed() => {
                     self.no_descriptor("sync", &error);
+                    let mut others = self.members();
+                    others.retain(|other| !Arc::ptr_eq(other, partition));
+                    self.close_rolled(others);
                     std::thread::sleep(SHORTAGE);
                 }
                 synced => return synced,
             }
+        }
+    }
+
+    /// Where a descriptor has lacked, frees those that logs hold for a sync which the journal has put off: when thousands roll
+    /// at once, they are all that there are. Whoever syncs for long is not waited for.
+    pub(super) fn free_descriptors(&self) {
+        if self.lacked_descriptor.load(Ordering::Relaxed)
+            && let Some(_turn) = self.syncing.try_lock_for(SHORTAGE)
+        {
+            self.lacked_descriptor.store(false, Ordering::Relaxed);
+            self.close_rolled(self.members());
+        }
+    }
+
+    /// Syncs those that hold files open for it, in a way that needs no descriptor. In the caller's turn to sync.
+    fn close_rolled(&self, mut partitions: Vec<Arc<HostedPartition>>) {
+        partitions.retain(|partition| partition.with(|replica, _| replica.log().holds_files()) == Some(true));
+        if partitions.is_empty() || self.is_failed() || !self.log_dir().can_sync_file_system() {
+            return;
+        }
+        if let Err(error) = self.sync_together(&partitions) {
+            self.fail(&format!("sync: {error}"));
         }
     }
 
@@ -225,7 +248,7 @@ impl HostedDir {
         }
         self.log_dir().sync_file_system()?;
         for (partition, unsynced) in covered {
-            partition.with(|replica, woken| replica.synced(&unsynced, woken));
+            partition.synced(&unsynced);
         }
         Ok(())
     }

@@ -117,7 +117,7 @@ impl Table {
         self.topics.load()
     }
 
-    /// Puts another state in its place. Only the metadata publisher does, one at a time.
+    /// Puts another state in its place. Only the loader of the metadata does, one at a time.
     pub(super) fn update(&self, change: impl FnOnce(&mut Topics)) {
         let mut topics = Topics::clone(&self.topics.load());
         change(&mut topics);

@@ -10,7 +10,7 @@ use wire::records::{BatchBuilder, batches};
 use super::fixture::Fixture;
 use super::*;
 
-fn batch(value: &[u8]) -> Bytes {
+pub(crate) fn batch(value: &[u8]) -> Bytes {
     let mut builder = BatchBuilder::new();
     builder.append(now_ms(), None, Some(value), &[]).unwrap();
     builder.build().unwrap()
@@ -21,13 +21,14 @@ fn partition(fixture: &Fixture, topic: &str, index: i32) -> Arc<HostedPartition>
 }
 
 /// Appends one record and waits until it is committed.
-fn commit(partition: &Arc<HostedPartition>, value: &[u8]) -> Accepted {
+pub(crate) fn commit(partition: &Arc<HostedPartition>, value: &[u8]) -> Accepted {
     let (sender, receiver) = std::sync::mpsc::channel();
     let on_commit = move |outcome| sender.send(outcome).unwrap();
     let accepted = partition
         .append_internal(&batch(value), Origin::Client, now_ms(), on_commit)
         .unwrap();
-    assert_eq!(receiver.recv().unwrap(), replication::ProduceOutcome::Replicated);
+    let outcome = receiver.recv_timeout(std::time::Duration::from_secs(30)).unwrap();
+    assert_eq!(outcome, replication::ProduceOutcome::Replicated);
     accepted
 }
 
@@ -46,7 +47,7 @@ fn values(partition: &HostedPartition) -> Vec<Vec<u8>> {
         .collect()
 }
 
-pub(super) fn append(partition: &Arc<HostedPartition>, acks: Acks) -> Result<Accepted, AppendRefused> {
+pub(crate) fn append(partition: &Arc<HostedPartition>, acks: Acks) -> Result<Accepted, AppendRefused> {
     append_value(partition, acks, b"x")
 }
 
@@ -274,6 +275,42 @@ fn a_topics_settings_hold_from_the_moment_they_change() {
 }
 
 #[test]
+fn what_counted_early_is_in_doubt_until_all_of_it_is_durable() {
+    let mut fixture = Fixture::new();
+    let id = fixture.topic("orders", 1, &[]);
+    assert_eq!(fixture.replicas().counted_early(), []);
+    fixture.set("orders", "durability", "pagecache");
+    append(&partition(&fixture, "orders", 0), Acks::All).unwrap();
+    // The setting of now says nothing of the records of before.
+    fixture.set("orders", "durability", "fsync");
+    fixture.kill();
+    fixture.open().unwrap();
+    assert_eq!(fixture.replicas().counted_early(), [(id, 0)]);
+    partition(&fixture, "orders", 0)
+        .delete_old_segments(now_ms())
+        .unwrap();
+    assert_eq!(fixture.replicas().counted_early(), []);
+    fixture.kill();
+    fixture.open().unwrap();
+    assert_eq!(fixture.replicas().counted_early(), []);
+}
+
+#[test]
+fn a_topic_that_is_to_be_durable_makes_durable_what_it_has() {
+    let mut fixture = Fixture::new();
+    fixture.topic("orders", 1, &[("durability", "pagecache")]);
+    let orders = partition(&fixture, "orders", 0);
+    append(&orders, Acks::All).unwrap();
+    let unsynced = || orders.look(|replica| replica.log().synced_offset() < replica.log().log_end_offset());
+    assert!(unsynced());
+    fixture.set("orders", "durability", "fsync");
+    // Nobody appends any more.
+    while unsynced() {
+        std::thread::yield_now();
+    }
+}
+
+#[test]
 fn page_cache_durability_syncs_after_flush_messages() {
     let mut fixture = Fixture::new();
     fixture.topic(
@@ -362,6 +399,101 @@ fn rule_111_running_out_of_descriptors_is_no_fault_of_the_disk() {
         .dir()
         .write_failed(orders.topic_partition(), &rustix::io::Errno::MFILE.into());
     assert!(!orders.dir().is_failed() && !orders.dir().is_full());
+}
+
+#[test]
+fn rule_111_a_folder_that_found_no_descriptor_is_removed_later() {
+    let disk = SimDisk::new(1);
+    let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
+    fixture.replicas().upkeep.stop();
+    let id = fixture.topic("orders", 1, &[]);
+    let dir = partition(&fixture, "orders", 0).dir().clone();
+    fixture.delete_topic(id);
+    for (open_errors, left) in [(1_000_000, 1), (0, 0)] {
+        disk.set_faults(SimFaults {
+            open_errors,
+            ..SimFaults::default()
+        });
+        fixture.replicas().remove_folders(i64::MAX);
+        disk.set_faults(SimFaults::default());
+        assert_eq!(dir.log_dir().partition_folders().unwrap().len(), left);
+    }
+}
+
+/// A partition with two records in a segment each.
+fn two_segments(fixture: &mut Fixture, settings: &[(&str, &str)]) -> Arc<HostedPartition> {
+    fixture.topic("orders", 1, &[&[("segment.bytes", "1048576")], settings].concat());
+    let orders = partition(fixture, "orders", 0);
+    for _ in 0..2 {
+        commit(&orders, &vec![0; 600_000]);
+    }
+    orders
+}
+
+#[test]
+fn rule_111_retention_goes_on_behind_a_partition_that_lacks_something() {
+    let disk = SimDisk::new(1);
+    let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
+    fixture.replicas().upkeep.stop();
+    // Its only segment can go when there is a new one.
+    fixture.topic("first", 1, &[("retention.bytes", "0")]);
+    commit(&partition(&fixture, "first", 0), b"one");
+    let orders = two_segments(&mut fixture, &[("retention.bytes", "1")]);
+    disk.set_faults(SimFaults {
+        open_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    let deleted = orders.dir().delete_old_segments(now_ms());
+    disk.set_faults(SimFaults::default());
+    deleted.unwrap();
+    assert_eq!(partition(&fixture, "first", 0).bounds().unwrap().0, Offset(0));
+    assert_eq!(orders.bounds().unwrap().0, Offset(1));
+}
+
+#[test]
+fn rule_110_deleted_records_make_room_though_their_checkpoint_finds_none() {
+    let disk = SimDisk::new(1);
+    let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
+    fixture.replicas().upkeep.stop();
+    let orders = two_segments(&mut fixture, &[]);
+    disk.set_faults(SimFaults {
+        capacity: 0,
+        ..SimFaults::default()
+    });
+    orders
+        .delete_records(Some(Offset(1)), || panic!("nobody follows"))
+        .unwrap();
+    assert!(!orders.note_log_start());
+    assert_eq!(orders.with(|replica, _| replica.log().has_deleted()), Some(true));
+}
+
+#[test]
+fn rule_111_rolled_segments_give_up_their_descriptors_when_there_is_no_other() {
+    let disk = SimDisk::new(1);
+    let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
+    fixture.replicas().upkeep.stop();
+    fixture.topic("orders", 1, &[("segment.bytes", "1048576")]);
+    let orders = partition(&fixture, "orders", 0);
+    orders.never_sync();
+    for _ in 0..2 {
+        append_value(&orders, Acks::Leader, &[7; 800_000]).unwrap();
+    }
+    let state = || orders.with(|replica, _| (replica.log().holds_files(), replica.log().flushed_offset()));
+    assert_eq!(state(), Some((true, Offset(0))));
+    disk.set_faults(SimFaults {
+        open_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    append_value(&orders, Acks::Leader, &[7; 800_000]).unwrap_err();
+    orders.dir().free_descriptors();
+    disk.set_faults(SimFaults::default());
+    assert_eq!(
+        state(),
+        Some((false, Offset(0))),
+        "its snapshot is not written yet"
+    );
+    orders.dir().sync_files(std::slice::from_ref(&orders));
+    assert_eq!(state(), Some((false, Offset(2))));
 }
 
 #[test]
@@ -484,7 +616,7 @@ fn a_read_whose_files_a_deletion_took_away_is_no_fault_of_the_disk() {
             std::io::ErrorKind::NotFound.into(),
         )))
     };
-    let result = partition.read_as_planned(|_| Ok(()), deleted_meanwhile, super::partition::read_error_of);
+    let result = partition.read_as_planned(|_, _| Ok(()), deleted_meanwhile, super::partition::read_error_of);
     assert_eq!(result.unwrap_err().code(), ErrorCode::NotLeaderOrFollower);
     assert!(!partition.dir().is_failed());
 }

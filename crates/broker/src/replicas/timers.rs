@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use replication::{DeadlineKey, Deadlines};
+use tokio::sync::oneshot;
 
 use crate::dispatch::steady_ms;
 use crate::halt::Halt;
@@ -38,7 +39,26 @@ struct State {
     stopped: bool,
 }
 
+/// An entry that is taken back when nobody waits for it any more.
+struct Entry<'t>(&'t Timers, DeadlineKey);
+
+impl Drop for Entry<'_> {
+    fn drop(&mut self) {
+        self.0.remove(self.1);
+    }
+}
+
 impl Timers {
+    /// Ready at a time, or after the stop. Needs no runtime.
+    pub(crate) async fn reached(&self, at_ms: i64) {
+        let (sender, receiver) = oneshot::channel::<()>();
+        let _entry = Entry(
+            self,
+            self.add(at_ms, AtStop::Wait, Box::new(move || drop(sender))),
+        );
+        let _ = receiver.await;
+    }
+
     /// Starts the thread; it ends after [`Timers::stop`].
     pub(super) fn start(self: &Arc<Self>, halt: &Arc<Halt>) -> std::io::Result<JoinHandle<()>> {
         let timers = self.clone();

@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use model::{Offset, TopicPartition};
 use parking_lot::{Condvar, Mutex};
-use storage::ReadError;
+use storage::{ReadError, Shortage, StagedResumePoint};
 
 use super::Replicas;
+use super::cleaner::CleanerMark;
 use super::dir::HostedDir;
+use super::partition::HostedPartition;
 use super::waiting::HostedReplica;
 use crate::config::NodeConfig;
 use crate::dispatch::{now_ms, steady_ms};
@@ -129,11 +131,14 @@ pub(super) fn start(replicas: &Arc<Replicas>, halt: &Arc<Halt>) -> std::io::Resu
 }
 
 impl Replicas {
-    fn each_tick(&self, now_ms: i64) {
+    fn each_tick(self: &Arc<Self>, now_ms: i64) {
         for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
             dir.check_space();
+            dir.adjust_ballast();
+            dir.free_descriptors();
             for partition in dir.take_looked_after() {
                 partition.upkeep(now_ms);
+                self.watch_lag(&partition);
             }
         }
         self.remove_folders(steady_ms());
@@ -150,7 +155,13 @@ impl Replicas {
             match dir.log_dir().remove_folder(&path) {
                 // Somebody was faster who needed the room.
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-                Err(error) => dir.write_problem(&format!("removal of {}", path.display()), &error),
+                Err(error) => {
+                    dir.write_problem(&format!("removal of {}", path.display()), &error);
+                    // What lacked may be there at the next tick.
+                    if !dir.is_failed() {
+                        self.upkeep.remove_later(dir, path, 0);
+                    }
+                }
                 Ok(()) => {}
             }
         }
@@ -180,17 +191,31 @@ impl Replicas {
 impl HostedDir {
     /// Writes the watermarks down, if one moved.
     pub(super) fn checkpoint_high_watermarks(&self) -> std::io::Result<()> {
-        let watermarks = || self.offsets(|replica| Some(replica.high_watermark()));
+        let watermarks = || self.offsets(|replica| Some(replica.high_watermark_to_note()));
         self.log_dir().write_high_watermarks(watermarks)
     }
 
     /// Writes down up to where everything is durable. In page-cache durability that moves only when something is
-    /// synced: everything is, here, so that the next start has little to read.
+    /// synced: everything is, here, so that the next start has little to read. Resume points are written by that sync, and
+    /// put in place the next time, behind recovery points that cover them.
     pub(super) fn checkpoint_recovery_points(&self) -> std::io::Result<()> {
-        let mut dirty = self.members();
-        dirty.retain(|it| it.with(|replica, _| replica.log().dirty().is_some()) == Some(true));
-        self.flush_soon(dirty);
-        self.write_recovery_points()
+        let mut members = self.members();
+        let staged: Vec<_> = members
+            .iter()
+            .filter_map(|it| it.with(|replica, _| replica.staged_resume_point())?)
+            .collect();
+        let written = self
+            .write_recovery_points()
+            .and_then(|()| staged.into_iter().try_for_each(StagedResumePoint::put_in_place));
+        members.retain(|it| {
+            let is_dirty = it.with(|replica, _| {
+                replica.take_resume_point();
+                replica.log().dirty().is_some()
+            });
+            is_dirty == Some(true)
+        });
+        self.flush_soon(members);
+        written
     }
 
     /// Writes down where recovered logs are durable. A log that had to be cut below its old recovery point would not be
@@ -231,22 +256,37 @@ impl HostedDir {
     }
 
     pub(super) fn delete_old_segments(&self, now_ms: i64) -> std::io::Result<()> {
-        for partition in self.members() {
-            let name = partition.topic_partition();
-            match partition.delete_old_segments(now_ms) {
-                Ok(0) => {}
-                Ok(count) => {
-                    tracing::info!("{name}: {count} old segments deleted");
-                    // Their files go once what the log keeps is durable.
-                    self.flush_soon([partition.clone()]);
-                    partition.look_after();
-                }
-                // The folder of a partition that was deleted meanwhile is not where it was.
-                Err(_) if partition.is_gone() => {}
-                Err(ReadError::Disk(error)) => return Err(error),
-                // The others are still looked after.
-                Err(error) => tracing::error!("retention of {name}: {error}"),
+        // Retention voids a cleaning, and a long one would never end; the cleaner calls for it afterwards. Room comes first.
+        let is_free = |it: &Arc<HostedPartition>| *it.cleaner.lock() != CleanerMark::Taken || self.is_full();
+        for partition in self.members().into_iter().filter(is_free) {
+            match self.delete_old_segments_of(&partition, now_ms) {
+                // The others may make the room that this one needs.
+                Err(error) if Shortage::behind(&error).is_some() => self.upkeep_failed(&error),
+                deleted => deleted?,
             }
+        }
+        Ok(())
+    }
+
+    pub(super) fn delete_old_segments_of(
+        &self,
+        partition: &Arc<HostedPartition>,
+        now_ms: i64,
+    ) -> std::io::Result<()> {
+        let name = partition.topic_partition();
+        match partition.delete_old_segments(now_ms) {
+            Ok(0) => {}
+            Ok(count) => {
+                tracing::info!("{name}: {count} old segments deleted");
+                // Their files go once what the log keeps is durable.
+                self.flush_soon([partition.clone()]);
+                partition.look_after();
+            }
+            // The folder of a partition that was deleted meanwhile is not where it was.
+            Err(_) if partition.is_gone() => {}
+            Err(ReadError::Disk(error)) => return Err(error),
+            // The others are still looked after.
+            Err(error) => tracing::error!("retention of {name}: {error}"),
         }
         Ok(())
     }

@@ -5,9 +5,11 @@
 
 use std::sync::Arc;
 
+use model::Offset;
 use replication::{ProduceOutcome, Replica, SlotId, Woken};
 
 use super::fetch::{FetchSession, Round};
+use super::partition::HostedPartition;
 use super::produce::PendingProduce;
 
 /// What waits for a partition's high watermark.
@@ -27,6 +29,27 @@ impl ProduceToken {
         match self {
             ProduceToken::Request { pending, .. } => pending.is_answered(),
             ProduceToken::Internal(_) => false,
+        }
+    }
+}
+
+impl HostedPartition {
+    /// Calls `then` when everything below `end` is committed, or can no longer be under this leader. It must not block, and
+    /// may run before this returns.
+    pub(crate) fn when_committed(&self, end: Offset, then: impl FnOnce(ProduceOutcome) + Send + 'static) {
+        let mut then = Some(then);
+        let is_committed = self.with(|replica, _| {
+            let is_committed = replica.high_watermark() >= end;
+            if let Some(then) = then.take_if(|_| !is_committed && replica.is_leader()) {
+                replica.park_produce(end, ProduceToken::Internal(Box::new(then)));
+            }
+            is_committed
+        });
+        if let Some(then) = then {
+            then(match is_committed {
+                Some(true) => ProduceOutcome::Replicated,
+                Some(false) | None => ProduceOutcome::NotLeader,
+            });
         }
     }
 }
@@ -71,5 +94,40 @@ fn tell(woken: &Woken<ProduceToken, WatchToken>) -> Option<Arc<Round>> {
     match woken {
         Woken::Fetch { token, notice } => token.session.inbox().tell(token.slot, *notice),
         Woken::Produce { .. } => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::{Receiver, channel};
+    use std::time::Duration;
+
+    use replication::Acks;
+
+    use super::*;
+    use crate::replicas::fixture::Fixture;
+    use crate::replicas::tests::append;
+
+    fn awaited(partition: &HostedPartition, end: i64) -> Receiver<ProduceOutcome> {
+        let (sender, receiver) = channel();
+        partition.when_committed(Offset(end), move |outcome| sender.send(outcome).unwrap());
+        receiver
+    }
+
+    #[test]
+    fn what_a_crash_left_is_committed_without_another_write_and_no_wait_outlives_the_leader() {
+        let mut fixture = Fixture::new();
+        let topic = fixture.topic("t", 1, &[]);
+        append(&fixture.replicas().partition("t", 0).unwrap(), Acks::Leader).unwrap();
+        fixture.kill();
+        fixture.open().unwrap();
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let told = |wait: Receiver<_>| wait.recv_timeout(Duration::from_secs(60)).unwrap();
+        assert_eq!(told(awaited(&partition, 1)), ProduceOutcome::Replicated);
+        let beyond = awaited(&partition, 2);
+        assert!(beyond.try_recv().is_err());
+        fixture.lead(topic, 0, -1);
+        assert_eq!(told(beyond), ProduceOutcome::NotLeader);
+        assert_eq!(told(awaited(&partition, 2)), ProduceOutcome::NotLeader);
     }
 }

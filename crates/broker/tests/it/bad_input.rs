@@ -187,13 +187,13 @@ fn row_13_a_truncated_body_closes_and_trailing_bytes_do_not() {
     for cut in 1..whole.len() - 4 {
         assert_closes(&node, &framed(&whole[4..whole.len() - cut]));
     }
-    let before = trailing_bytes();
+    let before = trailing_bytes(&node);
     let mut client = node.connect();
     let mut longer = whole[4..].to_vec();
     longer.extend_from_slice(b"more");
     client.send_bytes(&framed(&longer));
     assert_eq!(client.receive::<ApiVersionsRequest>(4, 1).error_code, 0);
-    assert!(trailing_bytes() > before);
+    assert!(trailing_bytes(&node) > before);
     for seed in 0..200u32 {
         let noise: Vec<u8> = (0..seed % 40 + 8)
             .map(|i| (seed.wrapping_mul(2_654_435_761).wrapping_add(i * 40_503) >> 13) as u8)
@@ -209,10 +209,9 @@ fn row_13_a_truncated_body_closes_and_trailing_bytes_do_not() {
     node.assert_alive();
 }
 
-fn trailing_bytes() -> u64 {
-    broker::metrics::COUNTERS
-        .trailing_bytes
-        .load(std::sync::atomic::Ordering::Relaxed)
+fn trailing_bytes(node: &Node) -> u64 {
+    let counted = &node.broker().metrics().trailing_bytes;
+    counted.load(std::sync::atomic::Ordering::Relaxed)
 }
 
 #[test]

@@ -71,14 +71,11 @@ fn features_are_told_as_far_as_a_reader_can_take_them() {
         };
         assert_eq!(level("metadata.version"), Some(33));
         assert_eq!(level("eligible.leader.replicas.version"), Some(1));
+        // Clients begin an epoch with each transaction from level 2 on.
+        assert_eq!(level("transaction.version"), Some(2));
+        assert_eq!(level("group.version"), Some(1));
         // Clients that hear of these use them, and none of their APIs is served.
-        for name in [
-            "group.version",
-            "kraft.version",
-            "share.version",
-            "streams.version",
-            "transaction.version",
-        ] {
+        for name in ["kraft.version", "share.version", "streams.version"] {
             assert_eq!(level(name), None, "{name}");
         }
     }

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use model::ErrorCode;
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use wire::messages::init_producer_id::InitProducerIdRequest;
@@ -188,7 +189,10 @@ fn a_stop_answers_a_fetch_that_waits() {
     let began = Instant::now();
     node.stop();
     assert!(began.elapsed() < Duration::from_secs(20));
-    assert!(values(&consumer.receive::<FetchRequest>(FETCH, waiting)).is_empty());
+    // Nobody leads the partition any more: clients look for who does.
+    let told = consumer.receive::<FetchRequest>(FETCH, waiting);
+    let partition = &told.responses[0].partitions[0];
+    assert_eq!(partition.error_code, ErrorCode::NotLeaderOrFollower.code());
 }
 
 #[test]

@@ -146,15 +146,15 @@ fn the_first_question_for_a_coordinator_makes_the_offsets_topic_and_is_answered(
 }
 
 #[test]
-fn keys_that_are_not_of_groups_are_refused_until_they_are_coordinated() {
+fn keys_of_share_groups_are_refused_until_they_are_coordinated() {
     let node = start();
     let request = FindCoordinatorRequest {
         key: "t".into(),
-        key_type: 1,
+        key_type: 2,
         ..FindCoordinatorRequest::default()
     };
     assert_eq!(
-        node.connect().call(1, &request).error_code,
+        node.connect().call(3, &request).error_code,
         ErrorCode::InvalidRequest.code()
     );
 }

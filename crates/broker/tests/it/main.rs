@@ -4,9 +4,17 @@
 
 mod bad_input;
 mod cluster;
+mod compaction;
+mod configs;
 mod data;
+mod deposed;
 mod groups;
+mod listeners;
+mod quotas;
 mod reactor;
+mod scrubbing;
 mod start;
 mod support;
+mod telemetry;
 mod topics;
+mod transactions;

@@ -123,9 +123,8 @@ fn the_controller_listener_serves_its_own_apis() {
     };
     assert!(keys(&on_controller).contains(&ApiKey::ApiVersions.key()));
     assert!(!keys(&on_controller).contains(&ApiKey::Produce.key()));
-    for key in keys(&on_controller) {
-        assert!(keys(&on_broker).contains(&key));
-    }
+    assert!(keys(&on_controller).contains(&ApiKey::Vote.key()));
+    assert!(!keys(&on_broker).contains(&ApiKey::Vote.key()));
 }
 
 #[test]

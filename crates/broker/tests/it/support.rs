@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use broker::Broker;
 use broker::config::NodeConfig;
-use broker::format::{FormatOptions, format};
+use broker::format::{FormatOptions, InitialControllers, format};
 use storage::{Disk, RealDisk};
 use tempfile::TempDir;
 pub(crate) use testkit::{Client, api_versions_request, frame, framed};
@@ -21,10 +21,29 @@ pub(crate) struct Node {
 impl Node {
     /// A broker with defaults and `more`.
     pub(crate) fn start(more: &[(&str, &str)]) -> Node {
+        Node::formatted(more, InitialControllers::Standalone)
+    }
+
+    /// A broker whose controller is this node.
+    pub(crate) fn another_broker(&self, id: &str, more: &[(&str, &str)]) -> Node {
+        let controller = self.address_of("CONTROLLER").to_string();
+        let own = [
+            ("process.roles", "broker"),
+            ("node.id", id),
+            ("listeners", "PLAINTEXT://127.0.0.1:0"),
+            ("controller.quorum.bootstrap.servers", &controller),
+        ];
+        Node::formatted(&[&own, more].concat(), InitialControllers::None)
+    }
+
+    fn formatted(more: &[(&str, &str)], initial_controllers: InitialControllers) -> Node {
         let dir = tempfile::tempdir().unwrap();
         let settings = testkit::settings_in(&dir.path().join("data"), more);
         let config = NodeConfig::from_properties(settings).unwrap();
-        let options = FormatOptions::standalone("test-cluster-of-one");
+        let options = FormatOptions {
+            initial_controllers,
+            ..FormatOptions::standalone("test-cluster-of-one")
+        };
         let disk: Arc<dyn Disk> = Arc::new(RealDisk);
         format(&disk, &config, &options, broker::dispatch::now_ms()).unwrap();
         Node {
@@ -38,6 +57,10 @@ impl Node {
     pub(crate) fn restart(&mut self) {
         self.stop();
         self.broker = Some(Broker::start(self.config.clone()).unwrap());
+    }
+
+    pub(crate) fn broker(&self) -> &Broker {
+        self.broker.as_ref().unwrap()
     }
 
     pub(crate) fn dir(&self) -> &Path {

@@ -46,6 +46,7 @@ impl Handler for ApiVersions {
         }
         let used_by = context.listener().used_by;
         let served = APIS.iter().filter(|api| api.spec.is_on(used_by));
+        let served = served.filter(|api| !api.spec.needs_collector || node.config.collector.is_some());
         let image = node.metadata.image();
         // The level of voters' changes stands in control records, outside the image.
         let kraft_version =

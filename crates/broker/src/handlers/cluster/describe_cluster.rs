@@ -3,6 +3,7 @@
 //! - v1 (KIP-919): the client says which kind of nodes it wants; the other kind's listener refuses.
 //! - v2 (KIP-1073): fenced brokers are listed when asked for.
 //! - The controller that brokers' listeners name is a broker, as in Apache Kafka: it forwards what is the controller's.
+//!   Controllers' listeners name the one that leads.
 
 use std::sync::Arc;
 
@@ -91,11 +92,24 @@ fn describe(
         _ => controllers(&image, listener),
     };
     let own_id = node.config.node_id.0;
-    let is_listed = brokers.iter().any(|broker| broker.broker_id == own_id);
+    let controller = match kind {
+        BROKERS => brokers
+            .iter()
+            .any(|broker| broker.broker_id == own_id)
+            .then_some(own_id),
+        // Only the one that leads can do what is asked of controllers: who is sent to another one gets nowhere.
+        _ => node
+            .controller
+            .standing()
+            .borrow()
+            .leader
+            .as_ref()
+            .map(|leader| leader.id.0),
+    };
     DescribeClusterResponse {
         endpoint_type: kind,
         cluster_id: (&*node.cluster_id).into(),
-        controller_id: if is_listed { own_id } else { -1 },
+        controller_id: controller.unwrap_or(-1),
         brokers,
         cluster_authorized_operations: if request.include_cluster_authorized_operations {
             ALL_OPERATIONS

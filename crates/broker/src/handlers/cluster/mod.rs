@@ -1,5 +1,36 @@
-//! What a client asks about the cluster as a whole.
+//! The cluster as a whole: what a client asks about it, and what its nodes tell the controller.
 
+pub mod allocate_producer_ids;
+pub mod alter_partition;
 pub mod api_versions;
+pub mod assign_replicas_to_dirs;
+pub mod broker_heartbeat;
+pub mod broker_registration;
+pub mod controller_registration;
 pub mod describe_cluster;
+pub mod elect_leaders;
 mod features;
+#[cfg(test)]
+mod tests;
+pub mod unregister_broker;
+pub mod update_features;
+
+use std::fmt::Display;
+
+use model::ErrorCode;
+
+use super::topics::controller_code;
+use crate::controller::ControllerError;
+
+/// What came of a command to the controller, or the code and the text of why it was not carried out, by itself or by a
+/// decision.
+fn outcome<T, E: Display>(
+    reply: Result<Result<T, E>, ControllerError>,
+    code: impl Fn(&E) -> ErrorCode,
+) -> Result<T, (ErrorCode, String)> {
+    match reply {
+        Ok(Ok(done)) => Ok(done),
+        Ok(Err(error)) => Err((code(&error), error.to_string())),
+        Err(error) => Err((controller_code(error), error.to_string())),
+    }
+}

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use metadata::Image;
 use metadata::image::ConfigKind;
 use model::config::{
-    ConfigKey, Update, broker_key, broker_keys, client_metrics_keys, group_keys, topic_keys,
+    ConfigKey, Update, broker_keys, client_metrics_keys, group_keys, is_secret, named_broker_key, topic_keys,
 };
 use model::{ErrorCode, validate_topic_name};
 use wire::Str;
@@ -22,14 +22,15 @@ use wire::messages::describe_configs::{
     DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
+use super::{Access, BROKER_LOGGER, Refusal, authorize};
 use crate::config::{ConfigSource, Layers, NodeConfig, Setting};
 use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
-
-/// The kind of a broker's loggers; ours are not changed at run time, so none is listed.
-const BROKER_LOGGER: ConfigKind = ConfigKind(8);
+use crate::log_levels;
 
 /// What the texts of one entry take, about: its value, and its synonyms'.
 const ENTRY_TEXT: usize = 100;
+/// The same of all entries of a topic.
+const TOPIC_BYTES: usize = 10_000;
 
 /// The handler.
 pub struct DescribeConfigs;
@@ -40,16 +41,22 @@ impl Handler for DescribeConfigs {
 
     fn handle(
         node: &Arc<Node>,
-        _: &RequestContext,
+        context: &RequestContext,
         request: DescribeConfigsRequest,
     ) -> Reply<DescribeConfigsResponse> {
-        Reply::Now(describe(&node.metadata.image(), &node.config, &request))
+        Reply::Now(describe(context, &node.metadata.image(), &node.config, &request))
     }
 }
 
 /// Answers a request from the image.
-fn describe(image: &Image, node: &NodeConfig, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
-    let mut budget = AnswerBudget::default();
+fn describe(
+    context: &RequestContext,
+    image: &Image,
+    node: &NodeConfig,
+    request: &DescribeConfigsRequest,
+) -> DescribeConfigsResponse {
+    // Tools ask for all topics in one request.
+    let mut budget = AnswerBudget::default().widened(image.topics.len().saturating_mul(TOPIC_BYTES));
     let mut seen = BTreeSet::new();
     let results = request
         .resources
@@ -68,10 +75,12 @@ fn describe(image: &Image, node: &NodeConfig, request: &DescribeConfigsRequest) 
                     .collect(),
                 resource,
             };
-            let described = match budget.check() {
+            let kind = ConfigKind(resource.resource_type);
+            let allowed = authorize(context, kind, &resource.resource_name, Access::Describe);
+            let described = allowed.and_then(|()| match budget.check() {
                 Ok(()) => description.configs(),
                 Err(full) => Err((full.code(), full.to_string())),
-            };
+            });
             let (error, message, configs) = match described {
                 Ok(configs) => (ErrorCode::None, Str::new(), configs),
                 Err((error, message)) => (error, message.into(), Vec::new()),
@@ -107,7 +116,6 @@ struct Description<'a> {
 }
 
 type Configs = Vec<DescribeConfigsResourceResult>;
-type Refusal = (ErrorCode, String);
 
 impl Description<'_> {
     fn configs(&self) -> Result<Configs, Refusal> {
@@ -119,7 +127,14 @@ impl Description<'_> {
                 self.check_broker(name, " or empty string,")?;
                 Ok(self.of_this_broker())
             }
-            BROKER_LOGGER => self.check_broker(name, "").map(|()| Vec::new()),
+            BROKER_LOGGER if name.is_empty() => Err((
+                ErrorCode::InvalidRequest,
+                "Broker id must not be empty".to_owned(),
+            )),
+            BROKER_LOGGER => {
+                self.check_broker(name, "")?;
+                Ok(self.of_loggers())
+            }
             ConfigKind::GROUP => self.of_named(ConfigKind::GROUP, group_keys(), "Group name"),
             ConfigKind::CLIENT_METRICS => self.of_named(
                 ConfigKind::CLIENT_METRICS,
@@ -138,10 +153,11 @@ impl Description<'_> {
         if self.image.topics.by_name(name).is_none() {
             return Err((ErrorCode::UnknownTopicOrPartition, String::new()));
         }
-        let layers = Layers::of_topic(self.image, self.node, self.image.configs.topic(name));
+        let given = self.image.configs.topic(name);
+        let layers = Layers::of_topic(self.image, self.node, given);
         let shown = topic_keys()
             .iter()
-            .filter(|key| !key.name.starts_with("internal."));
+            .filter(|key| !key.name.starts_with("internal.") || given.contains_key(key.name));
         Ok(shown
             .filter(|key| self.asks_for(key.name))
             .map(|key| self.entry(&layers, key))
@@ -170,12 +186,12 @@ impl Description<'_> {
         let known = broker_keys()
             .filter(|key| self.asks_for(key.name))
             .map(|key| self.entry(&layers, key));
-        let strangers = self
-            .node
-            .properties
-            .keys()
-            .filter(|name| broker_key(name).is_none() && self.asks_for(name));
-        known.chain(strangers.map(|name| self.stranger(name))).collect()
+        let shown: BTreeSet<&str> = broker_keys().map(|key| key.name).collect();
+        let others = layers.names().into_iter().filter(|name| !shown.contains(name));
+        let others = others.filter(|name| self.asks_for(name));
+        known
+            .chain(others.map(|name| self.other(&layers, name)))
+            .collect()
     }
 
     /// Only what was given to all brokers: there are no defaults to show beside it.
@@ -183,18 +199,21 @@ impl Description<'_> {
         let given = self.image.configs.of(ConfigKind::BROKER, "").iter();
         given
             .filter(|(name, _)| self.asks_for(name))
-            .filter_map(|(name, value)| {
-                let key = broker_key(name)?;
-                let value = (**value).to_owned();
-                let setting = Setting {
-                    name: key.name,
-                    value: value.clone(),
-                    source: ConfigSource::AllBrokers,
-                };
-                Some(DescribeConfigsResourceResult {
-                    read_only: false,
-                    ..self.shown(key, Some(value), ConfigSource::AllBrokers, &[setting])
-                })
+            .map(|(name, value)| self.named(name, &[(&**name, &**value, ConfigSource::AllBrokers)]))
+            .collect()
+    }
+
+    fn of_loggers(&self) -> Configs {
+        let levels = log_levels::levels()
+            .into_iter()
+            .filter(|(part, _)| self.asks_for(part));
+        levels
+            .map(|(part, level)| DescribeConfigsResourceResult {
+                name: part.into(),
+                value: Some(level.into()),
+                config_source: ConfigSource::BrokerLogger as i8,
+                documentation: None,
+                ..DescribeConfigsResourceResult::default()
             })
             .collect()
     }
@@ -256,26 +275,43 @@ impl Description<'_> {
         }
     }
 
-    /// A key of the properties file that nobody knows: it might be a secret.
-    fn stranger(&self, name: &str) -> DescribeConfigsResourceResult {
-        let synonym = DescribeConfigsSynonym {
-            name: name.into(),
-            value: None,
-            source: ConfigSource::File as i8,
-        };
+    /// A setting that is not among those that every broker shows: of one listener, of a plug-in, or of nobody knows whom.
+    fn other(&self, layers: &Layers<'_>, name: &str) -> DescribeConfigsResourceResult {
+        let own = layers.given(name).map(|(value, source)| (name, value, source));
+        let mut all: Vec<(&str, &str, ConfigSource)> = own.collect();
+        // That of one listener hides that of all.
+        let base = named_broker_key(name).filter(|key| key.name != name);
+        let hidden = base.map(|key| layers.effective(key).synonyms).unwrap_or_default();
+        all.extend(hidden.iter().map(|it| (it.name, &*it.value, it.source)));
+        self.named(name, &all)
+    }
+
+    /// A setting by its name, with every layer that has a value: name, value, source.
+    fn named(&self, name: &str, layers: &[(&str, &str, ConfigSource)]) -> DescribeConfigsResourceResult {
+        let (key, is_secret) = (named_broker_key(name), is_secret(name));
+        let unless_secret = |value: &str| (!is_secret).then(|| Str::from(value.trim()));
+        let synonyms = layers.iter().map(|(name, value, source)| DescribeConfigsSynonym {
+            name: (*name).into(),
+            value: unless_secret(value),
+            source: *source as i8,
+        });
+        let holds = layers.first();
+        let source = holds.map_or(ConfigSource::Default, |(_, _, source)| *source);
         DescribeConfigsResourceResult {
             name: name.into(),
-            value: None,
-            read_only: true,
-            config_source: ConfigSource::File as i8,
-            is_sensitive: true,
-            synonyms: if self.request.include_synonyms {
-                vec![synonym]
-            } else {
-                Vec::new()
+            value: holds.and_then(|(_, value, _)| unless_secret(value)),
+            // Apache Kafka calls so whatever is not a key by its whole name, and takes changes of it all the same.
+            read_only: key.is_none_or(|key| key.name != name || key.update == Update::ReadOnly),
+            config_source: source as i8,
+            is_sensitive: is_secret,
+            synonyms: match self.request.include_synonyms {
+                true => synonyms.collect(),
+                false => Vec::new(),
             },
-            config_type: 0,
-            documentation: None,
+            config_type: key.map_or(0, |key| key.kind as i8),
+            documentation: key
+                .filter(|_| self.request.include_documentation)
+                .map(|key| key.documentation().into()),
         }
     }
 }
@@ -285,6 +321,10 @@ mod tests {
     use super::*;
     use metadata::{Delta, MetadataRecord};
     use wire::internal::metadata_log::{ConfigRecord, TopicRecord};
+
+    fn asked(request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
+        describe(&RequestContext::for_test(4), &image(), &node(), request)
+    }
 
     fn node() -> NodeConfig {
         let given = [
@@ -329,7 +369,7 @@ mod tests {
             include_synonyms: true,
             include_documentation: true,
         };
-        describe(&image(), &node(), &request).results.remove(0)
+        asked(&request).results.remove(0)
     }
 
     fn entry(result: &DescribeConfigsResult, name: &str) -> DescribeConfigsResourceResult {
@@ -433,7 +473,7 @@ mod tests {
             include_documentation: true,
             ..DescribeConfigsRequest::default()
         };
-        let results = describe(&image(), &node(), &request).results;
+        let results = asked(&request).results;
         assert_eq!(results.len(), 20_000);
         assert_eq!(results.first().map(|result| result.error_code), Some(0));
         assert_eq!(
@@ -453,7 +493,7 @@ mod tests {
             resources: vec![broker; 60_000],
             ..DescribeConfigsRequest::default()
         };
-        assert_eq!(describe(&image(), &node(), &request).results.len(), 1);
+        assert_eq!(asked(&request).results.len(), 1);
     }
 
     #[test]

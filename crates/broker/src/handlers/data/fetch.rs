@@ -2,30 +2,34 @@
 //!
 //! Versions: 4 is the first with isolation levels (KIP-98); 7 has sessions (KIP-227); 9 the leader epoch the client
 //! knows (KIP-320); 12 the epoch of its last record, and what is flexible; 13 names topics by id (KIP-516); 15 moves
-//! the replica's id into a tagged field (KIP-903).
+//! the replica's id into a tagged field (KIP-903); 16 names the leader to who asked the wrong broker (KIP-951).
 //!
-//! Where we differ from Apache Kafka: a wait is at most five minutes; nobody but a broker may fetch as one (and no
-//! broker fetches here yet).
+//! Where we differ from Apache Kafka: a wait is at most five minutes; who fetches as a broker does so through the listener
+//! that brokers call each other by, and may say how much of its log is durable.
 
 mod answer;
 
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use model::{ErrorCode, LeaderEpoch, Offset, Uuid};
-use replication::{Isolation, PartitionFetch, SessionRequest, TopicNaming};
+use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Uuid};
+use replication::{Isolation, PartitionFetch, SessionRequest, Source, TopicNaming};
 use wire::Str;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse};
 
 use answer::{refuse_all, response};
 
-use crate::dispatch::{ApiSpec, Awaited, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::replicas::{FetchAnswer, FetchKey, FetchLimits, FetchParts, Reads, Replicas, Round, TopicKey};
+use super::guide::Guide;
+
+use crate::dispatch::{ApiSpec, Awaited, Charge, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::replicas::{Asker, FetchAnswer, FetchKey, FetchLimits, FetchParts, Reads, Round, TopicKey};
 
 /// The first version that names topics by id.
 const TOPIC_ID_VERSION: i16 = 13;
 /// The first version with the replica's id in a tagged field.
 const REPLICA_STATE_VERSION: i16 = 15;
+/// The first version whose clients know that any replica may answer (KIP-392).
+const ANY_REPLICA_VERSION: i16 = 11;
 /// The longest wait (bad input 37).
 const MAX_WAIT_MS: i64 = 300_000;
 /// `isolation_level` of those who read committed records only.
@@ -41,38 +45,64 @@ impl Handler for Fetch {
         .pipelined()
         .not_on_controller();
 
+    fn charge(request: &FetchRequest) -> Charge {
+        match request.replica_id.max(request.replica_state.replica_id) {
+            id if id >= 0 => Charge::Exempt,
+            _ => Charge::Fetched,
+        }
+    }
+
     fn handle(node: &Arc<Node>, context: &RequestContext, request: FetchRequest) -> Reply<FetchResponse> {
-        fetch(&node.replicas, context.api_version, &request)
+        fetch_through(&context.listener().name, Guide::of(node, context), &request)
     }
 }
 
-pub(super) fn fetch(replicas: &Arc<Replicas>, version: i16, request: &FetchRequest) -> Reply<FetchResponse> {
-    let replica_id = match version {
-        REPLICA_STATE_VERSION.. => request.replica_state.replica_id,
-        _ => request.replica_id,
-    };
-    if replica_id >= 0 {
-        // Naming a broker gives nothing: that takes its rights on the cluster (CVE-2018-1288, bad input 38).
+/// Naming a broker gives nothing (CVE-2018-1288, bad input 38) but where brokers call each other.
+pub(super) fn fetch_through(listener: &str, guide: Guide, request: &FetchRequest) -> Reply<FetchResponse> {
+    let is_follower = follower(request, guide.version).is_some();
+    if is_follower && *listener != guide.replicas.replication().listener {
         return Reply::Now(refuse_all(request, ErrorCode::ClusterAuthorizationFailed));
     }
-    let parts = parts(request, version, replicas.fetch_max_bytes());
-    match replicas.prepare_fetch(parts) {
+    fetch(guide, request)
+}
+
+/// The broker that fetches, with its epoch if it says that; `None` for a consumer.
+fn follower(request: &FetchRequest, version: i16) -> Option<(BrokerId, Option<BrokerEpoch>)> {
+    let (id, epoch) = match version {
+        REPLICA_STATE_VERSION.. => (
+            request.replica_state.replica_id,
+            request.replica_state.replica_epoch,
+        ),
+        _ => (request.replica_id, -1),
+    };
+    let epoch = Some(BrokerEpoch(epoch)).filter(|epoch| epoch.0 >= 0);
+    (id >= 0).then_some((BrokerId(id), epoch))
+}
+
+pub(crate) fn fetch(guide: Guide, request: &FetchRequest) -> Reply<FetchResponse> {
+    let parts = parts(request, guide.version, guide.replicas.fetch_max_bytes());
+    match guide.replicas.prepare_fetch(parts) {
         Ok(round) => Waiting {
             round,
+            guide,
             is_over: false,
         }
         .read(Round::start),
-        Err(error) => Reply::Now(response(FetchAnswer {
-            session_id: 0,
-            error: Some(error),
-            partitions: Vec::new(),
-        })),
+        Err(error) => Reply::Now(response(
+            FetchAnswer {
+                session_id: 0,
+                error: Some(error),
+                partitions: Vec::new(),
+            },
+            &guide,
+        )),
     }
 }
 
 /// A round on behalf of its connection, which lets go of it when it ends first.
 struct Waiting {
     round: Arc<Round>,
+    guide: Guide,
     /// It is answered, or somebody else has it.
     is_over: bool,
 }
@@ -92,7 +122,7 @@ impl Waiting {
     fn read_here(mut self, step: Step) -> Reply<FetchResponse> {
         if let Some(answer) = step(&self.round) {
             self.is_over = true;
-            return Reply::Now(response(answer));
+            return Reply::Now(response(answer, &self.guide));
         }
         Reply::Later {
             answer: Box::new(self),
@@ -108,6 +138,7 @@ impl Awaited<FetchResponse> for Waiting {
         self.is_over = true;
         let waiting = Waiting {
             round: self.round.clone(),
+            guide: self.guide.clone(),
             is_over: false,
         };
         Poll::Ready(waiting.read(Round::go_on))
@@ -151,6 +182,21 @@ fn parts(request: &FetchRequest, version: i16, max_bytes: i32) -> FetchParts {
             partition: *partition,
         }));
     }
+    let asker = match follower(request, version) {
+        Some((id, broker_epoch)) => Asker::Follower { id, broker_epoch },
+        None => Asker::Consumer {
+            rack: (!request.rack_id.is_empty()).then(|| Arc::from(&*request.rack_id)),
+            source: match version {
+                ANY_REPLICA_VERSION.. => Source::AnyReplica,
+                _ => Source::Leader,
+            },
+        },
+    };
+    let isolation = match (&asker, request.isolation_level) {
+        (Asker::Follower { .. }, _) => Isolation::LogEnd,
+        (_, READ_COMMITTED) => Isolation::ReadCommitted,
+        _ => Isolation::ReadUncommitted,
+    };
     let max_bytes = request.max_bytes.min(max_bytes).max(0);
     FetchParts {
         session: SessionRequest::new(request.session_id, request.session_epoch),
@@ -161,11 +207,9 @@ fn parts(request: &FetchRequest, version: i16, max_bytes: i32) -> FetchParts {
             max_wait_ms: i64::from(request.max_wait_ms).clamp(0, MAX_WAIT_MS),
             min_bytes: u64::try_from(request.min_bytes.min(max_bytes)).unwrap_or(0),
             max_bytes: usize::try_from(max_bytes).unwrap_or(0),
-            isolation: match request.isolation_level {
-                READ_COMMITTED => Isolation::ReadCommitted,
-                _ => Isolation::ReadUncommitted,
-            },
+            isolation,
         },
+        asker,
     }
 }
 
@@ -176,5 +220,7 @@ fn partition_fetch(asked: &FetchPartition) -> PartitionFetch {
         max_bytes: usize::try_from(asked.partition_max_bytes).unwrap_or(0),
         current_leader_epoch: epoch(asked.current_leader_epoch),
         last_fetched_epoch: epoch(asked.last_fetched_epoch),
+        log_start_offset: Offset(asked.log_start_offset),
+        durable_end_offset: Some(Offset(asked.durable_end_offset)).filter(|end| end.0 >= 0),
     }
 }

@@ -14,6 +14,7 @@ use wire::messages::list_offsets::{
     ListOffsetsTopicResponse,
 };
 
+use super::guide::{Guide, Named};
 use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::replicas::{Hosted, HostedPartition, Topics, sync_now};
 
@@ -35,27 +36,22 @@ impl Handler for ListOffsets {
         context: &RequestContext,
         request: ListOffsetsRequest,
     ) -> Reply<ListOffsetsResponse> {
-        list_offsets(&node.replicas.topics(), context.api_version, request)
+        list_offsets(Guide::of(node, context), request)
     }
 }
 
-pub(super) fn list_offsets(
-    topics: &Arc<Topics>,
-    version: i16,
-    request: ListOffsetsRequest,
-) -> Reply<ListOffsetsResponse> {
+pub(crate) fn list_offsets(guide: Guide, request: ListOffsetsRequest) -> Reply<ListOffsetsResponse> {
     let mut asked = request.topics.iter().flat_map(|topic| &topic.partitions);
-    let reads = asked.any(|asked| query_of(asked, version).is_some_and(OffsetQuery::reads_records));
-    let owing = owing(topics, version, &request);
+    let reads = asked.any(|asked| query_of(asked, guide.version).is_some_and(OffsetQuery::reads_records));
+    let owing = owing(&guide.replicas.topics(), guide.version, &request);
     if reads || !owing.is_empty() {
-        let topics = topics.clone();
         return Reply::blocking(move || {
             // The end of a partition is never told to be before what was acknowledged.
             sync_now(&owing);
-            answer(&topics, version, &request)
+            answer(&guide, &request)
         });
     }
-    Reply::Now(answer(topics, version, &request))
+    Reply::Now(answer(&guide, &request))
 }
 
 /// The partitions asked for their end whose watermark is behind what was acknowledged.
@@ -87,7 +83,8 @@ fn query_of(asked: &ListOffsetsPartition, version: i16) -> Option<OffsetQuery> {
     (version >= first_version).then_some(query)
 }
 
-fn answer(topics: &Topics, version: i16, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+fn answer(guide: &Guide, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+    let topics = guide.replicas.topics();
     let isolation = match (request.replica_id, request.isolation_level) {
         (-1, READ_COMMITTED) => Isolation::ReadCommitted,
         (-1, _) => Isolation::ReadUncommitted,
@@ -100,7 +97,7 @@ fn answer(topics: &Topics, version: i16, request: &ListOffsetsRequest) -> ListOf
             let found = if twice.contains(&(&*topic.name, asked.partition_index)) {
                 Err(ErrorCode::InvalidRequest)
             } else {
-                find(topics, &topic.name, asked, isolation, version)
+                find((&topics, guide), &topic.name, asked, isolation)
             };
             partition_response(asked.partition_index, found)
         });
@@ -128,17 +125,17 @@ fn asked_twice(request: &ListOffsetsRequest) -> BTreeSet<(&str, i32)> {
 }
 
 fn find(
-    topics: &Topics,
+    (topics, guide): (&Topics, &Guide),
     topic: &str,
     asked: &ListOffsetsPartition,
     isolation: Isolation,
-    version: i16,
 ) -> Result<FoundOffset, ErrorCode> {
-    let query = query_of(asked, version).ok_or(ErrorCode::UnsupportedVersion)?;
+    let query = query_of(asked, guide.version).ok_or(ErrorCode::UnsupportedVersion)?;
     let hosted = topics
         .by_name(topic)
         .and_then(|topic| topic.partitions.get(&asked.partition_index));
-    let partition = match hosted.ok_or(ErrorCode::UnknownTopicOrPartition)? {
+    let missing = || guide.missing(Named::Name(topic), asked.partition_index);
+    let partition = match hosted.ok_or_else(missing)? {
         Hosted::Online(partition) => partition,
         Hosted::Offline => return Err(ErrorCode::KafkaStorageError),
     };
@@ -146,7 +143,9 @@ fn find(
     partition
         .find_offset(query, isolation, current_leader_epoch)
         .map_err(|refused| match refused {
-            OffsetsRefused::NotAvailable if version < NOT_AVAILABLE_VERSION => ErrorCode::LeaderNotAvailable,
+            OffsetsRefused::NotAvailable if guide.version < NOT_AVAILABLE_VERSION => {
+                ErrorCode::LeaderNotAvailable
+            }
             refused => refused.code(),
         })
 }

@@ -1,7 +1,9 @@
 //! Records and offsets of partitions.
 
+pub mod delete_records;
+pub mod describe_producers;
 pub mod fetch;
-pub mod init_producer_id;
+pub(crate) mod guide;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;

@@ -2,16 +2,24 @@
 //! strayed (KIP-101, KIP-320).
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use metadata::Image;
 use model::{ErrorCode, LeaderEpoch};
 use storage::EpochEnd;
+use tokio::time::timeout;
 use wire::messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
     OffsetForLeaderTopicResult,
 };
 
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use super::guide::{Guide, Named};
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::replicas::{Hosted, Topics};
+
+/// For how long a client that has heard of a newer leader waits until this broker has too: clients ask right after a change, and
+/// some look again only after a second.
+const CATCH_UP: Duration = Duration::from_millis(500);
 
 /// See the module.
 pub struct OffsetForLeaderEpoch;
@@ -23,23 +31,48 @@ impl Handler for OffsetForLeaderEpoch {
 
     fn handle(
         node: &Arc<Node>,
-        _context: &RequestContext,
+        context: &RequestContext,
         request: OffsetForLeaderEpochRequest,
     ) -> Reply<OffsetForLeaderEpochResponse> {
-        Reply::Now(offset_for_leader_epoch(&node.replicas.topics(), &request))
+        when_known(Guide::of(node, context), request)
     }
 }
 
+/// Answers at once, or when the metadata has reached the epochs that the client knows.
+pub(super) fn when_known(
+    guide: Guide,
+    request: OffsetForLeaderEpochRequest,
+) -> Reply<OffsetForLeaderEpochResponse> {
+    let is_known = |image: &Image, request: &OffsetForLeaderEpochRequest| {
+        request.topics.iter().all(|topic| {
+            let known = image.topics.by_name(&topic.topic);
+            let epoch = |index| Some(known?.partition(index)?.leader_epoch);
+            let mut asked = topic.partitions.iter();
+            asked.all(|it| epoch(it.partition).is_none_or(|epoch| epoch.0 >= it.current_leader_epoch))
+        })
+    };
+    if is_known(&guide.metadata.image(), &request) {
+        return Reply::Now(offset_for_leader_epoch(&guide, &request));
+    }
+    let answer = async move {
+        let known = guide.metadata.wait_for(|image| is_known(image, &request));
+        let _ = timeout(CATCH_UP, known).await;
+        Reply::Now(offset_for_leader_epoch(&guide, &request))
+    };
+    Reply::of_future(answer, Keeps::Request)
+}
+
 pub(super) fn offset_for_leader_epoch(
-    topics: &Topics,
+    guide: &Guide,
     request: &OffsetForLeaderEpochRequest,
 ) -> OffsetForLeaderEpochResponse {
+    let topics = guide.replicas.topics();
     let answers = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter();
         OffsetForLeaderTopicResult {
             topic: topic.topic.clone(),
             partitions: partitions
-                .map(|asked| answer(asked, find(topics, &topic.topic, asked)))
+                .map(|asked| answer(asked, find((&topics, guide), &topic.topic, asked)))
                 .collect(),
         }
     });
@@ -50,14 +83,15 @@ pub(super) fn offset_for_leader_epoch(
 }
 
 fn find(
-    topics: &Topics,
+    (topics, guide): (&Topics, &Guide),
     topic: &str,
     asked: &OffsetForLeaderPartition,
 ) -> Result<Option<EpochEnd>, ErrorCode> {
     let hosted = topics
         .by_name(topic)
         .and_then(|topic| topic.partitions.get(&asked.partition));
-    let partition = match hosted.ok_or(ErrorCode::UnknownTopicOrPartition)? {
+    let missing = || guide.missing(Named::Name(topic), asked.partition);
+    let partition = match hosted.ok_or_else(missing)? {
         Hosted::Online(partition) => partition,
         Hosted::Offline => return Err(ErrorCode::KafkaStorageError),
     };

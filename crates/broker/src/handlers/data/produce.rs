@@ -1,18 +1,22 @@
 //! Produce (key 0): appends a batch to each partition named.
 //!
 //! Versions: 3 is the first with batches of magic 2; 5 tells the log start; 7 may carry zstd (KIP-110); 8 names the
-//! records at fault (KIP-467); 13 names topics by id (KIP-516). Versions 0 to 2 are shown by ApiVersions, because older
+//! records at fault (KIP-467); 10 names the leader to who asked the wrong broker (KIP-951); 13 names topics by id (KIP-516). Versions 0 to 2 are shown by ApiVersions, because older
 //! librdkafka concludes from their absence that nothing may be compressed, but not served (KIP-896).
 //!
+//! 12 has partitions join a transaction by being written to (KIP-890); before, its coordinator is asked whether they did.
+//!
 //! Where we differ from Apache Kafka: an append waits for nobody, and requests of one connection are pipelined; acks=all
-//! means on stable storage unless the topic says otherwise. Transactions are not served yet.
+//! means on stable storage unless the topic says otherwise.
 
 mod answer;
+mod enlisting;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{ErrorCode, is_internal};
+use coordinator::ProducerIdentity;
+use model::{ErrorCode, Uuid, is_internal};
 use replication::{Accepted, Acks, AppendRefused};
 use storage::{AppendError, JudgedBatches};
 use wire::Str;
@@ -22,10 +26,15 @@ use wire::messages::produce::{
 };
 use wire::records::{Attributes, BatchHeader, Codec};
 
-use answer::{appended, failed, has_error, not_appended, refuse_all, with_ends};
+use answer::{appended, failed, has_error, not_appended, refuse_all, with_ends, with_leaders};
+use enlisting::{Answers, JOINING_VERSION, Questions, transaction_of};
 
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms};
-use crate::replicas::{Hosted, HostedPartition, HostedTopic, ProduceToken, Replicas, Topics, Waits};
+use super::guide::{Guide, Named};
+
+use crate::dispatch::{
+    ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
+};
+use crate::replicas::{Hosted, HostedPartition, HostedTopic, ProduceToken, Sequence, Topics, Waits};
 
 /// The first version that may carry zstd.
 const ZSTD_VERSION: i16 = 7;
@@ -49,23 +58,44 @@ impl Handler for Produce {
         .pipelined()
         .advertised_from(0);
 
+    fn charge(_: &ProduceRequest) -> Charge {
+        Charge::Produced
+    }
+
     fn handle(node: &Arc<Node>, context: &RequestContext, request: ProduceRequest) -> Reply<ProduceResponse> {
-        produce(&node.replicas, context.api_version, request)
+        let guide = Guide::of(node, context);
+        if Answers::are_waived(node, guide.version) {
+            return append(guide, request, Answers::Waived);
+        }
+        if let Some(questions) = Questions::of(node, guide.version, &request) {
+            let node = node.clone();
+            let answer = async move {
+                let answers = questions.ask(&node).await;
+                append(guide, request, answers)
+            };
+            return Reply::of_future(answer, Keeps::Turn);
+        }
+        append(guide, request, Answers::NONE)
     }
 }
 
-pub(super) fn produce(
-    replicas: &Arc<Replicas>,
-    version: i16,
-    request: ProduceRequest,
-) -> Reply<ProduceResponse> {
+#[cfg(test)]
+pub(super) fn produce(guide: Guide, request: ProduceRequest) -> Reply<ProduceResponse> {
+    append(guide, request, Answers::NONE)
+}
+
+fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<ProduceResponse> {
     let Some(acks) = Acks::from_number(request.acks) else {
         return Reply::Now(refuse_all(&request, ErrorCode::InvalidRequiredAcks));
     };
-    let topics = replicas.topics();
+    if let Some(held) = guide.replicas.held_writes() {
+        return after_handover(held, guide, acks, request);
+    }
+    let topics = guide.replicas.topics();
     let mut append = Append {
-        version,
+        guide: guide.clone(),
         transactional_id: request.transactional_id,
+        enlisted,
         acks,
         timeout_ms: i64::from(request.timeout_ms).clamp(0, TIMEOUT_MAX_MS),
         now_ms: now_ms(),
@@ -80,19 +110,39 @@ pub(super) fn produce(
         ..ProduceResponse::default()
     };
     let Some(left_from) = append.left_from.take() else {
-        return append.reply(replicas, response);
+        return append.reply(response);
     };
-    let replicas = replicas.clone();
     Reply::Blocking(Box::new(move || {
-        append.go_on(&replicas.topics(), &data, left_from, &mut response);
-        append.reply(&replicas, response)
+        append.go_on(&guide.replicas.topics(), &data, left_from, &mut response);
+        append.reply(response)
     }))
+}
+
+/// Others are about to lead: once they do, the client is told who.
+fn after_handover(
+    held: impl Future<Output = ()> + Send + 'static,
+    guide: Guide,
+    acks: Acks,
+    request: ProduceRequest,
+) -> Reply<ProduceResponse> {
+    let refused = async move {
+        held.await;
+        match acks {
+            Acks::None => Reply::Close("a produce with acks=0 came while others took over"),
+            _ => Reply::Now(with_leaders(
+                refuse_all(&request, ErrorCode::NotLeaderOrFollower),
+                &guide,
+            )),
+        }
+    };
+    Reply::of_future(refused, Keeps::Request)
 }
 
 /// One request while it is appended.
 struct Append {
-    version: i16,
+    guide: Guide,
     transactional_id: Option<Str>,
+    enlisted: Answers,
     acks: Acks,
     timeout_ms: i64,
     now_ms: i64,
@@ -120,19 +170,20 @@ impl From<ErrorCode> for Refusal {
 
 impl Append {
     /// What the appends come to, once all are done.
-    fn reply(self, replicas: &Replicas, response: ProduceResponse) -> Reply<ProduceResponse> {
+    fn reply(self, response: ProduceResponse) -> Reply<ProduceResponse> {
+        let guide = self.guide;
         match (self.acks, self.waits) {
             (Acks::None, _) if has_error(&response) => Reply::Close("a produce with acks=0 failed"),
             (Acks::None, _) => Reply::None,
-            (_, None) => Reply::Now(response),
+            (_, None) => Reply::Now(with_leaders(response, &guide)),
             (_, Some(waits)) => {
                 let deadline_ms = steady_ms().saturating_add(self.timeout_ms);
-                let ends = waits.pending().wait(replicas.timers(), deadline_ms);
+                let ends = waits.pending().wait(guide.replicas.timers(), deadline_ms);
                 // The records are with the log, and their bytes free for others while this waits for replicas.
                 let keeps = Keeps::Bytes(self.slots * size_of::<PartitionProduceResponse>());
                 Reply::after(ends, keeps, move |ends| {
                     drop(waits);
-                    Reply::Now(with_ends(response, ends))
+                    Reply::Now(with_leaders(with_ends(response, ends), &guide))
                 })
             }
         }
@@ -149,7 +200,7 @@ impl Append {
         self.unpacked_max = usize::MAX;
         self.slots = 0;
         for (topic, answer) in data.iter().zip(&mut response.responses) {
-            let found = self.find(topics, topic);
+            let found = find(topics, self.guide.version, topic);
             for (partition, answer) in topic.partition_data.iter().zip(&mut answer.partition_responses) {
                 if self.slots < left_from {
                     self.slots += 1;
@@ -161,7 +212,7 @@ impl Append {
     }
 
     fn topic(&mut self, topics: &Topics, topic: &TopicProduceData) -> TopicProduceResponse {
-        let found = self.find(topics, topic);
+        let found = find(topics, self.guide.version, topic);
         let partitions = topic.partition_data.iter();
         TopicProduceResponse {
             topic_id: topic.topic_id,
@@ -176,7 +227,7 @@ impl Append {
 
     fn partition(
         &mut self,
-        topic: Result<&HostedTopic, ErrorCode>,
+        topic: (Named<'_>, Option<&HostedTopic>),
         data: &PartitionProduceData,
     ) -> PartitionProduceResponse {
         let slot = self.slots;
@@ -184,19 +235,39 @@ impl Append {
         if self.left_from.is_some() {
             return PartitionProduceResponse::default();
         }
-        let checked = topic
-            .map_err(Refusal::from)
-            .and_then(|topic| partition_of(topic, data.index))
-            .and_then(|partition| Ok((partition, self.check(data)?)));
+        let found = self.partition_of(topic, data.index);
+        let checked = found.and_then(|partition| Ok((partition, self.check(data)?)));
         match checked {
-            Ok((partition, records)) => {
+            Ok((partition, (records, header))) => {
+                let transaction = header.as_ref().and_then(transaction_of);
+                let sequence = header.as_ref().and_then(sequence_of);
                 let Some(judged) = self.judge(partition, &records) else {
                     self.left_from = Some(slot);
                     return PartitionProduceResponse::default();
                 };
+                // Held while they are appended: no marker comes between.
+                let _admitted = match transaction.map(|producer| self.admit(partition, producer, slot)) {
+                    Some(Err(code)) => {
+                        note_refused(partition, sequence);
+                        return failed(data.index, code);
+                    }
+                    Some(Ok(admitted)) => Some(admitted),
+                    None => None,
+                };
+                let judged = match sequence.map(|batch| self.check_first(partition, batch, transaction)) {
+                    Some(Err(error)) => judged.and(Err(error)),
+                    Some(Ok(())) | None => judged,
+                };
                 match self.append(partition, judged, slot) {
                     Ok(accepted) => appended(data.index, &accepted),
-                    Err(refused) => not_appended(data.index, &refused),
+                    // What seems to be missing may be at a leader that this one has not heard of; and clients take that
+                    // error for fatal.
+                    Err(AppendRefused::Log(AppendError::OutOfOrderSequence { .. }))
+                        if self.guide.metadata.may_be_deposed(steady_ms()) =>
+                    {
+                        failed(data.index, ErrorCode::NotLeaderOrFollower)
+                    }
+                    Err(refused) => refuse(partition, data.index, sequence, &refused),
                 }
             }
             Err(refusal) => PartitionProduceResponse {
@@ -206,19 +277,61 @@ impl Append {
         }
     }
 
-    fn find<'t>(&self, topics: &'t Topics, topic: &TopicProduceData) -> Result<&'t HostedTopic, ErrorCode> {
-        let found = if self.version >= TOPIC_ID_VERSION {
-            topics.by_id(topic.topic_id).ok_or(ErrorCode::UnknownTopicId)?
-        } else {
-            topics
-                .by_name(&topic.name)
-                .ok_or(ErrorCode::UnknownTopicOrPartition)?
-        };
-        Ok(found)
+    /// Lets records of a transaction in, if they belong to one that is open.
+    fn admit<'p>(
+        &self,
+        partition: &'p HostedPartition,
+        producer: ProducerIdentity,
+        slot: usize,
+    ) -> Result<impl Drop + use<'p>, ErrorCode> {
+        partition.admit(producer, self.enlisted.of(slot)?)
     }
 
-    /// What depends on the version, or on what is not served yet; the rules of a batch are the log's.
-    fn check(&self, data: &PartitionProduceData) -> Result<Bytes, Refusal> {
+    /// Where a producer that is new to the log has to begin, as far as that is known: with what it was refused, and with 0
+    /// where each transaction has an epoch of its own.
+    fn check_first(
+        &self,
+        partition: &HostedPartition,
+        batch: Sequence,
+        transaction: Option<ProducerIdentity>,
+    ) -> Result<(), AppendError> {
+        let skips_zero = transaction.is_some()
+            && self.guide.version >= JOINING_VERSION
+            && batch.first != 0
+            && partition.producer_epoch(batch.producer_id).is_none();
+        match skips_zero.then_some(0).or_else(|| partition.overtakes(batch)) {
+            Some(expected) => Err(AppendError::OutOfOrderSequence {
+                producer_id: batch.producer_id,
+                found: batch.first,
+                expected,
+            }),
+            None => Ok(()),
+        }
+    }
+
+    fn partition_of<'t>(
+        &self,
+        (named, topic): (Named<'_>, Option<&'t HostedTopic>),
+        index: i32,
+    ) -> Result<&'t Arc<HostedPartition>, Refusal> {
+        let Some((topic, hosted)) = topic.and_then(|topic| Some((topic, topic.partitions.get(&index)?)))
+        else {
+            return Err(self.guide.missing(named, index).into());
+        };
+        if is_internal(&topic.name) {
+            return Err(Refusal {
+                code: ErrorCode::InvalidTopicException,
+                message: Some("clients may not write to internal topics"),
+            });
+        }
+        match hosted {
+            Hosted::Online(partition) => Ok(partition),
+            Hosted::Offline => Err(ErrorCode::KafkaStorageError.into()),
+        }
+    }
+
+    /// What depends on the version; the rules of a batch are the log's.
+    fn check(&self, data: &PartitionProduceData) -> Result<(Bytes, Option<BatchHeader>), Refusal> {
         let no_batch = Refusal {
             code: ErrorCode::InvalidRecord,
             message: Some("exactly one batch is expected"),
@@ -227,9 +340,11 @@ impl Append {
             return Err(no_batch);
         };
         let records = records.to_bytes().map_err(|_| ErrorCode::UnknownServerError)?;
-        let attributes =
-            BatchHeader::parse(&records).map_or(Attributes::default(), |header| header.attributes);
-        if attributes.codec() == Ok(Codec::Zstd) && self.version < ZSTD_VERSION {
+        let header = BatchHeader::parse(&records).ok();
+        let attributes = header
+            .as_ref()
+            .map_or(Attributes::default(), |header| header.attributes);
+        if attributes.codec() == Ok(Codec::Zstd) && self.guide.version < ZSTD_VERSION {
             return Err(Refusal {
                 code: ErrorCode::UnsupportedCompressionType,
                 message: Some("zstd needs Produce version 7"),
@@ -238,13 +353,7 @@ impl Append {
         if attributes.is_transactional() && self.transactional_id.is_none() {
             return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
         }
-        if attributes.is_transactional() {
-            return Err(Refusal {
-                code: ErrorCode::InvalidTxnState,
-                message: Some("transactions are not served yet"),
-            });
-        }
-        Ok(records)
+        Ok((records, header))
     }
 
     /// Judges a batch; `None` where that takes too long for this thread.
@@ -283,19 +392,63 @@ impl Append {
     }
 }
 
-fn partition_of(topic: &HostedTopic, index: i32) -> Result<&Arc<HostedPartition>, Refusal> {
-    let hosted = topic
-        .partitions
-        .get(&index)
-        .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    if is_internal(&topic.name) {
-        return Err(Refusal {
-            code: ErrorCode::InvalidTopicException,
-            message: Some("clients may not write to internal topics"),
-        });
+/// A refusal; one for the moment also of batches that come behind another that was refused for the moment.
+fn refuse(
+    partition: &HostedPartition,
+    index: i32,
+    batch: Option<Sequence>,
+    refused: &AppendRefused,
+) -> PartitionProduceResponse {
+    match refused {
+        AppendRefused::Leader(_)
+        | AppendRefused::NotEnoughReplicas { .. }
+        | AppendRefused::Log(AppendError::Disk(_)) => note_refused(partition, batch),
+        AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }) => {
+            if batch.is_some_and(|batch| partition.follows_refused(batch, *expected)) {
+                return PartitionProduceResponse {
+                    error_message: Some(Str::from_static(
+                        "a batch before this one was refused: send both again",
+                    )),
+                    ..failed(index, ErrorCode::NotEnoughReplicas)
+                };
+            }
+        }
+        AppendRefused::Log(_) => {}
     }
-    match hosted {
-        Hosted::Online(partition) => Ok(partition),
-        Hosted::Offline => Err(ErrorCode::KafkaStorageError.into()),
+    not_appended(index, refused)
+}
+
+fn note_refused(partition: &HostedPartition, batch: Option<Sequence>) {
+    if let Some(batch) = batch {
+        partition.refused_for_now(batch);
+    }
+}
+
+fn sequence_of(header: &BatchHeader) -> Option<Sequence> {
+    header.has_producer().then_some(Sequence {
+        producer_id: header.producer_id,
+        epoch: header.producer_epoch,
+        first: header.base_sequence,
+    })
+}
+
+fn find<'t>(
+    topics: &'t Topics,
+    version: i16,
+    topic: &'t TopicProduceData,
+) -> (Named<'t>, Option<&'t HostedTopic>) {
+    let named = named(version, &topic.name, topic.topic_id);
+    let found = match named {
+        Named::Name(name) => topics.by_name(name),
+        Named::Id(id) => topics.by_id(id),
+    };
+    (named, found.map(|found| &**found))
+}
+
+/// A topic as this version names it.
+fn named(version: i16, name: &Str, id: Uuid) -> Named<'_> {
+    match version {
+        TOPIC_ID_VERSION.. => Named::Id(id),
+        _ => Named::Name(name),
     }
 }

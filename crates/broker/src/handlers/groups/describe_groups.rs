@@ -19,7 +19,7 @@ use crate::handlers::distinct;
 
 /// Read, delete, describe, describe configs, alter configs: all there is to do with a group. Nobody is refused
 /// anything yet.
-const ALL_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
+pub(super) const ALL_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// What the texts of one member take, about.
 const MEMBER_TEXT: usize = 200;
@@ -60,7 +60,10 @@ fn describe(node: &Node, version: i16, group_id: Str, budget: &mut AnswerBudget)
             ..DescribedGroup::default()
         };
     }
-    match node.groups.look(&group_id, |shard, _| shard.describe(&group_id)) {
+    match node
+        .groups()
+        .look(&group_id, |shard, _| shard.describe(&group_id))
+    {
         Ok(Some(group)) => {
             let members: Vec<_> = group.members.into_iter().map(described).collect();
             for member in &members {

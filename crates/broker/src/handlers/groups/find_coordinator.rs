@@ -1,26 +1,33 @@
-//! `FindCoordinator`: which broker coordinates a group.
+//! `FindCoordinator`: which broker coordinates a group, or a transactional id.
 //!
 //! - v1: transactional ids too. v4 (KIP-699): several keys. v6 (KIP-932): share partitions.
 //!
-//! The first question makes `__consumer_offsets`. Kafka answers COORDINATOR_NOT_AVAILABLE meanwhile; here the answer
-//! waits until the topic serves. Transactions and share groups are not coordinated yet: INVALID_REQUEST says so.
+//! The first question makes `__consumer_offsets`, or `__transaction_state`. Kafka answers COORDINATOR_NOT_AVAILABLE
+//! meanwhile; here the answer waits until the topic serves. Share groups are not coordinated yet: INVALID_REQUEST says so.
 
 use std::sync::Arc;
 
 use metadata::Image;
-use model::{CONSUMER_OFFSETS, ErrorCode, partition_for_id};
-use tokio::sync::oneshot;
+use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE, partition_for_id};
 use wire::Str;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
-use crate::controller::refusal;
+use crate::cluster::{auto_create, refusal};
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::data::init_producer_id::log_transactions;
 
 /// The type of key that names a group.
 const GROUP: i8 = 0;
 /// The type of key that names a transactional producer.
 const TRANSACTION: i8 = 1;
+
+/// The topic whose partitions' leaders coordinate what such keys name.
+fn topic_of(key_type: i8) -> Option<&'static str> {
+    match key_type {
+        GROUP => Some(CONSUMER_OFFSETS),
+        TRANSACTION => Some(TRANSACTION_STATE),
+        _ => None,
+    }
+}
 
 /// The handler.
 pub struct FindCoordinator;
@@ -34,29 +41,22 @@ impl Handler for FindCoordinator {
         context: &RequestContext,
         request: FindCoordinatorRequest,
     ) -> Reply<FindCoordinatorResponse> {
-        if request.key_type == TRANSACTION {
-            let id = request.coordinator_keys.first().unwrap_or(&request.key);
-            log_transactions(context, id);
-        }
         let image = node.metadata.image();
-        if request.key_type != GROUP || image.topics.by_name(CONSUMER_OFFSETS).is_some() {
+        let Some(topic) = topic_of(request.key_type).filter(|topic| image.topics.by_name(topic).is_none())
+        else {
             return Reply::Now(respond(&image, context, &request));
-        }
-        let (sender, receiver) = oneshot::channel();
-        // A connection that is gone waits for nothing.
-        node.controller
-            .auto_create_then(&[CONSUMER_OFFSETS.into()], move |reply| {
-                let _ = sender.send(refusal(&reply, CONSUMER_OFFSETS));
-            });
-        let (cache, context) = (Arc::clone(&node.metadata), context.clone());
-        // Whether it was made shows in the image; if not, the client asks again, and may tell why it waits.
-        Reply::after(receiver, Keeps::Request, move |refused: Option<String>| {
-            let mut response = respond(&cache.image(), &context, &request);
-            if let Some(reason) = refused {
+        };
+        let (node, context) = (Arc::clone(node), context.clone());
+        let answer = async move {
+            // Whether it was made shows in the image; if not, the client asks again, and may tell why it waits.
+            let not_made = auto_create(&node, &[topic.into()]).await;
+            let mut response = respond(&node.metadata.image(), &context, &request);
+            if let Some(reason) = refusal(&not_made, topic) {
                 explain(&mut response, &reason);
             }
             Reply::Now(response)
-        })
+        };
+        Reply::of_future(answer, Keeps::Request)
     }
 }
 
@@ -125,18 +125,16 @@ fn explain(response: &mut FindCoordinatorResponse, reason: &str) {
     }
 }
 
-/// The broker that leads the group's partition, at its address for this listener.
+/// The broker that leads the key's partition, at its address for this listener.
 fn find(
     image: &Image,
     context: &RequestContext,
     key_type: i8,
     key: &str,
 ) -> Result<(i32, Str, i32), ErrorCode> {
-    if key_type != GROUP {
-        return Err(ErrorCode::InvalidRequest);
-    }
+    let topic = topic_of(key_type).ok_or(ErrorCode::InvalidRequest)?;
     let unavailable = ErrorCode::CoordinatorNotAvailable;
-    let topic = image.topics.by_name(CONSUMER_OFFSETS).ok_or(unavailable)?;
+    let topic = image.topics.by_name(topic).ok_or(unavailable)?;
     let partitions = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
     let partition = topic
         .partition(partition_for_id(key, partitions))
@@ -211,7 +209,7 @@ mod tests {
         assert_eq!(found(&image(7, false)), unavailable, "a leader nobody knows");
         assert_eq!(found(&image(1, true)), unavailable, "a fenced leader");
         assert_eq!(
-            find(&image(1, false), &context, 1, "t"),
+            find(&image(1, false), &context, 2, "t"),
             Err(ErrorCode::InvalidRequest)
         );
     }

@@ -29,7 +29,7 @@ impl Handler for Heartbeat {
             instance: own_some(&request.group_instance_id),
         };
         let error = match node
-            .groups
+            .groups()
             .look(&request.group_id, |shard, now| shard.heartbeat(now, &heartbeat))
         {
             Ok(result) => result.err().map_or(ErrorCode::None, code),

@@ -24,7 +24,7 @@ impl Handler for ListGroups {
             states: words(&request.states_filter),
             types: words(&request.types_filter),
         };
-        Reply::Now(match node.groups.look_everywhere(|shard| shard.list(&filter)) {
+        Reply::Now(match node.groups().look_everywhere(|shard| shard.list(&filter)) {
             Ok(shards) => ListGroupsResponse {
                 groups: shards.into_iter().flatten().map(listed).collect(),
                 ..ListGroupsResponse::default()

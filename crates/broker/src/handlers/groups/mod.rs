@@ -1,6 +1,9 @@
 //! What members of groups, and those who look at them, ask. The rules stand in the crate `coordinator`; here requests
 //! are translated, and errors become codes.
 
+pub mod consumer_group_describe;
+pub mod consumer_group_heartbeat;
+pub mod delete_groups;
 pub mod describe_groups;
 pub mod find_coordinator;
 pub mod heartbeat;
@@ -8,6 +11,7 @@ pub mod join_group;
 pub mod leave_group;
 pub mod list_groups;
 pub mod offset_commit;
+pub mod offset_delete;
 pub mod offset_fetch;
 pub mod sync_group;
 
@@ -31,17 +35,44 @@ pub(crate) fn code(error: GroupError) -> ErrorCode {
         GroupError::MemberIdRequired => ErrorCode::MemberIdRequired,
         GroupError::NameTooLong => ErrorCode::InvalidRequest,
         GroupError::GroupFull => ErrorCode::GroupMaxSizeReached,
+        GroupError::OffsetsFull => ErrorCode::InvalidCommitOffsetSize,
         GroupError::FencedInstance => ErrorCode::FencedInstanceId,
         GroupError::IllegalGeneration => ErrorCode::IllegalGeneration,
         GroupError::RebalanceInProgress => ErrorCode::RebalanceInProgress,
-        GroupError::GroupNotFound => ErrorCode::GroupIdNotFound,
+        GroupError::NonEmptyGroup => ErrorCode::NonEmptyGroup,
+        GroupError::GroupNotFound | GroupError::NoConsumerGroup | GroupError::NoUpgrade(_) => {
+            ErrorCode::GroupIdNotFound
+        }
+        GroupError::FencedMemberEpoch => ErrorCode::FencedMemberEpoch,
+        GroupError::StaleMemberEpoch => ErrorCode::StaleMemberEpoch,
+        GroupError::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
+        GroupError::CommitTooOld => ErrorCode::UnsupportedVersion,
         GroupError::NotCoordinator => ErrorCode::NotCoordinator,
         GroupError::Write(error) => match error {
             WriteError::NotLeader | WriteError::Storage => ErrorCode::NotCoordinator,
             WriteError::NotEnoughReplicas | WriteError::TimedOut => ErrorCode::CoordinatorNotAvailable,
+            WriteError::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+            WriteError::CoordinatorFenced => ErrorCode::TransactionCoordinatorFenced,
             WriteError::TooLarge => ErrorCode::UnknownServerError,
         },
     }
+}
+
+/// The words of a refusal: Apache Kafka's where its tools look at them.
+fn message(group: &str, error: GroupError) -> String {
+    match error {
+        GroupError::GroupNotFound => format!("Group {group:.1024} not found."),
+        GroupError::NoConsumerGroup => format!("Group {group} is not a consumer group."),
+        GroupError::NoUpgrade(why) => {
+            format!("Cannot upgrade classic group {group} to consumer group because {why}.")
+        }
+        _ => error.to_string(),
+    }
+}
+
+/// Whether both this node and its cluster have the consumer protocol switched on.
+fn serves_consumer_groups(node: &Node) -> bool {
+    node.config.consumer_groups.enabled && node.metadata.image().features.level("group.version") > 0
 }
 
 /// Brings a request to its group's shard. `respond` makes a response of the answer, or of the code of an error.
@@ -54,18 +85,21 @@ fn ask<R: Send + 'static>(
     let (sender, receiver) = oneshot::channel();
     // A connection that is gone waits for nothing.
     let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
-    match node.groups.decide(group, |shard, now| decide(shard, now, waiter)) {
+    match node
+        .groups()
+        .decide(group, |shard, now| decide(shard, now, waiter))
+    {
         Ok(()) => Reply::after(receiver, Keeps::Request, |answer| Reply::Now(respond(Ok(answer)))),
         Err(unavailable) => Reply::Now(respond(Err(unavailable.code()))),
     }
 }
 
 /// A text of a request in memory of its own: the request's is a slice of the frame.
-fn own(text: &Str) -> Arc<str> {
+pub(in crate::handlers) fn own(text: &Str) -> Arc<str> {
     Arc::from(&**text)
 }
 
-fn own_some(text: &Option<Str>) -> Option<Arc<str>> {
+pub(in crate::handlers) fn own_some(text: &Option<Str>) -> Option<Arc<str>> {
     text.as_ref().map(own)
 }
 

@@ -37,7 +37,7 @@ impl Handler for OffsetCommit {
         let judged: Vec<_> = request
             .topics
             .iter()
-            .map(|topic| judge_topic(&image, version, topic, &mut offsets))
+            .map(|topic| judge_topic(&image, TopicNames::of(version >= 10), topic, &mut offsets))
             .collect();
         if offsets.is_empty() {
             return Reply::Now(respond(judged, |_| ErrorCode::None));
@@ -47,6 +47,7 @@ impl Handler for OffsetCommit {
             generation: request.generation_id_or_member_epoch,
             member: own(&request.member_id),
             instance: own_some(&request.group_instance_id),
+            knows_member_epochs: version >= 9,
             // -1 asks for the broker's retention.
             retention_ms: Some(request.retention_time_ms).filter(|retention| *retention != -1),
             offsets,
@@ -73,15 +74,32 @@ impl Handler for OffsetCommit {
 }
 
 /// A topic of the answer whose partitions are judged: refused, or the number of an offset given to the group.
-type Judged = (OffsetCommitResponseTopic, Vec<(i32, Result<usize, ErrorCode>)>);
+pub(in crate::handlers) type Judged = (OffsetCommitResponseTopic, Vec<(i32, Result<usize, ErrorCode>)>);
 
-fn judge_topic(
+/// How a request names its topics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::handlers) enum TopicNames {
+    Names,
+    Ids,
+}
+
+impl TopicNames {
+    pub(in crate::handlers) fn of(are_ids: bool) -> TopicNames {
+        if are_ids {
+            TopicNames::Ids
+        } else {
+            TopicNames::Names
+        }
+    }
+}
+
+pub(in crate::handlers) fn judge_topic(
     image: &Image,
-    version: i16,
+    names: TopicNames,
     topic: &OffsetCommitRequestTopic,
     offsets: &mut Vec<OffsetToCommit>,
 ) -> Judged {
-    let by_id = version >= 10;
+    let by_id = names == TopicNames::Ids;
     let found = if by_id {
         image.topics.by_id(topic.topic_id)
     } else {

@@ -126,14 +126,14 @@ impl Asking {
         });
         let request = FetchOffsets {
             group: own(&group.group_id),
-            member: own_some(&group.member_id),
+            member: own_some(&group.member_id).map(|member| (member, group.member_epoch)),
             topics,
             stability: self.stability,
         };
         let (sender, receiver) = oneshot::channel();
         // A connection that is gone waits for nothing.
         let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
-        let groups = &self.node.groups;
+        let groups = &self.node.groups();
         groups
             .decide(&group.group_id, |shard, now| shard.fetch(now, request, waiter))
             .map_err(|unavailable| unavailable.code())?;

@@ -12,7 +12,7 @@ use wire::messages::create_partitions::{
     CreatePartitionsTopicResult,
 };
 
-use super::{controller_code, deadline_ms};
+use super::{controller_code, deadline_ms, spend};
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -20,13 +20,29 @@ pub struct CreatePartitions;
 
 impl Handler for CreatePartitions {
     type Request = CreatePartitionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<CreatePartitionsRequest>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<CreatePartitionsRequest>(Place::Inline).by_controller();
 
     fn handle(
         node: &Arc<Node>,
-        _: &RequestContext,
+        context: &RequestContext,
         request: CreatePartitionsRequest,
     ) -> Reply<CreatePartitionsResponse> {
+        let image = node.metadata.image();
+        let made = request.topics.iter().map(|topic| {
+            let present = image
+                .topics
+                .by_name(&topic.name)
+                .map_or(0, |it| it.partition_count());
+            usize::try_from(topic.count).unwrap_or(0).saturating_sub(present)
+        });
+        if let Err(exhausted) = spend(node, context, made.fold(0, usize::saturating_add), 3) {
+            let (error, message) = (ErrorCode::ThrottlingQuotaExceeded, exhausted.to_string());
+            let refused = |name: &str| outcome(name, error, Some(message.clone()));
+            return Reply::Now(CreatePartitionsResponse {
+                throttle_time_ms: exhausted.0,
+                results: request.topics.iter().map(|topic| refused(&topic.name)).collect(),
+            });
+        }
         let (sender, receiver) = oneshot::channel();
         let mode = if request.validate_only {
             Mode::ValidateOnly
@@ -36,7 +52,7 @@ impl Handler for CreatePartitions {
         let commands = commands(&request);
         node.controller.submit(
             deadline_ms(request.timeout_ms),
-            move |context, entropy| create_partitions(context, &commands, mode, entropy),
+            move |context, _| create_partitions(context, &commands, mode),
             // A connection that is gone waits for nothing.
             move |reply| drop(sender.send(reply)),
         );

@@ -18,7 +18,7 @@ use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
 
-use super::{controller_code, deadline_ms};
+use super::{controller_code, deadline_ms, spend};
 use crate::config::{Layers, NodeConfig};
 use crate::dispatch::{
     AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext,
@@ -32,13 +32,30 @@ pub struct CreateTopics;
 
 impl Handler for CreateTopics {
     type Request = CreateTopicsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<CreateTopicsRequest>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<CreateTopicsRequest>(Place::Inline).by_controller();
 
     fn handle(
         node: &Arc<Node>,
-        _: &RequestContext,
+        context: &RequestContext,
         request: CreateTopicsRequest,
     ) -> Reply<CreateTopicsResponse> {
+        let partitions = |topic: &CreatableTopic| match usize::try_from(topic.num_partitions) {
+            Ok(count) => count,
+            Err(_) => topic.assignments.len().max(1),
+        };
+        let made = request
+            .topics
+            .iter()
+            .map(partitions)
+            .fold(0, usize::saturating_add);
+        if let Err(exhausted) = spend(node, context, made, 6) {
+            let error = ErrorCode::ThrottlingQuotaExceeded;
+            let refused = |topic| refused(topic, error, Some(exhausted.to_string()));
+            return Reply::Now(CreateTopicsResponse {
+                throttle_time_ms: exhausted.0,
+                topics: request.topics.iter().map(refused).collect(),
+            });
+        }
         let (sender, receiver) = oneshot::channel();
         let mode = if request.validate_only {
             Mode::ValidateOnly
@@ -147,7 +164,7 @@ fn settings(
     let layers = Layers::of_topic(image, config, &given);
     let shown = topic_keys()
         .iter()
-        .filter(|key| !key.name.starts_with("internal."));
+        .filter(|key| !key.name.starts_with("internal.") || given.contains_key(key.name));
     let settings: Vec<CreatableTopicConfigs> = shown.map(|key| setting(&layers, key)).collect();
     budget.take(&settings, SETTING_TEXT);
     Ok(settings)

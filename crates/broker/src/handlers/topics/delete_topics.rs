@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
 
-use super::{controller_code, deadline_ms};
+use super::{controller_code, deadline_ms, spend};
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -19,7 +19,7 @@ pub struct DeleteTopics;
 
 impl Handler for DeleteTopics {
     type Request = DeleteTopicsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DeleteTopicsRequest>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<DeleteTopicsRequest>(Place::Inline).by_controller();
 
     fn handle(
         node: &Arc<Node>,
@@ -34,6 +34,19 @@ impl Handler for DeleteTopics {
                 ErrorCode::TopicDeletionDisabled
             };
             return Reply::Now(all_refused(&topics, error, "Topic deletion is disabled."));
+        }
+        let image = node.metadata.image();
+        let deleted = topics.iter().map(|topic| {
+            let by_name = || image.topics.by_name(topic.name.as_deref()?);
+            let found = by_name().or_else(|| image.topics.by_id(topic.id));
+            found.map_or(0, |topic| topic.partition_count())
+        });
+        if let Err(exhausted) = spend(node, context, deleted.sum(), 5) {
+            let error = ErrorCode::ThrottlingQuotaExceeded;
+            return Reply::Now(DeleteTopicsResponse {
+                throttle_time_ms: exhausted.0,
+                ..all_refused(&topics, error, &exhausted.to_string())
+            });
         }
         let (sender, receiver) = oneshot::channel();
         let commands = topics.clone();

@@ -1,9 +1,10 @@
 //! `DescribeLogDirs`: the log directories of this broker and what partitions take there.
 //!
-//! - v4 (KIP-827): the room of the file systems. v5 (KIP-1066): whether a directory is cordoned; here none is.
+//! - v4 (KIP-827): the room of the file systems. v5 (KIP-1066): whether a directory is cordoned.
 //! - A directory that is out of use is listed with an error and without partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use model::ErrorCode;
@@ -36,18 +37,23 @@ impl Handler for DescribeLogDirs {
             }
             asked_for
         });
-        let contents = node.replicas.contents(|topic, partition| match &asked_for {
+        let contents = node.replicas().contents(|topic, partition| match &asked_for {
             Some(topics) => topics.get(topic).is_some_and(|all| all.contains(&partition)),
             None => true,
         });
+        let config = node.running.config();
+        let cordoned: &[PathBuf] = match node.metadata.image().features.has_cordons() {
+            true => &config.cordoned_log_dirs,
+            false => &[],
+        };
         Reply::Now(DescribeLogDirsResponse {
-            results: contents.into_iter().map(result).collect(),
+            results: contents.into_iter().map(|dir| result(dir, cordoned)).collect(),
             ..DescribeLogDirsResponse::default()
         })
     }
 }
 
-fn result(dir: DirContent) -> DescribeLogDirsResult {
+fn result(dir: DirContent, cordoned: &[PathBuf]) -> DescribeLogDirsResult {
     let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
     let (total_bytes, usable_bytes) = dir
         .room
@@ -70,6 +76,6 @@ fn result(dir: DirContent) -> DescribeLogDirsResult {
         topics: topics.collect(),
         total_bytes,
         usable_bytes,
-        is_cordoned: false,
+        is_cordoned: cordoned.contains(&dir.path),
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! - Topics come in the order of their names, all of them when none is named. An answer has at most as many partitions
 //!   as the client asks for and `max.request.partition.size.limit` allows; the cursor says where the next one begins.
-//! - A cursor may name a topic that is gone: what follows in order is answered.
+//! - A cursor may name a topic that is gone: what follows in order is answered. Where topics are named it is one of them.
 
 use std::sync::Arc;
 
@@ -44,11 +44,11 @@ fn describe(
     request: &DescribeTopicPartitionsRequest,
     limit: usize,
 ) -> DescribeTopicPartitionsResponse {
-    if request
-        .cursor
-        .as_ref()
-        .is_some_and(|cursor| cursor.partition_index < 0)
-    {
+    let is_wrong = |cursor: &Cursor| {
+        let is_asked_for = request.topics.iter().any(|topic| topic.name == cursor.topic_name);
+        cursor.partition_index < 0 || !(request.topics.is_empty() || is_asked_for)
+    };
+    if request.cursor.as_ref().is_some_and(is_wrong) {
         let refused = request
             .topics
             .iter()
@@ -136,7 +136,10 @@ impl Page<'_> {
         } else {
             ErrorCode::InvalidTopicException
         };
-        self.answer.topics.push(without_partitions(name, error));
+        self.answer.topics.push(DescribeTopicPartitionsResponseTopic {
+            topic_authorized_operations: ALL_TOPIC_OPERATIONS,
+            ..without_partitions(name, error)
+        });
         true
     }
 

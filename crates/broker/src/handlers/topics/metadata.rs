@@ -12,9 +12,8 @@
 use std::sync::Arc;
 
 use ::metadata::Image;
-use ::metadata::image::{Partition, Topic};
+use ::metadata::image::{Broker, Partition, Topic};
 use model::{BrokerId, ErrorCode, Uuid, is_internal, validate_topic_name};
-use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
@@ -22,7 +21,7 @@ use wire::messages::metadata::{
 };
 
 use super::{ALL_TOPIC_OPERATIONS, View};
-use crate::controller::may_be_asked_for;
+use crate::cluster::{auto_create, may_be_asked_for};
 use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::cluster::describe_cluster::ALL_OPERATIONS;
 use crate::handlers::distinct;
@@ -56,14 +55,13 @@ impl Handler for Metadata {
         if missing.is_empty() {
             return question.reply(image);
         }
-        let (sender, receiver) = oneshot::channel();
-        let cache = node.metadata.clone();
-        // A connection that is gone waits for nothing.
-        node.controller.auto_create_then(&missing, move |_| {
-            let _ = sender.send(());
-        });
-        // Whether the topics were made shows in the image.
-        Reply::after(receiver, Keeps::Request, move |()| question.reply(cache.image()))
+        let node = node.clone();
+        let answer = async move {
+            // Whether the topics were made shows in the image.
+            auto_create(&node, &missing).await;
+            question.reply(node.metadata.image())
+        };
+        Reply::of_future(answer, Keeps::Request)
     }
 }
 
@@ -131,16 +129,20 @@ impl Question {
     }
 
     fn answer(&self, image: &Image) -> MetadataResponse {
+        if let Some(topics) = self.topics()
+            && self.is_wrong()
+        {
+            return MetadataResponse {
+                topics: topics.iter().map(refused).collect(),
+                ..MetadataResponse::default()
+            };
+        }
         let mut budget = AnswerBudget::default();
         let view = View {
             image,
             listener: &self.listener,
         };
-        let brokers: Vec<MetadataResponseBroker> = image
-            .cluster
-            .brokers()
-            .filter_map(|broker| describe_broker(&view, broker.id))
-            .collect();
+        let brokers = describe_brokers(&view);
         // Controllers do not serve clients (KIP-590): any broker passes on what is the controller's.
         let controller_id = brokers.first().map_or(-1, |broker| broker.node_id);
         let topics = match self.topics() {
@@ -149,7 +151,6 @@ impl Question {
                 .iter()
                 .map(|topic| self.describe(&view, topic, &mut budget))
                 .collect(),
-            Some(topics) if self.is_wrong() => topics.iter().map(refused).collect(),
             Some(topics) => {
                 let keys: Vec<(Uuid, Option<&Str>)> = topics
                     .iter()
@@ -192,9 +193,11 @@ impl Question {
             }
             Some(name) => (ErrorCode::UnknownTopicOrPartition, Some(name.clone())),
         };
+        let operations = name.as_ref().map(|_| self.topic_operations());
         MetadataResponseTopic {
             error_code: error.code(),
             is_internal: name.as_deref().is_some_and(is_internal),
+            topic_authorized_operations: operations.unwrap_or(i32::MIN),
             // Only versions that can ask by id have a null name.
             name: if self.version >= 12 {
                 name
@@ -217,14 +220,21 @@ impl Question {
             .collect();
         // Beside it the three lists of brokers.
         budget.take(&partitions, PARTITION_LISTS);
-        let asked = self.request.include_topic_authorized_operations;
         MetadataResponseTopic {
             error_code: room.map_or_else(|full| full.code().code(), |()| 0),
             name: Some(topic.name.as_ref().into()),
             topic_id: topic.id,
             is_internal: is_internal(&topic.name),
             partitions,
-            topic_authorized_operations: if asked { ALL_TOPIC_OPERATIONS } else { i32::MIN },
+            topic_authorized_operations: self.topic_operations(),
+        }
+    }
+
+    /// What the client may do with a topic, where it asks.
+    fn topic_operations(&self) -> i32 {
+        match self.request.include_topic_authorized_operations {
+            true => ALL_TOPIC_OPERATIONS,
+            false => i32::MIN,
         }
     }
 
@@ -266,11 +276,19 @@ fn lookup<'i>(image: &'i Image, id: Uuid, name: Option<&Str>) -> Option<&'i Topi
     }
 }
 
-fn describe_broker(view: &View<'_>, id: BrokerId) -> Option<MetadataResponseBroker> {
-    let broker = view.broker(id)?;
+/// Those that serve. While none does, all that are registered: librdkafka forgets the brokers that an answer leaves out, and
+/// after one without any it may never ask again.
+fn describe_brokers(view: &View<'_>) -> Vec<MetadataResponseBroker> {
+    let all = || view.image.cluster.brokers();
+    let none_serves = all().all(|broker| view.broker(broker.id).is_none());
+    let told = all().filter(|broker| none_serves || !broker.fenced);
+    told.filter_map(|broker| describe_broker(view, broker)).collect()
+}
+
+fn describe_broker(view: &View<'_>, broker: &Broker) -> Option<MetadataResponseBroker> {
     let endpoint = broker.endpoint(view.listener)?;
     Some(MetadataResponseBroker {
-        node_id: id.0,
+        node_id: broker.id.0,
         host: endpoint.host.as_ref().into(),
         port: endpoint.port.into(),
         rack: broker.rack.as_deref().map(Into::into),
@@ -289,7 +307,7 @@ fn refused(topic: &MetadataRequestTopic) -> MetadataResponseTopic {
 #[cfg(test)]
 mod tests {
     use ::metadata::{Delta, MetadataRecord};
-    use wire::internal::metadata_log::{PartitionRecord, TopicRecord};
+    use wire::internal::metadata_log::{BrokerEndpoint, PartitionRecord, RegisterBrokerRecord, TopicRecord};
 
     use super::*;
 
@@ -338,5 +356,28 @@ mod tests {
         assert!(matches!(reply(Some(&["small", "unknown"])), Reply::Now(_)));
         assert!(matches!(reply(Some(&["small", "large"])), Reply::Blocking(_)));
         assert!(matches!(reply(None), Reply::Blocking(_)));
+    }
+
+    #[test]
+    fn clients_are_never_told_that_there_is_no_broker() {
+        let mut image = Image::default();
+        let told = [(1, true), (2, true), (3, false)].map(|(broker_id, fenced)| {
+            let record = RegisterBrokerRecord {
+                broker_id,
+                fenced,
+                end_points: vec![BrokerEndpoint {
+                    name: "L".into(),
+                    ..BrokerEndpoint::default()
+                }],
+                ..RegisterBrokerRecord::default()
+            };
+            image.apply(&record.into(), &mut Delta::default()).unwrap();
+            let told = describe_brokers(&View {
+                image: &image,
+                listener: "L",
+            });
+            Vec::from_iter(told.iter().map(|broker| broker.node_id))
+        });
+        assert_eq!(told, [vec![1], vec![1, 2], vec![3]]);
     }
 }

@@ -12,24 +12,35 @@ use ::metadata::image::{Broker, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Parti
 use model::{BrokerId, ErrorCode};
 
 use crate::controller::ControllerError;
-use crate::dispatch::steady_ms;
+use crate::dispatch::{Node, RequestContext, steady_ms};
+use crate::quotas::Exhausted;
 
 /// What may be done to a topic (KIP-430), a bit for each operation's number: read 3, write 4, create 5, delete 6, alter 7,
 /// describe 8, describe configs 10, alter configs 11. Without an authorizer, everything.
 const ALL_TOPIC_OPERATIONS: i32 = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// What a client is told when the controller did not carry out a command.
-fn controller_code(error: ControllerError) -> ErrorCode {
+pub(in crate::handlers) fn controller_code(error: ControllerError) -> ErrorCode {
     match error {
-        ControllerError::Stopped => ErrorCode::NotController,
+        ControllerError::NotController | ControllerError::Stopped => ErrorCode::NotController,
         ControllerError::TimedOut => ErrorCode::RequestTimedOut,
         ControllerError::Full => ErrorCode::KafkaStorageError,
+        ControllerError::Broken => ErrorCode::UnknownServerError,
     }
 }
 
 /// The moment, by the steady clock, until which a client waits; one that does not wait leaves the time to us.
-fn deadline_ms(timeout_ms: i32) -> Option<i64> {
+pub(super) fn deadline_ms(timeout_ms: i32) -> Option<i64> {
     (timeout_ms > 0).then(|| steady_ms().saturating_add(timeout_ms.into()))
+}
+
+/// Takes note of partitions that a client has made or deleted. An error where it has to wait for earlier ones, and can be
+/// told so: from a version on (KIP-599).
+fn spend(node: &Node, context: &RequestContext, partitions: usize, told_from: i16) -> Result<(), Exhausted> {
+    match node.quotas.change(&node.metadata.image(), context, partitions) {
+        Err(exhausted) if context.api_version >= told_from => Err(exhausted),
+        _ => Ok(()),
+    }
 }
 
 fn ids(brokers: &[BrokerId]) -> Vec<i32> {

@@ -1,24 +1,57 @@
 //! The answers of Fetch.
 
-use model::{ErrorCode, Uuid};
+use std::collections::BTreeSet;
+
+use model::{BrokerId, ErrorCode, Uuid};
 use replication::Fetched;
 use wire::Records;
 use wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse,
-    PartitionData,
+    LeaderIdAndEpoch, NodeEndpoint, PartitionData,
 };
 
+use crate::handlers::data::guide::{Guide, Named};
 use crate::replicas::{FetchAnswer, PartitionAnswer, PartitionError, TopicKey};
 
+/// The first version that names the leader to who asked the wrong broker (KIP-951).
+const LEADER_VERSION: i16 = 16;
+
 /// The partitions of a topic that follow one another stand together.
-pub(super) fn response(answer: FetchAnswer) -> FetchResponse {
+pub(super) fn response(answer: FetchAnswer, guide: &Guide) -> FetchResponse {
     let mut topics: Vec<FetchableTopicResponse> = Vec::new();
-    for PartitionAnswer { key, result } in answer.partitions {
+    let mut leaders = BTreeSet::new();
+    for answer in answer.partitions {
+        let PartitionAnswer {
+            key,
+            result,
+            preferred_read_replica,
+        } = answer;
         let (name, id) = match &key.topic {
             TopicKey::Name(name) => (&**name, Uuid::ZERO),
             TopicKey::Id(id) => ("", *id),
         };
-        let data = partition_data(key.partition, result);
+        let named = match &key.topic {
+            TopicKey::Name(name) => Named::Name(name),
+            TopicKey::Id(id) => Named::Id(*id),
+        };
+        let mut data = match result {
+            Ok(fetched) => found(key.partition, fetched),
+            Err(PartitionError::Unknown | PartitionError::UnknownId) => {
+                failed(key.partition, guide.missing(named, key.partition))
+            }
+            Err(error) => failed(key.partition, error.code()),
+        };
+        data.preferred_read_replica = preferred_read_replica.map_or(-1, |id| id.0);
+        if guide.version >= LEADER_VERSION
+            && is_led_elsewhere(&data)
+            && let Some((leader, epoch)) = guide.leader(named, key.partition)
+        {
+            data.current_leader = LeaderIdAndEpoch {
+                leader_id: leader.0,
+                leader_epoch: epoch.0,
+            };
+            leaders.insert(leader);
+        }
         match topics.last_mut() {
             Some(topic) if *topic.topic == *name && topic.topic_id == id => topic.partitions.push(data),
             _ => topics.push(FetchableTopicResponse {
@@ -32,15 +65,31 @@ pub(super) fn response(answer: FetchAnswer) -> FetchResponse {
         error_code: answer.error.map_or(0, |error| error.code() as i16),
         session_id: answer.session_id,
         responses: topics,
+        node_endpoints: if leaders.is_empty() {
+            Vec::new()
+        } else {
+            endpoints(guide, &leaders)
+        },
         ..FetchResponse::default()
     }
 }
 
-fn partition_data(index: i32, result: Result<Fetched, PartitionError>) -> PartitionData {
-    match result {
-        Ok(fetched) => found(index, fetched),
-        Err(error) => failed(index, error.code()),
-    }
+/// Whether the client has to ask another broker, or this one in a newer epoch.
+fn is_led_elsewhere(data: &PartitionData) -> bool {
+    let codes = [ErrorCode::NotLeaderOrFollower, ErrorCode::FencedLeaderEpoch];
+    codes.iter().any(|code| *code as i16 == data.error_code)
+}
+
+fn endpoints(guide: &Guide, leaders: &BTreeSet<BrokerId>) -> Vec<NodeEndpoint> {
+    let places = guide.places(leaders).into_iter();
+    places
+        .map(|place| NodeEndpoint {
+            node_id: place.id.0,
+            host: place.host,
+            port: place.port,
+            rack: place.rack,
+        })
+        .collect()
 }
 
 fn found(index: i32, fetched: Fetched) -> PartitionData {
@@ -69,11 +118,16 @@ fn found(index: i32, fetched: Fetched) -> PartitionData {
 
 /// Offsets are unknown where there is an error; the records are empty, for clients that cannot read null.
 fn failed(index: i32, code: ErrorCode) -> PartitionData {
+    let is_unknown = matches!(
+        code,
+        ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId | ErrorCode::InvalidTopicException
+    );
     PartitionData {
         partition_index: index,
         error_code: code as i16,
         high_watermark: -1,
-        aborted_transactions: None,
+        // Null is said by a log, and an empty list by who does not know one.
+        aborted_transactions: is_unknown.then(Vec::new),
         records: Some(Records::empty()),
         ..PartitionData::default()
     }

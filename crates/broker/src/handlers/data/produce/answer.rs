@@ -1,13 +1,20 @@
 //! The answers of Produce.
 
+use std::collections::BTreeSet;
+
 use model::ErrorCode;
 use replication::{Accepted, AppendRefused, ProduceOutcome};
 use wire::messages::produce::{
-    BatchIndexAndErrorMessage, PartitionProduceResponse, ProduceRequest, ProduceResponse,
-    TopicProduceResponse,
+    BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, ProduceRequest,
+    ProduceResponse, TopicProduceResponse,
 };
 
+use super::named;
+use crate::handlers::data::guide::Guide;
 use crate::replicas::SlotEnd;
+
+/// The first version that names the leader to who asked the wrong broker (KIP-951).
+const LEADER_VERSION: i16 = 10;
 
 /// Where the records went.
 pub(super) fn appended(index: i32, accepted: &Accepted) -> PartitionProduceResponse {
@@ -40,7 +47,13 @@ pub(super) fn not_appended(index: i32, refused: &AppendRefused) -> PartitionProd
     };
     PartitionProduceResponse {
         record_errors: faults.iter().map(fault).collect(),
-        error_message: Some(refused.to_string().into()),
+        error_message: Some(match refused.code() {
+            // Apache Kafka's tests know these words; each record says what is wrong with it.
+            ErrorCode::InvalidTimestamp => {
+                "One or more records have been rejected due to invalid timestamp".into()
+            }
+            _ => refused.to_string().into(),
+        }),
         ..failed(index, refused.code())
     }
 }
@@ -71,6 +84,40 @@ pub(super) fn with_ends(mut response: ProduceResponse, ends: Vec<(usize, SlotEnd
         if let Some(partition) = partitions.get_mut(slot) {
             **partition = failed(partition.index, code);
         }
+    }
+    response
+}
+
+/// The answer with the leaders of the partitions that are led elsewhere.
+pub(super) fn with_leaders(mut response: ProduceResponse, guide: &Guide) -> ProduceResponse {
+    if guide.version < LEADER_VERSION {
+        return response;
+    }
+    let mut leaders = BTreeSet::new();
+    for topic in &mut response.responses {
+        let named = named(guide.version, &topic.name, topic.topic_id);
+        for partition in &mut topic.partition_responses {
+            if partition.error_code == ErrorCode::NotLeaderOrFollower as i16
+                && let Some((leader, epoch)) = guide.leader(named, partition.index)
+            {
+                partition.current_leader = LeaderIdAndEpoch {
+                    leader_id: leader.0,
+                    leader_epoch: epoch.0,
+                };
+                leaders.insert(leader);
+            }
+        }
+    }
+    if !leaders.is_empty() {
+        let places = guide.places(&leaders).into_iter();
+        response.node_endpoints = places
+            .map(|place| NodeEndpoint {
+                node_id: place.id.0,
+                host: place.host,
+                port: place.port,
+                rack: place.rack,
+            })
+            .collect();
     }
     response
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::Uuid;
 use storage::Origin;
 use wire::messages::fetch::{ForgottenTopic, ReplicaState};
 
@@ -478,7 +477,7 @@ fn row_37_sizes_and_waits_out_of_all_proportion_are_clamped() {
 }
 
 #[test]
-fn row_38_naming_a_broker_in_a_fetch_gives_nothing() {
+fn row_38_naming_a_broker_gives_nothing_but_where_brokers_call_each_other() {
     let fixture = orders(&[]);
     send(&fixture, batch(1));
     let old = FetchRequest {
@@ -493,7 +492,11 @@ fn row_38_naming_a_broker_in_a_fetch_gives_nothing() {
         ..fetch_request("orders", 0)
     };
     for (version, request) in [(12, old), (17, new)] {
-        let response = answer(fetch(fixture.replicas(), version, &request));
+        let response = answer(super::super::fetch::fetch_through(
+            "CLIENTS",
+            to(fixture.replicas(), version),
+            &request,
+        ));
         let data = first(response);
         assert_eq!(data.error_code, ErrorCode::ClusterAuthorizationFailed as i16);
         assert!(bytes_of(&data).is_empty());

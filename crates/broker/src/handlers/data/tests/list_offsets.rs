@@ -69,7 +69,7 @@ fn only_what_has_to_be_read_or_synced_goes_to_a_request_handler() {
             topics,
             ..ListOffsetsRequest::default()
         };
-        list_offsets(&fixture.replicas().topics(), 7, request)
+        list_offsets(to(fixture.replicas(), 7), request)
     };
     assert!(matches!(reply(-1), Reply::Now(_)) && matches!(reply(-2), Reply::Now(_)));
     assert!(matches!(reply(-3), Reply::Blocking(_)) && matches!(reply(5), Reply::Blocking(_)));

@@ -1,8 +1,11 @@
 //! Records and offsets as clients see them: cases from the field and bad input, each by name. Here is what the tests of
 //! each API share.
 
+use std::sync::Arc;
+
+use ::metadata::Image;
 use bytes::Bytes;
-use model::{ErrorCode, ProducerEpoch, ProducerId};
+use model::{ErrorCode, ProducerEpoch, ProducerId, Uuid};
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
 use wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsTopic,
@@ -13,21 +16,35 @@ use wire::messages::produce::{
 use wire::records::{BatchBuilder, Producer, batches};
 use wire::{Message, Records};
 
-use super::fetch::fetch;
+use super::delete_records::delete_records;
+use super::guide::Guide;
 use super::list_offsets::list_offsets;
-use super::offset_for_leader_epoch::offset_for_leader_epoch;
-use super::produce::produce;
 use crate::dispatch::{Reply, now_ms};
+use crate::replicas::Replicas;
 use crate::replicas::fixture::{Fixture, answer, ask_again};
 
+mod delete_records;
 mod fetch;
-mod init_producer_id;
+mod guide;
 mod list_offsets;
 mod offset_for_leader_epoch;
 mod produce;
 
 const NEWEST_PRODUCE: i16 = 12;
 const NEWEST_FETCH: i16 = 12;
+
+/// The way to these partitions, in a cluster of which nothing else is known.
+fn to(replicas: &Arc<Replicas>, version: i16) -> Guide {
+    Guide::for_test(replicas, &Image::default(), version)
+}
+
+fn produce(replicas: &Arc<Replicas>, version: i16, request: ProduceRequest) -> Reply<ProduceResponse> {
+    super::produce::produce(to(replicas, version), request)
+}
+
+fn fetch(replicas: &Arc<Replicas>, version: i16, request: &FetchRequest) -> Reply<FetchResponse> {
+    super::fetch::fetch(to(replicas, version), request)
+}
 
 /// A broker with the topic `orders` of one partition.
 fn orders(settings: &[(&str, &str)]) -> Fixture {
@@ -210,7 +227,7 @@ fn ask_offsets(
         }],
         ..ListOffsetsRequest::default()
     };
-    let response = answer(list_offsets(&fixture.replicas().topics(), version, request));
+    let response = answer(list_offsets(to(fixture.replicas(), version), request));
     response
         .topics
         .into_iter()

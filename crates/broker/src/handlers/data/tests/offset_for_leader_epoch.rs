@@ -4,6 +4,7 @@ use wire::messages::offset_for_leader_epoch::{
     OffsetForLeaderEpochRequest, OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 
+use super::super::offset_for_leader_epoch::offset_for_leader_epoch;
 use super::*;
 
 #[test]
@@ -28,7 +29,7 @@ fn the_end_of_an_epoch_is_told_to_who_knows_the_current_one() {
             topics,
             ..OffsetForLeaderEpochRequest::default()
         };
-        let mut response = offset_for_leader_epoch(&fixture.replicas().topics(), &request);
+        let mut response = offset_for_leader_epoch(&to(fixture.replicas(), 4), &request);
         let end = response.topics.remove(0).partitions.remove(0);
         (end.error_code, end.leader_epoch, end.end_offset)
     };

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use model::{Offset, Uuid};
+use model::Offset;
 use wire::records::{Codec, Compression, TimestampType};
 
 use super::*;
+use crate::replicas::Sequence;
 
 #[test]
 fn a_batch_is_appended_and_read_back_as_it_came() {
@@ -120,17 +121,14 @@ fn row_25_a_damaged_batch_is_corrupt() {
     );
     assert_eq!(
         damaged(8, 0x7f),
-        ErrorCode::CorruptMessage,
+        ErrorCode::InvalidRecord,
         "a length past the end"
     );
     assert_eq!(damaged(8, 0xff), ErrorCode::CorruptMessage, "a negative length");
-    assert_eq!(
-        code(&send(&fixture, sound.slice(..40))),
-        ErrorCode::CorruptMessage
-    );
+    assert_eq!(code(&send(&fixture, sound.slice(..40))), ErrorCode::InvalidRecord);
     assert_eq!(
         code(&send(&fixture, Bytes::from_static(b"x"))),
-        ErrorCode::CorruptMessage
+        ErrorCode::InvalidRecord
     );
     assert_eq!(end_of(&fixture), 0);
 }
@@ -404,6 +402,53 @@ fn case_22_a_producer_that_was_forgotten_goes_on_where_it_was() {
     assert_eq!(code(&send(&fixture, idempotent(0, 7, 1))), ErrorCode::None);
 }
 
+// Found by a cluster that lost its power while librdkafka had several batches under way: it took this for lost records.
+#[test]
+fn a_batch_behind_one_that_was_refused_for_the_moment_is_refused_for_the_moment_too() {
+    let fixture = orders(&[]);
+    send(&fixture, idempotent(0, 0, 1));
+    let orders = fixture.replicas().partition("orders", 0).unwrap();
+    orders.refused_for_now(Sequence {
+        producer_id: ProducerId(9),
+        epoch: ProducerEpoch(0),
+        first: 1,
+    });
+    assert_eq!(
+        code(&send(&fixture, idempotent(0, 2, 1))),
+        ErrorCode::NotEnoughReplicas
+    );
+    assert_eq!(code(&send(&fixture, idempotent(0, 1, 1))), ErrorCode::None);
+    assert_eq!(code(&send(&fixture, idempotent(0, 2, 1))), ErrorCode::None);
+    let gap = send(&fixture, idempotent(0, 9, 1));
+    assert_eq!(
+        code(&gap),
+        ErrorCode::OutOfOrderSequenceNumber,
+        "nothing before it was refused"
+    );
+}
+
+#[test]
+fn no_batch_of_a_new_producer_overtakes_its_refused_first_one() {
+    let mut fixture = Fixture::new();
+    let topic = fixture.topic("orders", 1, &[]);
+    let sent = |fixture: &Fixture, sequence| code(&send(fixture, idempotent(0, sequence, 1)));
+    fixture.lead(topic, 0, -1);
+    assert_eq!(
+        [0, 1].map(|sequence| sent(&fixture, sequence)),
+        [ErrorCode::NotLeaderOrFollower; 2]
+    );
+    fixture.lead(topic, 0, 1);
+    assert_eq!(
+        [2, 1].map(|sequence| sent(&fixture, sequence)),
+        [ErrorCode::NotEnoughReplicas; 2]
+    );
+    assert_eq!(
+        [0, 1, 2].map(|sequence| sent(&fixture, sequence)),
+        [ErrorCode::None; 3]
+    );
+    assert_eq!(end_of(&fixture), 3);
+}
+
 #[test]
 fn case_24_append_time_is_stamped_told_and_found() {
     let fixture = orders(&[("message.timestamp.type", "LogAppendTime")]);
@@ -586,7 +631,7 @@ fn what_unpacks_far_is_left_to_a_request_handler_with_all_behind_it() {
     assert_eq!(ends(), [5, 4, 4, 4, 4], "nothing overtakes it");
     assert_eq!(
         codes(reply),
-        [(0, 0, 4), (1, 0, 4), (2, 0, 4), (3, 0, 4), (4, 2, -1)]
+        [(0, 0, 4), (1, 0, 4), (2, 0, 4), (3, 0, 4), (4, 87, -1)]
     );
 
     // None of them is large, but they are many.

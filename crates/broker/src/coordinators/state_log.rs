@@ -21,7 +21,7 @@ pub(super) enum Fate {
 }
 
 /// The log. Implemented by the hosted partition; a test has one of its own.
-pub(super) trait OffsetsLog: Send + Sync {
+pub(super) trait StateLog: Send + Sync {
     /// Appends one batch. `then` is called when its fate is known: at once on this thread, or on another.
     fn append(
         self: Arc<Self>,
@@ -29,6 +29,9 @@ pub(super) trait OffsetsLog: Send + Sync {
         wall_ms: i64,
         then: Box<dyn FnOnce(Fate) + Send>,
     ) -> Result<Offset, WriteError>;
+
+    /// Calls `then` when the fate of everything below `end` is known: at once on this thread, or on another.
+    fn await_commit(&self, end: Offset, then: Box<dyn FnOnce(Fate) + Send>);
 
     /// Everything below is committed.
     fn high_watermark(&self) -> Offset;
@@ -38,26 +41,27 @@ pub(super) trait OffsetsLog: Send + Sync {
 
     /// Whole batches from an offset on, about `max_bytes` of them. May wait for the disk.
     fn read(&self, from: Offset, max_bytes: usize) -> io::Result<Bytes>;
+
+    /// Has the segment that holds an offset checked and repaired.
+    fn suspect(&self, offset: Offset);
 }
 
-impl OffsetsLog for HostedPartition {
+impl StateLog for HostedPartition {
     fn append(
         self: Arc<Self>,
         batch: &Bytes,
         wall_ms: i64,
         then: Box<dyn FnOnce(Fate) + Send>,
     ) -> Result<Offset, WriteError> {
-        let on_commit = move |outcome| {
-            then(match outcome {
-                // Rule 55 is for producers: the records are in the log of everyone in sync.
-                ProduceOutcome::Replicated | ProduceOutcome::NotEnoughReplicas => Fate::Committed,
-                ProduceOutcome::NotLeader | ProduceOutcome::Offline => Fate::Lost,
-            });
-        };
+        let on_commit = move |outcome| then(fate(outcome));
         let accepted = self.append_internal(batch, Origin::Coordinator, wall_ms, on_commit);
         accepted
             .map(|accepted| accepted.appended.first_offset)
             .map_err(|refused| write_error(&refused))
+    }
+
+    fn await_commit(&self, end: Offset, then: Box<dyn FnOnce(Fate) + Send>) {
+        self.when_committed(end, move |outcome| then(fate(outcome)));
     }
 
     fn high_watermark(&self) -> Offset {
@@ -74,6 +78,18 @@ impl OffsetsLog for HostedPartition {
             .records
             .to_bytes()
     }
+
+    fn suspect(&self, offset: Offset) {
+        self.suspect_offset(offset);
+    }
+}
+
+fn fate(outcome: ProduceOutcome) -> Fate {
+    match outcome {
+        // Rule 55 is for producers: the records are in the log of everyone in sync.
+        ProduceOutcome::Replicated | ProduceOutcome::NotEnoughReplicas => Fate::Committed,
+        ProduceOutcome::NotLeader | ProduceOutcome::Offline => Fate::Lost,
+    }
 }
 
 /// What a refused append is to the groups.
@@ -85,6 +101,8 @@ fn write_error(refused: &AppendRefused) -> WriteError {
         AppendRefused::Log(AppendError::TooLarge { .. } | AppendError::LargerThanSegment { .. }) => {
             WriteError::TooLarge
         }
+        AppendRefused::Log(AppendError::ProducerFenced { .. }) => WriteError::ProducerFenced,
+        AppendRefused::Log(AppendError::CoordinatorFenced { .. }) => WriteError::CoordinatorFenced,
         AppendRefused::Log(_) => WriteError::Storage,
     }
 }

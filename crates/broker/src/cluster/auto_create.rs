@@ -1,0 +1,158 @@
+//! Topics that nobody made, but somebody asks for: clients for their own (`auto.create.topics.enable`), coordinators for
+//! the internal ones. The active controller makes them, wherever it is.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE};
+use tokio::time::timeout;
+use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+
+use super::ask::ask_controller;
+use crate::config::NodeConfig;
+use crate::dispatch::Node;
+use crate::handlers::topics::create_topics::CreateTopics;
+use crate::network::LogLimit;
+
+/// Any client can ask for topics that cannot be made, thousands in one request.
+static REFUSALS: LogLimit = LogLimit::new();
+/// For how long the controller is waited for.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// For how long this node may take to act on what was made elsewhere.
+const ACTED_ON: Duration = Duration::from_secs(5);
+
+/// Has topics made that were asked for by name, and returns once this node has acted on them. Yields why some were not
+/// made; one that somebody made meanwhile is not among them.
+pub(crate) async fn auto_create(node: &Arc<Node>, names: &[Arc<str>]) -> Vec<NotMade> {
+    let is_here = node.controller.is_active();
+    let request = CreateTopicsRequest {
+        topics: names.iter().map(|name| template(&node.config, name)).collect(),
+        timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
+        ..CreateTopicsRequest::default()
+    };
+    let answer = ask_controller::<CreateTopics>(node, PATIENCE, |_| request).await;
+    let Ok(response) = answer.inspect_err(|error| {
+        if let Some(left_out) = REFUSALS.permit() {
+            tracing::warn!(left_out, "topics not made on demand: {error}");
+        }
+    }) else {
+        return Vec::new();
+    };
+    let mut not_made = Vec::new();
+    for topic in response.topics {
+        let error = ErrorCode::from_code(topic.error_code).unwrap_or(ErrorCode::UnknownServerError);
+        match error {
+            ErrorCode::None => {
+                tracing::info!(topic = &*topic.name, id = %topic.topic_id, "topic made on demand")
+            }
+            ErrorCode::TopicAlreadyExists => {}
+            error => {
+                let why = topic
+                    .error_message
+                    .map_or_else(|| error.name().to_owned(), |text| text.to_string());
+                let refused = NotMade {
+                    reason: format!("{why}{}", remedy(&topic.name, error)),
+                    name: (&*topic.name).into(),
+                };
+                if let Some(left_out) = REFUSALS.permit() {
+                    let (topic, reason) = (&*refused.name, &refused.reason);
+                    tracing::warn!(topic, left_out, "topic not made on demand: {reason}");
+                }
+                not_made.push(refused);
+            }
+        }
+    }
+    if !is_here {
+        let is_made = |name: &Arc<str>| !not_made.iter().any(|refused| refused.name == *name);
+        let made: Vec<&Arc<str>> = names.iter().filter(|name| is_made(name)).collect();
+        let has_all = node
+            .metadata
+            .wait_for(|image| made.iter().all(|name| image.topics.by_name(name).is_some()));
+        // Late is better than never: the client asks again.
+        let _ = timeout(ACTED_ON, has_all).await;
+    }
+    not_made
+}
+
+/// A topic that was asked for and not made.
+#[derive(Debug)]
+pub(crate) struct NotMade {
+    name: Arc<str>,
+    reason: String,
+}
+
+/// Why a topic was not made, and what to set so that it can be, for whoever asked for it.
+pub(crate) fn refusal(not_made: &[NotMade], name: &str) -> Option<String> {
+    let refused = not_made.iter().find(|refused| *refused.name == *name)?;
+    Some(format!("topic {name} cannot be made: {}", refused.reason))
+}
+
+/// What to set so that a topic can be made the next time, where a key decides.
+fn remedy(name: &str, error: ErrorCode) -> String {
+    let key = match name {
+        CONSUMER_OFFSETS => "offsets.topic.replication.factor",
+        TRANSACTION_STATE => "transaction.state.log.replication.factor",
+        _ => "default.replication.factor",
+    };
+    match error {
+        ErrorCode::InvalidReplicationFactor => {
+            format!(" Set {key}, which asks for that many, to the number of brokers at most, and restart.")
+        }
+        _ => String::new(),
+    }
+}
+
+/// What a topic is like that is made on demand.
+fn template(config: &NodeConfig, name: &Arc<str>) -> CreatableTopic {
+    let plain = CreatableTopic {
+        name: (&**name).into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        ..CreatableTopic::default()
+    };
+    let setting = |name: &str, value: String| CreatableTopicConfig {
+        name: name.into(),
+        value: Some(value.into()),
+    };
+    match &**name {
+        CONSUMER_OFFSETS => CreatableTopic {
+            num_partitions: config.groups.offsets_topic_num_partitions,
+            replication_factor: config.groups.offsets_topic_replication_factor,
+            configs: vec![
+                setting("compression.type", "producer".to_owned()),
+                setting("cleanup.policy", "compact".to_owned()),
+                setting(
+                    "segment.bytes",
+                    config.groups.offsets_topic_segment_bytes.to_string(),
+                ),
+            ],
+            ..plain
+        },
+        TRANSACTION_STATE => CreatableTopic {
+            num_partitions: config.transactions.topic_num_partitions,
+            replication_factor: config.transactions.topic_replication_factor,
+            configs: vec![
+                setting("compression.type", "uncompressed".to_owned()),
+                setting("cleanup.policy", "compact".to_owned()),
+                setting(
+                    "segment.bytes",
+                    config.transactions.topic_segment_bytes.to_string(),
+                ),
+                setting("unclean.leader.election.enable", "false".to_owned()),
+                setting(
+                    "min.insync.replicas",
+                    config.transactions.topic_min_isr.to_string(),
+                ),
+            ],
+            ..plain
+        },
+        _ => plain,
+    }
+}
+
+/// Whether clients may have a topic made by asking for it: a name a topic can have, and of the internal ones only that
+/// which this version coordinates.
+pub(crate) fn may_be_asked_for(name: &str) -> bool {
+    [CONSUMER_OFFSETS, TRANSACTION_STATE].contains(&name)
+        || (model::validate_topic_name(name).is_ok() && !model::is_internal(name))
+}

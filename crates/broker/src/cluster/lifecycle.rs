@@ -1,0 +1,429 @@
+//! A broker's life in its cluster: it registers, says that it lives, and leaves in order.
+//!
+//! The epoch of a broker names one life of its process. Nothing is led or followed before this node knows its own
+//! registration: what it heard before was said of an earlier life, which may have had more records.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use metadata::Image;
+use model::{BrokerEpoch, ErrorCode};
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use wire::messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use wire::messages::broker_registration::BrokerRegistrationRequest;
+use wire::messages::controller_registration::ControllerRegistrationRequest;
+
+use super::ask::{Unanswered, ask_controller};
+use crate::broker::StartError;
+use crate::config::SessionsConfig;
+use crate::dispatch::{Node, steady_ms};
+use crate::handlers::cluster::assign_replicas_to_dirs::AssignReplicasToDirs;
+use crate::handlers::cluster::broker_heartbeat::BrokerHeartbeat;
+use crate::handlers::cluster::broker_registration::BrokerRegistration;
+use crate::handlers::cluster::controller_registration::ControllerRegistration;
+use crate::metadata::registration;
+use crate::network::LogLimit;
+
+/// How often somebody who waits is told for what.
+const TELL_EVERY: Duration = Duration::from_secs(5);
+/// The pause after a question that was not answered as it should be.
+const BACK_OFF: Duration = Duration::from_millis(50);
+/// The pause between two heartbeats of a broker that wants to change its state.
+const HURRY: Duration = Duration::from_millis(50);
+/// For how long a broker that leaves tries to find a controller that lets it go.
+const LEAVE_ALONE: Duration = Duration::from_secs(5);
+/// For how long its leaderships may take to move.
+const LEAVE: Duration = Duration::from_secs(60);
+/// For how long clients' records may be held back so that others take over with all that was written.
+const HAND_OVER: Duration = Duration::from_secs(1);
+/// For how much of that the followers may take.
+const CATCH_UP: Duration = Duration::from_millis(500);
+/// For how long a question to the controller may take.
+pub(crate) const QUESTION: Duration = Duration::from_secs(4);
+
+/// Why a broker cannot join its cluster.
+#[derive(Debug, thiserror::Error)]
+pub enum CannotJoin {
+    /// The controller does not take it.
+    #[error("this node cannot join its cluster: the controller refuses its registration with {}{}", .0.name(), remedy(.0))]
+    Refused(ErrorCode),
+    /// No controller has answered, or all have put it off.
+    #[error(
+        "this node could not register with its cluster within initial.broker.registration.timeout.ms={0}: the lines \
+         before say why"
+    )]
+    TimedOut(i64),
+}
+
+fn remedy(error: &ErrorCode) -> &'static str {
+    match error {
+        ErrorCode::InconsistentClusterId => "; it was formatted for another cluster: check log.dirs",
+        ErrorCode::UnsupportedVersion => {
+            "; the cluster uses features that this version does not have: start a newer one"
+        }
+        ErrorCode::InvalidRegistration => {
+            "; another broker has one of its directories, or its listeners cannot be reached: check log.dirs and \
+             advertised.listeners"
+        }
+        _ => "",
+    }
+}
+
+fn runtime() -> std::io::Result<Runtime> {
+    Builder::new_current_thread().enable_time().build()
+}
+
+/// Waits on a thread that may block, but not for a node that has halted.
+fn wait_for<T>(node: &Node, work: impl Future<Output = T>) -> Result<T, StartError> {
+    runtime()?.block_on(async {
+        tokio::select! {
+            biased;
+            reason = node.halt.called() => Err(StartError::Halted(reason.to_owned())),
+            done = work => Ok(done),
+        }
+    })
+}
+
+/// Waits until this node has taken what its quorum had committed, and yields what that says. Tells meanwhile for what it
+/// waits.
+pub(crate) fn wait_for_quorum(node: &Arc<Node>) -> Result<Arc<Image>, StartError> {
+    wait_for(node, async {
+        let mut standing = node.controller.standing().clone();
+        let caught_up = loop {
+            let waits = timeout(TELL_EVERY, standing.wait_for(|standing| standing.is_caught_up)).await;
+            match waits {
+                Ok(Ok(standing)) => break standing.committed_end,
+                // The quorum's thread has ended, and halts the node.
+                Ok(Err(_)) => std::future::pending().await,
+                Err(_) => tell_who_is_missing(node),
+            }
+        };
+        let has_it = |image: &Image| image.position.offset.0.saturating_add(1) >= caught_up.0;
+        node.metadata.wait_for(has_it).await
+    })
+}
+
+fn tell_who_is_missing(node: &Node) {
+    let standing = node.controller.standing().borrow().clone();
+    match standing.leader {
+        Some(leader) => tracing::info!("catching up with the metadata log of node {}", leader.id),
+        None => tracing::warn!(
+            "waiting for a majority of the quorum (epoch {}): are its other controllers running, and can they be reached?",
+            standing.epoch
+        ),
+    }
+}
+
+/// Registers this broker, and waits until this node knows of it.
+pub(crate) fn register(
+    node: &Arc<Node>,
+    request: &BrokerRegistrationRequest,
+) -> Result<BrokerEpoch, StartError> {
+    let timeout_ms = node.config.sessions.initial_registration_timeout_ms;
+    let patience = Duration::from_millis(timeout_ms.unsigned_abs());
+    let epoch = wait_for(node, async {
+        timeout(patience, ask_to_register(node, request)).await
+    })?
+    .unwrap_or(Err(CannotJoin::TimedOut(timeout_ms)))?;
+    let id = node.config.node_id;
+    let knows = |image: &Image| {
+        let broker = image.cluster.broker(id);
+        broker.is_some_and(|broker| broker.epoch >= epoch)
+    };
+    wait_for(node, node.metadata.wait_for(knows))?;
+    Ok(epoch)
+}
+
+async fn ask_to_register(
+    node: &Arc<Node>,
+    request: &BrokerRegistrationRequest,
+) -> Result<BrokerEpoch, CannotJoin> {
+    loop {
+        let asked = request.clone();
+        match ask_controller::<BrokerRegistration>(node, QUESTION, |_| asked).await {
+            Ok(response) => match ErrorCode::from_code(response.error_code) {
+                Some(ErrorCode::None) => return Ok(BrokerEpoch(response.broker_epoch)),
+                Some(error) if is_final(error) => return Err(CannotJoin::Refused(error)),
+                error => tell_refusal(error),
+            },
+            Err(error) => tell_unanswered(&error),
+        }
+        sleep(BACK_OFF).await;
+    }
+}
+
+static REFUSALS: LogLimit = LogLimit::new();
+
+fn tell_refusal(error: Option<ErrorCode>) {
+    let Some(left_out) = REFUSALS.permit() else { return };
+    match error {
+        Some(ErrorCode::DuplicateBrokerRegistration) => tracing::info!(
+            left_out,
+            "the session of this node's last process has not run out yet: registering again until it has"
+        ),
+        error => tracing::warn!(left_out, "the registration is put off: {error:?}"),
+    }
+}
+
+fn tell_unanswered(error: &Unanswered) {
+    if let Some(left_out) = REFUSALS.permit() {
+        tracing::warn!(left_out, "{error}; asking again");
+    }
+}
+
+/// Whether trying again would come to the same.
+fn is_final(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::InconsistentClusterId
+            | ErrorCode::UnsupportedVersion
+            | ErrorCode::InvalidRegistration
+            | ErrorCode::InvalidRequest
+    )
+}
+
+/// What a broker wants of the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Wish {
+    Serve,
+    /// Once others have taken over.
+    Leave,
+    /// At once: `controlled.shutdown.enable=false`.
+    LeaveAtOnce,
+}
+
+/// The thread that says that this broker lives.
+pub(crate) struct Lifecycle {
+    wish: watch::Sender<Wish>,
+    thread: JoinHandle<()>,
+}
+
+impl Lifecycle {
+    /// Starts the thread: the broker wants to serve, and does as soon as the controller lets it. Returns once this node
+    /// knows that it does.
+    pub(crate) fn start(
+        node: &Arc<Node>,
+        epoch: BrokerEpoch,
+        controller: Option<ControllerRegistrationRequest>,
+    ) -> std::io::Result<Lifecycle> {
+        let (wish, wishes) = watch::channel(Wish::Serve);
+        let beating = Beating {
+            node: node.clone(),
+            epoch,
+            wishes,
+            controller,
+        };
+        let (runtime, guard) = (runtime()?, node.halt.on_panic("heartbeat"));
+        let thread = std::thread::Builder::new()
+            .name("heartbeat".to_owned())
+            .spawn(move || {
+                let _guard = guard;
+                runtime.block_on(beating.run());
+            })?;
+        Ok(Lifecycle { wish, thread })
+    }
+
+    /// Waits until this node knows that its broker serves.
+    pub(crate) fn wait_until_serving(node: &Arc<Node>) -> Result<(), StartError> {
+        let id = node.config.node_id;
+        let serves = |image: &Image| image.cluster.broker(id).is_some_and(|broker| !broker.fenced);
+        wait_for(node, node.metadata.wait_for(serves)).map(drop)
+    }
+
+    /// Has the controller move what this broker leads, and returns when it may go. The broker serves meanwhile.
+    pub(crate) fn leave(self, config: &SessionsConfig) {
+        self.wish.send_replace(match config.controlled_shutdown {
+            true => Wish::Leave,
+            false => Wish::LeaveAtOnce,
+        });
+        // A panic of the thread has halted the node.
+        let _ = self.thread.join();
+    }
+}
+
+/// Tells of a node that is a controller only, until the metadata has it.
+pub(crate) fn register_controller(
+    node: &Arc<Node>,
+    request: ControllerRegistrationRequest,
+) -> std::io::Result<()> {
+    let (runtime, node) = (runtime()?, Arc::downgrade(node));
+    std::thread::Builder::new()
+        .name("controller-registration".to_owned())
+        .spawn(move || {
+            runtime.block_on(async {
+                while let Some(node) = node.upgrade()
+                    && !tell_of_controller(&node, &request).await
+                {
+                    drop(node);
+                    sleep(BACK_OFF).await;
+                }
+            });
+        })?;
+    Ok(())
+}
+
+/// Whether the metadata tells of this controller now.
+async fn tell_of_controller(node: &Arc<Node>, request: &ControllerRegistrationRequest) -> bool {
+    let asked = request.clone();
+    let answer = ask_controller::<ControllerRegistration>(node, QUESTION, |_| asked).await;
+    answer.is_ok_and(|response| response.error_code == 0)
+}
+
+struct Beating {
+    node: Arc<Node>,
+    epoch: BrokerEpoch,
+    wishes: watch::Receiver<Wish>,
+    /// What this node tells of itself as a controller, until the metadata has it.
+    controller: Option<ControllerRegistrationRequest>,
+}
+
+impl Beating {
+    async fn run(mut self) {
+        let mut leaves_since = None;
+        let mut heard_at = Instant::now();
+        loop {
+            if self.is_replaced() {
+                let id = self.node.config.node_id;
+                self.node.halt.call(format!(
+                    "another process has registered as broker {id}: start this one again if there is none any more; else \
+                     give each a node.id and log.dirs of its own, also where one was copied from the other"
+                ));
+                return;
+            }
+            self.register_controller().await;
+            let wish = *self.wishes.borrow_and_update();
+            if wish == Wish::Leave && leaves_since.is_none() {
+                self.hand_over().await;
+            }
+            if wish != Wish::Serve {
+                let since = *leaves_since.get_or_insert_with(Instant::now);
+                if since.elapsed() > LEAVE || (since.elapsed().min(heard_at.elapsed()) > LEAVE_ALONE) {
+                    tracing::warn!("no controller took over what this broker leads; it stops all the same");
+                    return;
+                }
+            }
+            self.tell_places().await;
+            let session_end_ms = steady_ms().saturating_add(self.node.config.sessions.session_timeout_ms);
+            let answer = self.beat(wish).await;
+            if answer.as_ref().is_ok_and(|response| !response.is_fenced) {
+                self.node.metadata.session_lasts(session_end_ms);
+            }
+            if answer.is_ok() {
+                heard_at = Instant::now();
+            }
+            let pause = match answer {
+                Ok(response) if response.should_shut_down => return,
+                Ok(response) if response.is_fenced || wish != Wish::Serve => HURRY,
+                Ok(_) => self.interval(),
+                Err(error) => {
+                    if let Some(left_out) = REFUSALS.permit() {
+                        tracing::warn!(left_out, "a heartbeat was not taken: {error}");
+                    }
+                    BACK_OFF
+                }
+            };
+            self.pause(pause).await;
+        }
+    }
+
+    /// Has the controller give what this broker leads to others, which then have all that was written to it. Where that takes
+    /// too long, clients write on, and the heartbeats that follow ask for the same.
+    async fn hand_over(&self) {
+        let id = self.node.config.node_id;
+        let image = self.node.metadata.image();
+        if !image
+            .cluster
+            .brokers()
+            .any(|other| other.id != id && other.is_active())
+        {
+            return;
+        }
+        let replicas = self.node.replicas();
+        let _held = replicas.hold_writes();
+        let handed_over = timeout(HAND_OVER, async {
+            let _ = timeout(CATCH_UP, replicas.written_everywhere()).await;
+            let asked = self.beat(Wish::Leave).await;
+            let leads_no_more =
+                |image: &Image| image.cluster.broker(id).is_none_or(|broker| !broker.is_active());
+            if asked.is_ok() {
+                self.node.metadata.wait_for(leads_no_more).await;
+            }
+        });
+        let _ = handed_over.await;
+    }
+
+    /// Whether another process has this broker's id by now. What this one is asked to write counts nowhere then.
+    fn is_replaced(&self) -> bool {
+        let image = self.node.metadata.image();
+        let registered = image.cluster.broker(self.node.config.node_id);
+        registered.is_some_and(|broker| broker.epoch > self.epoch)
+    }
+
+    fn interval(&self) -> Duration {
+        Duration::from_millis(self.node.config.sessions.heartbeat_interval_ms.unsigned_abs())
+    }
+
+    /// Waits, but no longer than until something has to be told.
+    async fn pause(&mut self, pause: Duration) {
+        let replicas = self.node.replicas();
+        tokio::select! {
+            () = sleep(pause) => {}
+            // Who forgot this thread has stopped in another way.
+            changed = self.wishes.changed() => if changed.is_err() { sleep(pause).await },
+            () = replicas.news() => {}
+        }
+    }
+
+    async fn beat(&self, wish: Wish) -> Result<BrokerHeartbeatResponse, String> {
+        let request = BrokerHeartbeatRequest {
+            broker_id: self.node.config.node_id.0,
+            broker_epoch: self.epoch.0,
+            current_metadata_offset: self.node.metadata.image().position.offset.0,
+            want_fence: wish == Wish::LeaveAtOnce,
+            want_shut_down: wish != Wish::Serve,
+            offline_log_dirs: self.node.replicas().failed_dirs(),
+            cordoned_log_dirs: Some(self.node.replicas().cordoned_dirs()),
+        };
+        let answer = ask_controller::<BrokerHeartbeat>(&self.node, QUESTION, |_| request).await;
+        let response = answer.map_err(|error| error.to_string())?;
+        match ErrorCode::from_code(response.error_code) {
+            Some(ErrorCode::None) => Ok(response),
+            Some(error) => Err(error.name().to_owned()),
+            None => Err(format!("error {}", response.error_code)),
+        }
+    }
+
+    /// Tells where replicas lie that the metadata log has elsewhere; until it says so, again and again.
+    async fn tell_places(&self) {
+        let replicas = self.node.replicas();
+        let places = [replicas.misplaced(), replicas.lost(&self.node.metadata.image())].concat();
+        if places.is_empty() {
+            return;
+        }
+        let request = registration::places(self.node.config.node_id, self.epoch, &places);
+        let answer = ask_controller::<AssignReplicasToDirs>(&self.node, QUESTION, |_| request).await;
+        let failure = match answer {
+            Ok(response) if response.error_code == 0 => return,
+            Ok(response) => format!("error {}", response.error_code),
+            Err(error) => error.to_string(),
+        };
+        if let Some(left_out) = REFUSALS.permit() {
+            tracing::warn!(
+                left_out,
+                "the controller does not know yet where replicas lie: {failure}"
+            );
+        }
+    }
+
+    /// Tells of this node as a controller, once.
+    async fn register_controller(&mut self) {
+        if let Some(request) = &self.controller
+            && tell_of_controller(&self.node, request).await
+        {
+            self.controller = None;
+        }
+    }
+}

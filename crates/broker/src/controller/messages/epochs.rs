@@ -1,0 +1,182 @@
+//! `BeginQuorumEpoch` and `EndQuorumEpoch`, API keys 53 and 54: a leader says that it leads, or no longer does.
+
+use model::{BrokerId, CLUSTER_METADATA, ErrorCode, LeaderEpoch, Uuid};
+use quorum::VoterEndpoint;
+use quorum::raft::{Node, Request, Response};
+use wire::messages::begin_quorum_epoch::{
+    self as begin, BeginQuorumEpochRequest, BeginQuorumEpochRequestPartitionData,
+    BeginQuorumEpochRequestTopicData, BeginQuorumEpochResponse, BeginQuorumEpochResponsePartitionData,
+    BeginQuorumEpochResponseTopicData,
+};
+use wire::messages::end_quorum_epoch::{
+    self as end, EndQuorumEpochRequest, EndQuorumEpochRequestPartitionData, EndQuorumEpochRequestTopicData,
+    EndQuorumEpochResponse, EndQuorumEpochResponsePartitionData, EndQuorumEpochResponseTopicData,
+    ReplicaInfo,
+};
+
+use super::{Member, code, leader_endpoint, leader_id, nothing, only, standing};
+
+pub(crate) fn begin_request(
+    me: &Member,
+    to: &Node,
+    epoch: LeaderEpoch,
+    leader: &Node,
+) -> BeginQuorumEpochRequest {
+    let endpoint = |endpoint: &VoterEndpoint| begin::LeaderEndpoint {
+        name: endpoint.name.clone(),
+        host: endpoint.host.clone(),
+        port: endpoint.port,
+    };
+    BeginQuorumEpochRequest {
+        cluster_id: me.cluster(),
+        voter_id: to.id.0,
+        topics: vec![BeginQuorumEpochRequestTopicData {
+            topic_name: CLUSTER_METADATA.into(),
+            partitions: vec![BeginQuorumEpochRequestPartitionData {
+                partition_index: 0,
+                leader_id: leader.id.0,
+                leader_epoch: epoch.0,
+                ..BeginQuorumEpochRequestPartitionData::default()
+            }],
+        }],
+        leader_endpoints: leader.endpoints.iter().map(endpoint).collect(),
+    }
+}
+
+pub(crate) fn begin_asked(me: &Member, request: BeginQuorumEpochRequest) -> Result<Request, ErrorCode> {
+    me.is_of(request.cluster_id.as_ref())?;
+    let (voter_id, endpoints) = (request.voter_id, request.leader_endpoints);
+    let partition = only(request.topics, |topic| (topic.topic_name, topic.partitions))?;
+    me.is_meant(voter_id, partition.voter_directory_id)?;
+    let endpoints = endpoints.into_iter().map(|endpoint| VoterEndpoint {
+        name: endpoint.name,
+        host: endpoint.host,
+        port: endpoint.port,
+    });
+    Ok(Request::Begin {
+        epoch: LeaderEpoch(partition.leader_epoch),
+        leader: Node {
+            id: BrokerId(partition.leader_id),
+            endpoints: endpoints.collect(),
+        },
+    })
+}
+
+pub(crate) fn begin_refused(error: ErrorCode) -> BeginQuorumEpochResponse {
+    BeginQuorumEpochResponse {
+        error_code: error.code(),
+        ..BeginQuorumEpochResponse::default()
+    }
+}
+
+pub(crate) fn begin_response(response: &Response, listener: &str) -> BeginQuorumEpochResponse {
+    let standing = &response.standing;
+    let endpoint = leader_endpoint(standing, listener).map(|(node_id, endpoint)| begin::NodeEndpoint {
+        node_id,
+        host: endpoint.host.clone(),
+        port: endpoint.port,
+    });
+    BeginQuorumEpochResponse {
+        error_code: 0,
+        topics: vec![BeginQuorumEpochResponseTopicData {
+            topic_name: CLUSTER_METADATA.into(),
+            partitions: vec![BeginQuorumEpochResponsePartitionData {
+                partition_index: 0,
+                error_code: code(standing.refusal),
+                leader_id: leader_id(standing),
+                leader_epoch: standing.epoch.0,
+            }],
+        }],
+        node_endpoints: endpoint.into_iter().collect(),
+    }
+}
+
+pub(crate) fn begin_answered(response: BeginQuorumEpochResponse) -> Option<Response> {
+    let endpoints = response.node_endpoints;
+    let partition = only(response.topics, |topic| (topic.topic_name, topic.partitions)).ok()?;
+    let leader = (partition.leader_id, partition.leader_epoch);
+    let endpoints = endpoints
+        .into_iter()
+        .map(|node| (node.node_id, node.host, node.port));
+    standing(partition.error_code, leader, endpoints).map(nothing)
+}
+
+pub(crate) fn end_request(
+    me: &Member,
+    epoch: LeaderEpoch,
+    leader_id: BrokerId,
+    successors: &[BrokerId],
+) -> EndQuorumEpochRequest {
+    let candidate = |id: &BrokerId| ReplicaInfo {
+        candidate_id: id.0,
+        candidate_directory_id: Uuid::ZERO,
+    };
+    EndQuorumEpochRequest {
+        cluster_id: me.cluster(),
+        topics: vec![EndQuorumEpochRequestTopicData {
+            topic_name: CLUSTER_METADATA.into(),
+            partitions: vec![EndQuorumEpochRequestPartitionData {
+                partition_index: 0,
+                leader_id: leader_id.0,
+                leader_epoch: epoch.0,
+                preferred_successors: successors.iter().map(|id| id.0).collect(),
+                preferred_candidates: successors.iter().map(candidate).collect(),
+            }],
+        }],
+        ..EndQuorumEpochRequest::default()
+    }
+}
+
+pub(crate) fn end_asked(me: &Member, request: EndQuorumEpochRequest) -> Result<Request, ErrorCode> {
+    me.is_of(request.cluster_id.as_ref())?;
+    let partition = only(request.topics, |topic| (topic.topic_name, topic.partitions))?;
+    let by_id = partition.preferred_successors.into_iter();
+    let by_key = partition
+        .preferred_candidates
+        .into_iter()
+        .map(|candidate| candidate.candidate_id);
+    Ok(Request::End {
+        epoch: LeaderEpoch(partition.leader_epoch),
+        leader_id: BrokerId(partition.leader_id),
+        successors: by_id.chain(by_key).map(BrokerId).collect(),
+    })
+}
+
+pub(crate) fn end_refused(error: ErrorCode) -> EndQuorumEpochResponse {
+    EndQuorumEpochResponse {
+        error_code: error.code(),
+        ..EndQuorumEpochResponse::default()
+    }
+}
+
+pub(crate) fn end_response(response: &Response, listener: &str) -> EndQuorumEpochResponse {
+    let standing = &response.standing;
+    let endpoint = leader_endpoint(standing, listener).map(|(node_id, endpoint)| end::NodeEndpoint {
+        node_id,
+        host: endpoint.host.clone(),
+        port: endpoint.port,
+    });
+    EndQuorumEpochResponse {
+        error_code: 0,
+        topics: vec![EndQuorumEpochResponseTopicData {
+            topic_name: CLUSTER_METADATA.into(),
+            partitions: vec![EndQuorumEpochResponsePartitionData {
+                partition_index: 0,
+                error_code: code(standing.refusal),
+                leader_id: leader_id(standing),
+                leader_epoch: standing.epoch.0,
+            }],
+        }],
+        node_endpoints: endpoint.into_iter().collect(),
+    }
+}
+
+pub(crate) fn end_answered(response: EndQuorumEpochResponse) -> Option<Response> {
+    let endpoints = response.node_endpoints;
+    let partition = only(response.topics, |topic| (topic.topic_name, topic.partitions)).ok()?;
+    let leader = (partition.leader_id, partition.leader_epoch);
+    let endpoints = endpoints
+        .into_iter()
+        .map(|node| (node.node_id, node.host, node.port));
+    standing(partition.error_code, leader, endpoints).map(nothing)
+}

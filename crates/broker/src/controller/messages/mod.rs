@@ -1,0 +1,148 @@
+//! What nodes of a quorum say to one another, on the wire: both directions of each API, in one file each.
+//!
+//! [`quorum::raft`] speaks of epochs and ends of logs; Kafka's messages name the topic `__cluster_metadata`, the cluster and
+//! the endpoints besides. Nothing here decides anything.
+
+pub(crate) mod epochs;
+pub(crate) mod fetch;
+pub(crate) mod fetch_snapshot;
+pub(crate) mod vote;
+
+use std::sync::Arc;
+
+use model::{BrokerId, CLUSTER_METADATA, ErrorCode, LeaderEpoch, Uuid};
+use quorum::VoterEndpoint;
+use quorum::raft::{Body, Node, Refusal, ReplicaKey, Response, Standing};
+use wire::Str;
+
+/// Who asks, or is asked.
+#[derive(Clone, Debug)]
+pub(crate) struct Member {
+    /// `cluster.id`.
+    pub(crate) cluster_id: Arc<str>,
+    /// The node and its directory.
+    pub(crate) key: ReplicaKey,
+}
+
+impl Member {
+    fn cluster(&self) -> Option<Str> {
+        Some((&*self.cluster_id).into())
+    }
+
+    /// A request that names no cluster is for any.
+    fn is_of(&self, cluster_id: Option<&Str>) -> Result<(), ErrorCode> {
+        match cluster_id {
+            Some(other) if **other != *self.cluster_id => Err(ErrorCode::InconsistentClusterId),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether a request is meant for this voter, where it says for whom it is.
+    fn is_meant(&self, voter_id: i32, directory_id: Uuid) -> Result<(), ErrorCode> {
+        let meant = ReplicaKey {
+            id: BrokerId(voter_id),
+            directory_id,
+        };
+        if voter_id < 0 || meant.is_same(self.key) {
+            Ok(())
+        } else {
+            Err(ErrorCode::InvalidVoterKey)
+        }
+    }
+}
+
+/// The one partition that a request of the quorum is about, with the name of its topic.
+fn only<T, P>(topics: Vec<T>, parts: impl Fn(T) -> (Str, Vec<P>)) -> Result<P, ErrorCode> {
+    let mut topics = topics.into_iter();
+    let (Some(topic), None) = (topics.next(), topics.next()) else {
+        return Err(ErrorCode::InvalidRequest);
+    };
+    let (name, partitions) = parts(topic);
+    let mut partitions = partitions.into_iter();
+    match (partitions.next(), partitions.next()) {
+        (Some(partition), None) if &*name == CLUSTER_METADATA => Ok(partition),
+        _ => Err(ErrorCode::UnknownTopicOrPartition),
+    }
+}
+
+fn replica(id: i32, directory_id: Uuid) -> ReplicaKey {
+    ReplicaKey {
+        id: BrokerId(id),
+        directory_id,
+    }
+}
+
+fn code(refusal: Option<Refusal>) -> i16 {
+    let code = match refusal {
+        None => ErrorCode::None,
+        Some(Refusal::FencedEpoch) => ErrorCode::FencedLeaderEpoch,
+        Some(Refusal::UnknownEpoch) => ErrorCode::UnknownLeaderEpoch,
+        Some(Refusal::NotLeader) => ErrorCode::NotLeaderOrFollower,
+        Some(Refusal::Invalid) => ErrorCode::InvalidRequest,
+        Some(Refusal::NoSnapshot) => ErrorCode::SnapshotNotFound,
+    };
+    code.code()
+}
+
+/// What another node's error means. `None` for one that says nothing of its place in the quorum: as if it had not answered.
+fn refusal(code: i16) -> Option<Option<Refusal>> {
+    const FENCED: i16 = ErrorCode::FencedLeaderEpoch.code();
+    const UNKNOWN: i16 = ErrorCode::UnknownLeaderEpoch.code();
+    const NOT_LEADER: i16 = ErrorCode::NotLeaderOrFollower.code();
+    const INVALID: i16 = ErrorCode::InvalidRequest.code();
+    const NO_SNAPSHOT: i16 = ErrorCode::SnapshotNotFound.code();
+    Some(match code {
+        0 => None,
+        FENCED => Some(Refusal::FencedEpoch),
+        UNKNOWN => Some(Refusal::UnknownEpoch),
+        NOT_LEADER => Some(Refusal::NotLeader),
+        INVALID => Some(Refusal::Invalid),
+        NO_SNAPSHOT => Some(Refusal::NoSnapshot),
+        _ => return None,
+    })
+}
+
+/// Where the leader listens, for who asked on a listener: by its name, else whatever there is.
+fn leader_endpoint<'a>(standing: &'a Standing, listener: &str) -> Option<(i32, &'a VoterEndpoint)> {
+    let leader = standing.leader.as_ref()?;
+    let named = leader
+        .endpoints
+        .iter()
+        .find(|endpoint| &*endpoint.name == listener);
+    Some((leader.id.0, named.or_else(|| leader.endpoints.first())?))
+}
+
+fn leader_id(standing: &Standing) -> i32 {
+    standing.leader.as_ref().map_or(-1, |leader| leader.id.0)
+}
+
+/// The place in the quorum that another node's answer tells of. An endpoint that it leaves out is known from the voters, or
+/// not at all.
+fn standing(
+    code: i16,
+    (leader_id, leader_epoch): (i32, i32),
+    endpoints: impl IntoIterator<Item = (i32, Str, u16)>,
+) -> Option<Standing> {
+    let refusal = refusal(code)?;
+    let endpoint = endpoints.into_iter().find(|(id, ..)| *id == leader_id);
+    let endpoints = endpoint.map(|(_, host, port)| VoterEndpoint {
+        name: Str::default(),
+        host,
+        port,
+    });
+    Some(Standing {
+        refusal,
+        epoch: LeaderEpoch(leader_epoch),
+        leader: (leader_id >= 0).then(|| Node {
+            id: BrokerId(leader_id),
+            endpoints: endpoints.into_iter().collect(),
+        }),
+    })
+}
+
+fn nothing(standing: Standing) -> Response {
+    Response {
+        standing,
+        body: Body::Nothing,
+    }
+}

@@ -1,0 +1,36 @@
+//! Where this node stands in the quorum, for the rest of the node and for people.
+
+use model::{LeaderEpoch, Offset};
+use quorum::raft::Node;
+use quorum_controller::QuorumController;
+
+/// See the module.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Standing {
+    /// Who leads, as far as this node knows.
+    pub(crate) leader: Option<Node>,
+    /// The newest epoch.
+    pub(crate) epoch: LeaderEpoch,
+    /// Whether this node decides.
+    pub(crate) is_active: bool,
+    /// Whether this node has everything that is committed, as far as it knows.
+    pub(crate) is_caught_up: bool,
+    /// Everything before it is committed, and known here.
+    pub(crate) committed_end: Offset,
+    /// The level of `kraft.version`.
+    pub(crate) kraft_version: i16,
+}
+
+impl Standing {
+    pub(super) fn of(node: &QuorumController) -> Standing {
+        let raft = node.raft();
+        Standing {
+            leader: raft.leader().cloned(),
+            epoch: raft.epoch(),
+            is_active: node.is_active(),
+            is_caught_up: raft.is_caught_up(),
+            committed_end: node.committed_end(),
+            kraft_version: node.kraft_version(),
+        }
+    }
+}

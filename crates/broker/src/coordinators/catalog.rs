@@ -1,0 +1,77 @@
+//! The cluster's metadata as groups see it.
+
+use std::sync::Arc;
+
+use coordinator::{Catalog, Timing, TopicShape};
+use metadata::image::ConfigKind;
+use model::Uuid;
+
+use crate::dispatch::Node;
+use crate::metadata::MetadataCache;
+use crate::pattern;
+use crate::running::Running;
+
+/// Reads what is published: a topic that a client was told of is there for its group, too.
+#[derive(Debug)]
+pub(crate) struct NodeCatalog {
+    metadata: Arc<MetadataCache>,
+    running: Arc<Running>,
+}
+
+impl NodeCatalog {
+    pub(crate) fn of(node: &Node) -> Arc<NodeCatalog> {
+        Arc::new(NodeCatalog {
+            metadata: node.metadata.clone(),
+            running: node.running.clone(),
+        })
+    }
+}
+
+impl Catalog for NodeCatalog {
+    fn version(&self) -> i64 {
+        self.metadata.topics_changed().0
+    }
+
+    fn topic(&self, name: &str) -> Option<TopicShape> {
+        self.metadata
+            .image()
+            .topics
+            .by_name(name)
+            .map(|topic| TopicShape {
+                id: topic.id,
+                partitions: i32::try_from(topic.partition_count()).unwrap_or(i32::MAX),
+            })
+    }
+
+    fn name(&self, id: Uuid) -> Option<Arc<str>> {
+        Some(self.metadata.image().topics.by_id(id)?.name.clone())
+    }
+
+    fn matching(&self, pattern: &str) -> Vec<Arc<str>> {
+        let Some(pattern) = pattern::whole(pattern) else {
+            return Vec::new();
+        };
+        let image = self.metadata.image();
+        let names = image.topics.iter().map(|topic| &topic.name);
+        names
+            .filter(|name| pattern.is_match(name.as_bytes()))
+            .cloned()
+            .collect()
+    }
+
+    fn timing(&self, group: &str) -> Timing {
+        let (image, usual) = (
+            self.metadata.image(),
+            self.running.config().consumer_groups.timing,
+        );
+        let settings = image.configs.of(ConfigKind::GROUP, group);
+        let own = |name: &str| settings.get(name)?.trim().parse().ok();
+        Timing {
+            session_timeout_ms: own("consumer.session.timeout.ms").unwrap_or(usual.session_timeout_ms),
+            heartbeat_interval_ms: own("consumer.heartbeat.interval.ms")
+                .unwrap_or(usual.heartbeat_interval_ms),
+            assignment_interval_ms: own("consumer.assignment.interval.ms")
+                .unwrap_or(usual.assignment_interval_ms),
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! What a leader's answer becomes: records in logs, cuts, watermarks; and who is asked again, and when.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use model::{ErrorCode, LeaderEpoch, Offset};
+use replication::{CutRefused, FollowRefused, FollowerPosition, LeadersMarks};
+use storage::EpochEnd;
+use wire::messages::fetch::{FetchResponse, PartitionData};
+
+use super::PartitionKey;
+use super::leader::Leader;
+use super::request;
+use super::thread::{FetcherThread, Link};
+use crate::dispatch::steady_ms;
+use crate::replicas::{Cut, HostedPartition};
+
+/// What ListOffsets is asked for.
+const EARLIEST: i64 = -2;
+const LATEST: i64 = -1;
+
+/// What is to be done about a partition after its part of an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Next {
+    /// Its log is another one: the leader is to hear of it.
+    Changed,
+    /// The same, and where it begins has to be durable before: the leader tells a client that records are gone everywhere.
+    BeginsLater,
+    /// Nothing is new.
+    Same,
+    /// The leader does not have where its log ends.
+    OutOfRange,
+    /// Something is wrong: later.
+    PutOff,
+}
+
+impl FetcherThread {
+    pub(super) async fn take_answer(&self, response: FetchResponse, link: &mut Link, leader: &Leader) {
+        let code = ErrorCode::from_code(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
+        if code != ErrorCode::None {
+            // The session was evicted, or lost count: another one is opened.
+            tracing::debug!("{} refuses the fetch session: {}", leader.address, code.name());
+            self.fetcher.borrow_mut().lost_session();
+            return;
+        }
+        self.fetcher.borrow_mut().answered(response.session_id);
+        let (mut out_of_range, mut begins_later) = (Vec::new(), false);
+        for topic in response.responses {
+            for data in topic.partitions {
+                let key = (topic.topic_id, data.partition_index);
+                match self.take_partition(key, data) {
+                    Next::OutOfRange => out_of_range.push(key),
+                    next => begins_later |= next == Next::BeginsLater,
+                }
+            }
+        }
+        if begins_later {
+            self.replicas.note_log_starts();
+        }
+        for key in out_of_range {
+            let next = self.come_into_range(key, link, leader).await;
+            self.go_on(&key, next);
+        }
+    }
+
+    fn take_partition(&self, key: PartitionKey, data: PartitionData) -> Next {
+        let partition = self.partitions.borrow().get(&key).cloned();
+        let said = self.fetcher.borrow().said(&key).copied();
+        let Some((partition, said)) = partition.zip(said) else {
+            // It is fetched no longer, or was put off meanwhile.
+            return Next::Same;
+        };
+        let next = judge(&partition, &said, data);
+        if next != Next::OutOfRange {
+            self.go_on(&key, next);
+        }
+        next
+    }
+
+    fn go_on(&self, key: &PartitionKey, next: Next) {
+        let mut fetcher = self.fetcher.borrow_mut();
+        match next {
+            Next::Changed | Next::BeginsLater => {
+                fetcher.succeeded(key);
+                fetcher.changed(key);
+            }
+            Next::Same => fetcher.succeeded(key),
+            Next::OutOfRange | Next::PutOff => {
+                fetcher.put_off(key, steady_ms(), self.settings().fetch_backoff_ms);
+            }
+        }
+    }
+
+    /// Rule 70: the log ends behind the leader's, or before its start.
+    async fn come_into_range(&self, key: PartitionKey, link: &mut Link, leader: &Leader) -> Next {
+        let partition = self.partitions.borrow().get(&key).cloned();
+        let said = self.fetcher.borrow().said(&key).copied();
+        let Some((partition, position)) = partition.zip(said) else {
+            return Next::Same;
+        };
+        let epoch = position.following.leader_epoch;
+        let ends = async {
+            let start = self
+                .leaders_offset(link, leader, (&partition, epoch), EARLIEST)
+                .await?;
+            let end = self
+                .leaders_offset(link, leader, (&partition, epoch), LATEST)
+                .await?;
+            Some((start, end))
+        };
+        let Some((start, end)) = ends.await else {
+            return Next::PutOff;
+        };
+        let cut = match position.log_end_offset {
+            own if end < own => Cut::At(end),
+            own if start > own => Cut::RestartAt(start),
+            // It has moved meanwhile.
+            _ => return Next::PutOff,
+        };
+        after_cut(partition.cut(position.asked(), cut))
+    }
+
+    async fn leaders_offset(
+        &self,
+        link: &mut Link,
+        leader: &Leader,
+        (partition, epoch): (&Arc<HostedPartition>, LeaderEpoch),
+        which: i64,
+    ) -> Option<Offset> {
+        let request = request::list_offsets(self.follower(), partition, epoch, which);
+        let response = self.call(link, leader, &request).await?.ok()?;
+        let mut answers = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let found = answers
+            .next()
+            .filter(|found| found.error_code == 0 && found.offset >= 0);
+        found.map(|found| Offset(found.offset))
+    }
+}
+
+/// The partitions whose durable ends a leader has counted. One that does not lead yet, and refuses, may hear the fetch that was
+/// sent before: nobody would tell it again.
+pub(super) fn counted(answer: &FetchResponse) -> BTreeSet<PartitionKey> {
+    let topics = answer.responses.iter();
+    let all = topics.flat_map(|topic| topic.partitions.iter().map(|it| (topic.topic_id, it)));
+    all.filter(|(_, it)| it.error_code == 0 && it.diverging_epoch.epoch < 0)
+        .map(|(topic_id, it)| (topic_id, it.partition_index))
+        .collect()
+}
+
+/// Brings one part of an answer to its log. `said` is what was asked.
+pub(super) fn judge(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: PartitionData) -> Next {
+    match ErrorCode::from_code(data.error_code) {
+        Some(ErrorCode::None) if data.diverging_epoch.epoch >= 0 => {
+            let leaders = EpochEnd {
+                leader_epoch: LeaderEpoch(data.diverging_epoch.epoch),
+                end_offset: Offset(data.diverging_epoch.end_offset),
+            };
+            after_cut(partition.cut_diverging(said.asked(), leaders))
+        }
+        Some(ErrorCode::None) => append(partition, said, data),
+        Some(ErrorCode::OffsetOutOfRange) => Next::OutOfRange,
+        code => {
+            let name = code.map_or("an unknown error", ErrorCode::name);
+            tracing::debug!("{} is not to be had: {name}", partition.topic_partition());
+            Next::PutOff
+        }
+    }
+}
+
+fn after_cut(cut: Result<(), CutRefused>) -> Next {
+    match cut {
+        Ok(()) | Err(CutRefused::Overtaken) => Next::Changed,
+        Err(_) => Next::PutOff,
+    }
+}
+
+fn append(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: PartitionData) -> Next {
+    let records = match data.records.map(|records| records.to_bytes()).transpose() {
+        Ok(records) => records.unwrap_or_else(Bytes::new),
+        Err(_) => return Next::PutOff,
+    };
+    let marks = LeadersMarks {
+        high_watermark: Offset(data.high_watermark),
+        log_start_offset: Offset(data.log_start_offset),
+    };
+    // Who has deleted records waits until the leader hears that they are gone here too.
+    let is_told = marks.log_start_offset <= said.log_start_offset;
+    let mut appended = partition.append_fetched(said.asked(), &records, marks);
+    if let Err(FollowRefused::InsideOfBatch(base)) = appended
+        && partition.cut(said.asked(), Cut::RestartAt(base)).is_ok()
+    {
+        appended = partition.append_fetched((said.following, base), &records, marks);
+    }
+    match appended {
+        Ok(()) if !is_told => Next::BeginsLater,
+        Ok(()) if records.is_empty() => Next::Same,
+        Ok(()) | Err(FollowRefused::Overtaken) => Next::Changed,
+        Err(FollowRefused::EmptyEpoch { .. }) => {
+            after_cut(partition.cut(said.asked(), Cut::At(said.log_end_offset)))
+        }
+        Err(refused) => {
+            tracing::warn!(
+                "{}: what its leader sent is not taken: {refused}",
+                partition.topic_partition()
+            );
+            Next::PutOff
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! The thread of one fetcher: one task fetches, another tells the leader of finished syncs.
+//!
+//! Both run on this thread alone, so that what they share needs no lock. Appending goes to the page cache, as on the network
+//! thread of a produce; a cut waits for the disk, and everything that is fetched here with it.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::BrokerId;
+use replication::{FetchRound, Fetcher};
+use transport::{OpenOptions, RequestConnection, RequestError};
+use wire::Request;
+
+use super::PartitionKey;
+use super::answer;
+use super::inbox::{Change, Inbox};
+use super::leader::{Counts, Leader};
+use super::request::{self, Follower};
+use crate::dispatch::steady_ms;
+use crate::replicas::{HostedPartition, Replicas, ReplicationSettings, sync_now};
+
+/// See the module.
+pub(super) struct FetcherThread {
+    pub(super) replicas: Arc<Replicas>,
+    node_id: BrokerId,
+    inbox: Arc<Inbox>,
+    pub(super) fetcher: RefCell<Fetcher<PartitionKey>>,
+    pub(super) partitions: RefCell<BTreeMap<PartitionKey, Arc<HostedPartition>>>,
+}
+
+/// A connection to the leader, opened when it is needed.
+#[derive(Default)]
+pub(super) struct Link {
+    open: Option<(String, RequestConnection)>,
+    /// See [`Inbox::breaks`]: how many there were when it was used last.
+    breaks: u64,
+}
+
+impl FetcherThread {
+    pub(super) fn new(replicas: Arc<Replicas>, node_id: BrokerId, inbox: Arc<Inbox>) -> FetcherThread {
+        FetcherThread {
+            replicas,
+            node_id,
+            inbox,
+            fetcher: RefCell::default(),
+            partitions: RefCell::default(),
+        }
+    }
+
+    /// Fetches until it is stopped.
+    pub(super) fn run(self) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        match runtime {
+            Ok(runtime) => drop(runtime.block_on(async { tokio::join!(self.fetch_on(), self.report_on()) })),
+            Err(error) => panic!("the system gives a fetcher no timer or no socket: {error}"),
+        }
+    }
+
+    pub(super) fn settings(&self) -> &ReplicationSettings {
+        self.replicas.replication()
+    }
+
+    pub(super) fn follower(&self) -> Follower {
+        Follower {
+            id: self.node_id,
+            epoch: self.replicas.broker_epoch(),
+        }
+    }
+
+    async fn fetch_on(&self) {
+        let mut link = Link::default();
+        let mut failures = 0u32;
+        loop {
+            self.take_changes();
+            if self.inbox.is_stopped() {
+                return;
+            }
+            if !self.fetcher.borrow_mut().has_work(steady_ms()) {
+                let due_ms = self.fetcher.borrow().next_due_ms();
+                self.wait(due_ms.map(|due_ms| due_ms.saturating_sub(steady_ms())))
+                    .await;
+                continue;
+            }
+            let leader = self.inbox.leader();
+            let round = self.begin_round(&leader);
+            let request = request::fetch(self.follower(), &round, leader.counts, self.settings());
+            let Some(answer) = self.call(&mut link, &leader, &request).await else {
+                self.fetcher.borrow_mut().lost_session();
+                continue;
+            };
+            match answer {
+                Ok(response) => {
+                    failures = 0;
+                    self.take_answer(response, &mut link, &leader).await;
+                }
+                Err(error) => {
+                    self.fetcher.borrow_mut().lost_session();
+                    link = Link::default();
+                    self.tell_of_failure(&leader, &error, failures);
+                    self.wait(Some(self.backoff_ms(failures))).await;
+                    failures = failures.saturating_add(1);
+                }
+            }
+        }
+    }
+
+    /// Tells the leader of finished syncs, one request at a time; what gathers meanwhile goes into the next. A leader that
+    /// counts by the fetch offset is told nothing: it would not understand.
+    async fn report_on(&self) {
+        let mut link = Link::default();
+        loop {
+            self.inbox.durable().await;
+            if self.inbox.is_stopped() {
+                return;
+            }
+            let leader = self.inbox.leader();
+            let durable = self.not_told(self.inbox.take_durable());
+            if durable.is_empty() || leader.counts == Counts::FetchOffset {
+                continue;
+            }
+            let request = request::report(self.follower(), &durable);
+            let answer = self.call(&mut link, &leader, &request).await.and_then(Result::ok);
+            if answer.is_none() {
+                link = Link::default();
+            }
+            let counted = answer.map(|answer| answer::counted(&answer)).unwrap_or_default();
+            let mut fetcher = self.fetcher.borrow_mut();
+            for (key, position) in &durable {
+                match counted.contains(key) {
+                    true => fetcher.said_durable(key, position),
+                    // The next fetch says it.
+                    false => fetcher.changed(key),
+                }
+            }
+        }
+    }
+
+    /// Those of which the leader does not know yet how much is durable.
+    fn not_told(
+        &self,
+        keys: impl IntoIterator<Item = PartitionKey>,
+    ) -> Vec<(PartitionKey, replication::FollowerPosition)> {
+        let (fetcher, partitions) = (self.fetcher.borrow(), self.partitions.borrow());
+        let news = keys.into_iter().filter_map(|key| {
+            let position = partitions.get(&key)?.follower_position()?;
+            let said = fetcher
+                .said(&key)
+                .filter(|said| said.following == position.following)?;
+            (position.counted_end > said.counted_end).then_some((key, position))
+        });
+        news.collect()
+    }
+
+    fn take_changes(&self) {
+        let (mut fetcher, mut partitions) = (self.fetcher.borrow_mut(), self.partitions.borrow_mut());
+        for change in self.inbox.take_changes() {
+            match change {
+                Change::Add(key, partition) => {
+                    fetcher.add(key);
+                    partitions.insert(key, partition);
+                }
+                Change::Remove(key) => {
+                    fetcher.remove(&key);
+                    partitions.remove(&key);
+                }
+            }
+        }
+    }
+
+    /// Where the logs stand that have changed.
+    fn begin_round(&self, leader: &Leader) -> FetchRound<PartitionKey> {
+        let partitions = self.partitions.borrow();
+        if leader.counts == Counts::FetchOffset {
+            // It takes the offset asked from for what is kept here: one sync a round.
+            let behind = partitions.values().filter(|partition| {
+                let position = partition.follower_position();
+                position.is_some_and(|position| position.counted_end < position.log_end_offset)
+            });
+            sync_now(&behind.cloned().collect::<Vec<_>>());
+        }
+        let mut fetcher = self.fetcher.borrow_mut();
+        fetcher.begin_round(|key| partitions.get(key)?.follower_position())
+    }
+
+    /// Asks the leader; `None` where the answer has become of no use. A machine that is gone closes no connection, and may lead
+    /// again long before a socket's time is up.
+    pub(super) async fn call<R: Request>(
+        &self,
+        link: &mut Link,
+        leader: &Leader,
+        request: &R,
+    ) -> Option<Result<R::Response, RequestError>> {
+        let mut breaks = self.inbox.breaks();
+        let so_far = *breaks.borrow_and_update();
+        if std::mem::replace(&mut link.breaks, so_far) != so_far {
+            link.open = None;
+        }
+        if self.inbox.is_stopped() {
+            return None;
+        }
+        tokio::select! {
+            answer = self.exchange(link, leader, request) => Some(answer),
+            _ = breaks.changed() => None,
+        }
+    }
+
+    /// On a connection that is opened where there is none.
+    async fn exchange<R: Request>(
+        &self,
+        link: &mut Link,
+        leader: &Leader,
+        request: &R,
+    ) -> Result<R::Response, RequestError> {
+        let timeout = Duration::from_millis(u64::try_from(self.settings().socket_timeout_ms).unwrap_or(0));
+        let open = link
+            .open
+            .take()
+            .filter(|(address, open)| *address == leader.address && open.is_open());
+        let (address, connection) = match open {
+            Some(open) => open,
+            None => {
+                let options = OpenOptions {
+                    client_id: format!("broker-{}-fetcher", self.node_id),
+                    ..OpenOptions::default()
+                };
+                let opened = RequestConnection::open(&leader.address, &options).await?;
+                (leader.address.clone(), opened)
+            }
+        };
+        let answer = connection.call(request, timeout).await;
+        link.open = Some((address, connection));
+        answer
+    }
+
+    fn backoff_ms(&self, failures: u32) -> i64 {
+        let wait_ms = 20i64.saturating_mul(1 << failures.min(30));
+        wait_ms.min(self.settings().fetch_backoff_ms)
+    }
+
+    /// Once, and again when it goes on: brokers that stop are no news.
+    fn tell_of_failure(&self, leader: &Leader, error: &RequestError, failures: u32) {
+        if failures.is_power_of_two() {
+            tracing::warn!("nothing can be fetched from {}: {error}", leader.address);
+        }
+    }
+
+    /// Waits for news, or until the time is up.
+    async fn wait(&self, wait_ms: Option<i64>) {
+        match wait_ms {
+            None => self.inbox.news().await,
+            Some(wait_ms) => {
+                let wait = Duration::from_millis(u64::try_from(wait_ms).unwrap_or(0));
+                // Either way the loop looks at what there is.
+                let _ = tokio::time::timeout(wait, self.inbox.news()).await;
+            }
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! `AllocateProducerIds` (KIP-730): a block of producer ids that no other broker gets.
+
+use std::sync::Arc;
+
+use controller::{ProducerIdError, allocate_producer_ids};
+use model::{BrokerEpoch, BrokerId, ErrorCode};
+use wire::messages::allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
+
+use super::outcome;
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct AllocateProducerIds;
+
+impl Handler for AllocateProducerIds {
+    type Request = AllocateProducerIdsRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<AllocateProducerIdsRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: AllocateProducerIdsRequest,
+    ) -> Reply<AllocateProducerIdsResponse> {
+        let (id, epoch) = (BrokerId(request.broker_id), BrokerEpoch(request.broker_epoch));
+        let decided = node
+            .controller
+            .ask_for_node(move |context, _, _| allocate_producer_ids(context, id, epoch));
+        Reply::after(decided, Keeps::Bytes(0), move |reply| {
+            Reply::Now(match outcome(reply, ProducerIdError::code) {
+                Ok(block) => AllocateProducerIdsResponse {
+                    throttle_time_ms: 0,
+                    error_code: ErrorCode::None.code(),
+                    producer_id_start: block.first.0,
+                    producer_id_len: block.count,
+                },
+                Err((error, _)) => AllocateProducerIdsResponse {
+                    error_code: error.code(),
+                    ..AllocateProducerIdsResponse::default()
+                },
+            })
+        })
+    }
+}

@@ -1,0 +1,118 @@
+//! `AlterPartition` (KIP-497): a leader proposes who is in sync; answered with the partition's state once that is decided.
+//!
+//! - v3 (KIP-903): each member with the epoch of its broker, so that one that was restarted meanwhile does not get in.
+
+use std::sync::Arc;
+
+use controller::{AlterPartitionReply, BrokerError, ProposedPartition, alter_partition};
+use metadata::image::{LeaderRecovery, Partition};
+use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch};
+use wire::messages::alter_partition::{
+    AlterPartitionRequest, AlterPartitionRequestPartitionData, AlterPartitionRequestTopicData,
+    AlterPartitionResponse, AlterPartitionResponsePartitionData, AlterPartitionResponseTopicData,
+};
+
+use super::outcome;
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct AlterPartition;
+
+impl Handler for AlterPartition {
+    type Request = AlterPartitionRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<AlterPartitionRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: AlterPartitionRequest,
+    ) -> Reply<AlterPartitionResponse> {
+        let version = context.api_version;
+        let proposals: Vec<ProposedPartition> = request
+            .topics
+            .iter()
+            .flat_map(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|partition| proposal(version, topic, partition))
+            })
+            .collect();
+        let (id, epoch) = (BrokerId(request.broker_id), BrokerEpoch(request.broker_epoch));
+        let decided = node
+            .controller
+            .ask_for_node(move |context, _, _| alter_partition(context, id, epoch, &proposals));
+        Reply::after(decided, Keeps::Request, move |reply| {
+            Reply::Now(match outcome(reply, BrokerError::code) {
+                Ok(results) => respond(&request, results),
+                Err((error, _)) => AlterPartitionResponse {
+                    error_code: error.code(),
+                    ..AlterPartitionResponse::default()
+                },
+            })
+        })
+    }
+}
+
+fn proposal(
+    version: i16,
+    topic: &AlterPartitionRequestTopicData,
+    partition: &AlterPartitionRequestPartitionData,
+) -> ProposedPartition {
+    let isr = if version < 3 {
+        partition.new_isr.iter().map(|id| (BrokerId(*id), None)).collect()
+    } else {
+        let epoch = |epoch: i64| (epoch >= 0).then_some(BrokerEpoch(epoch));
+        let members = partition.new_isr_with_epochs.iter();
+        members
+            .map(|member| (BrokerId(member.broker_id), epoch(member.broker_epoch)))
+            .collect()
+    };
+    ProposedPartition {
+        topic_id: topic.topic_id,
+        partition: partition.partition_index,
+        leader_epoch: LeaderEpoch(partition.leader_epoch),
+        partition_epoch: partition.partition_epoch,
+        isr,
+        leader_recovery: LeaderRecovery::from_code(partition.leader_recovery_state),
+    }
+}
+
+fn respond(request: &AlterPartitionRequest, results: AlterPartitionReply) -> AlterPartitionResponse {
+    let mut results = results.into_iter();
+    let mut outcome = |partition: &AlterPartitionRequestPartitionData| match results.next() {
+        Some(Ok(state)) => accepted(partition.partition_index, &state),
+        Some(Err(error)) => AlterPartitionResponsePartitionData {
+            partition_index: partition.partition_index,
+            error_code: error.code().code(),
+            ..AlterPartitionResponsePartitionData::default()
+        },
+        None => AlterPartitionResponsePartitionData {
+            partition_index: partition.partition_index,
+            error_code: ErrorCode::UnknownServerError.code(),
+            ..AlterPartitionResponsePartitionData::default()
+        },
+    };
+    let topics = request.topics.iter();
+    AlterPartitionResponse {
+        topics: topics
+            .map(|topic| AlterPartitionResponseTopicData {
+                topic_id: topic.topic_id,
+                partitions: topic.partitions.iter().map(&mut outcome).collect(),
+            })
+            .collect(),
+        ..AlterPartitionResponse::default()
+    }
+}
+
+fn accepted(index: i32, state: &Partition) -> AlterPartitionResponsePartitionData {
+    AlterPartitionResponsePartitionData {
+        partition_index: index,
+        error_code: ErrorCode::None.code(),
+        leader_id: state.leader.unwrap_or(BrokerId::NONE).0,
+        leader_epoch: state.leader_epoch.0,
+        isr: state.isr.iter().map(|member| member.0).collect(),
+        leader_recovery_state: state.leader_recovery.code(),
+        partition_epoch: state.partition_epoch,
+    }
+}

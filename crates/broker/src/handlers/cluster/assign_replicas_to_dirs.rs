@@ -1,0 +1,93 @@
+//! `AssignReplicasToDirs` (KIP-858): a broker says in which of its log directories replicas lie.
+
+use std::sync::Arc;
+
+use controller::{BrokerError, PlacedReplica, PlacedReplicasReply, assign_replicas_to_dirs};
+use model::{BrokerEpoch, BrokerId, ErrorCode};
+use wire::messages::assign_replicas_to_dirs::{
+    AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, AssignReplicasToDirsResponseDirectoryData,
+    AssignReplicasToDirsResponsePartitionData, AssignReplicasToDirsResponseTopicData,
+};
+
+use super::outcome;
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct AssignReplicasToDirs;
+
+impl Handler for AssignReplicasToDirs {
+    type Request = AssignReplicasToDirsRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<AssignReplicasToDirsRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: AssignReplicasToDirsRequest,
+    ) -> Reply<AssignReplicasToDirsResponse> {
+        let (id, epoch) = (BrokerId(request.broker_id), BrokerEpoch(request.broker_epoch));
+        let replicas = replicas(&request);
+        let decided = node
+            .controller
+            .ask_for_node(move |context, _, _| assign_replicas_to_dirs(context, id, epoch, &replicas));
+        Reply::after(decided, Keeps::Request, move |reply| {
+            Reply::Now(match outcome(reply, BrokerError::code) {
+                Ok(results) => respond(&request, &results),
+                Err((error, _)) => AssignReplicasToDirsResponse {
+                    error_code: error.code(),
+                    ..AssignReplicasToDirsResponse::default()
+                },
+            })
+        })
+    }
+}
+
+fn replicas(request: &AssignReplicasToDirsRequest) -> Vec<PlacedReplica> {
+    let mut replicas = Vec::new();
+    for directory in &request.directories {
+        for topic in &directory.topics {
+            replicas.extend(topic.partitions.iter().map(|partition| PlacedReplica {
+                directory: directory.id,
+                topic_id: topic.topic_id,
+                partition: partition.partition_index,
+            }));
+        }
+    }
+    replicas
+}
+
+/// The results stand in the order in which the request names the replicas.
+fn respond(
+    request: &AssignReplicasToDirsRequest,
+    results: &PlacedReplicasReply,
+) -> AssignReplicasToDirsResponse {
+    let mut results = results.iter();
+    let mut next = || match results.next() {
+        Some(Ok(())) => ErrorCode::None,
+        Some(Err(error)) => error.code(),
+        None => ErrorCode::UnknownServerError,
+    };
+    let mut directories = Vec::new();
+    for directory in &request.directories {
+        let mut topics = Vec::new();
+        for topic in &directory.topics {
+            let partitions = topic.partitions.iter();
+            topics.push(AssignReplicasToDirsResponseTopicData {
+                topic_id: topic.topic_id,
+                partitions: partitions
+                    .map(|partition| AssignReplicasToDirsResponsePartitionData {
+                        partition_index: partition.partition_index,
+                        error_code: next().code(),
+                    })
+                    .collect(),
+            });
+        }
+        directories.push(AssignReplicasToDirsResponseDirectoryData {
+            id: directory.id,
+            topics,
+        });
+    }
+    AssignReplicasToDirsResponse {
+        directories,
+        ..AssignReplicasToDirsResponse::default()
+    }
+}

@@ -1,0 +1,58 @@
+//! `BrokerHeartbeat` (KIP-631): a broker lives, says what it wants to be, and learns what it is.
+//!
+//! - v1 (KIP-858): its log directories that have failed; v2 (KIP-1066): those that take no new replicas.
+
+use std::sync::Arc;
+
+use controller::{BrokerError, BrokerHeartbeat as Heartbeat, BrokerWish, heartbeat};
+use model::{BrokerEpoch, BrokerId, ErrorCode, Offset};
+use wire::messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+
+use super::outcome;
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct BrokerHeartbeat;
+
+impl Handler for BrokerHeartbeat {
+    type Request = BrokerHeartbeatRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<BrokerHeartbeatRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: BrokerHeartbeatRequest,
+    ) -> Reply<BrokerHeartbeatResponse> {
+        let beat = Heartbeat {
+            id: BrokerId(request.broker_id),
+            epoch: BrokerEpoch(request.broker_epoch),
+            applied: Offset(request.current_metadata_offset),
+            wish: match (request.want_fence, request.want_shut_down) {
+                (false, false) => BrokerWish::Serve,
+                (true, false) => BrokerWish::Fence,
+                (false, true) => BrokerWish::ShutDown,
+                (true, true) => BrokerWish::ShutDownNow,
+            },
+            offline_log_dirs: request.offline_log_dirs,
+            cordoned_log_dirs: request.cordoned_log_dirs,
+        };
+        let decided = node
+            .controller
+            .ask_for_node(move |context, sessions, now_ms| heartbeat(context, sessions, now_ms, &beat));
+        Reply::after(decided, Keeps::Bytes(0), move |reply| {
+            Reply::Now(match outcome(reply, BrokerError::code) {
+                Ok(told) => BrokerHeartbeatResponse {
+                    throttle_time_ms: 0,
+                    error_code: ErrorCode::None.code(),
+                    is_caught_up: told.is_caught_up,
+                    is_fenced: told.is_fenced,
+                    should_shut_down: told.should_shut_down,
+                },
+                Err((error, _)) => BrokerHeartbeatResponse {
+                    error_code: error.code(),
+                    ..BrokerHeartbeatResponse::default()
+                },
+            })
+        })
+    }
+}

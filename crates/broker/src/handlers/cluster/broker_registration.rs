@@ -1,0 +1,100 @@
+//! `BrokerRegistration` (KIP-631): a broker joins, and learns its epoch.
+//!
+//! - v2 (KIP-858): its log directories; v3 (KIP-966): the registration since which it kept everything. Two tagged fields of
+//!   ours say that log by log.
+
+use std::sync::Arc;
+
+use controller::{BrokerError, BrokerRegistration as Registration, KeptLogs, register_broker};
+use metadata::image::{Endpoint, LevelRange};
+use model::{BrokerEpoch, BrokerId, ErrorCode};
+use wire::messages::broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
+
+use super::outcome;
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::network::LogLimit;
+
+static REFUSALS: LogLimit = LogLimit::new();
+
+/// The handler.
+pub struct BrokerRegistration;
+
+impl Handler for BrokerRegistration {
+    type Request = BrokerRegistrationRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<BrokerRegistrationRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: BrokerRegistrationRequest,
+    ) -> Reply<BrokerRegistrationResponse> {
+        if *request.cluster_id != *node.cluster_id {
+            return Reply::Now(respond(Err(ErrorCode::InconsistentClusterId)));
+        }
+        // Brokers of a cluster that ZooKeeper coordinates cannot join one that has left it behind.
+        if request.is_migrating_zk_broker || request.broker_id < 0 {
+            return Reply::Now(respond(Err(ErrorCode::BrokerIdNotRegistered)));
+        }
+        let id = request.broker_id;
+        let registration = registration(&request);
+        let decided = node.controller.ask_for_node(move |context, sessions, now_ms| {
+            register_broker(context, sessions, now_ms, &registration)
+        });
+        Reply::after(decided, Keeps::Bytes(0), move |reply| {
+            let joined = outcome(reply, BrokerError::code);
+            match &joined {
+                Ok(epoch) => tracing::info!(broker = id, %epoch, "broker registered"),
+                Err((_, error)) => {
+                    // Who comes back soon after a crash tries many times a second.
+                    if let Some(left_out) = REFUSALS.permit() {
+                        tracing::warn!(broker = id, left_out, "broker refused: {error}");
+                    }
+                }
+            }
+            Reply::Now(respond(joined.map_err(|(code, _)| code)))
+        })
+    }
+}
+
+fn respond(joined: Result<BrokerEpoch, ErrorCode>) -> BrokerRegistrationResponse {
+    BrokerRegistrationResponse {
+        throttle_time_ms: 0,
+        error_code: joined.err().unwrap_or(ErrorCode::None).code(),
+        broker_epoch: joined.map_or(-1, |epoch| epoch.0),
+    }
+}
+
+fn registration(request: &BrokerRegistrationRequest) -> Registration {
+    let epoch = |epoch: i64| (epoch >= 0).then_some(BrokerEpoch(epoch));
+    let mut kept = KeptLogs {
+        previous_broker_epoch: epoch(request.previous_broker_epoch),
+        kept_broker_epoch: epoch(request.kept_broker_epoch),
+        ..KeptLogs::default()
+    };
+    for topic in &request.doubtful {
+        let partitions = kept.doubtful.entry(topic.topic_id).or_default();
+        partitions.extend(&topic.partitions);
+    }
+    let features = request.features.iter().map(|feature| {
+        let range = LevelRange {
+            min: feature.min_supported_version,
+            max: feature.max_supported_version,
+        };
+        (Arc::from(&*feature.name), range)
+    });
+    let endpoints = request.listeners.iter().map(|listener| Endpoint {
+        name: Arc::from(&*listener.name),
+        host: Arc::from(&*listener.host),
+        port: listener.port,
+        security_protocol: listener.security_protocol,
+    });
+    Registration {
+        id: BrokerId(request.broker_id),
+        incarnation_id: request.incarnation_id,
+        endpoints: endpoints.collect(),
+        features: features.collect(),
+        rack: request.rack.as_deref().map(Arc::from),
+        log_dirs: request.log_dirs.clone(),
+        kept,
+    }
+}

@@ -1,0 +1,105 @@
+//! `ElectLeaders` (KIP-183): the first replicas lead again, or with v1 (KIP-460) any replica where nobody leads.
+//!
+//! Without partitions all are meant; those that need no election are left out of the answer, though not their topics.
+
+use std::sync::Arc;
+
+use controller::{ElectionError, ElectionResults, ElectionType, elect_leaders};
+use model::ErrorCode;
+use tokio::sync::oneshot;
+use wire::messages::elect_leaders::{
+    ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
+};
+
+use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::topics::{controller_code, deadline_ms};
+
+/// What the answer for a partition takes, but for its topic's name, which an error repeats.
+const ROW_BYTES: usize = 200;
+
+/// The handler.
+pub struct ElectLeaders;
+
+impl Handler for ElectLeaders {
+    type Request = ElectLeadersRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<ElectLeadersRequest>(Place::Inline).by_controller();
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: ElectLeadersRequest,
+    ) -> Reply<ElectLeadersResponse> {
+        let election = match request.election_type {
+            0 => ElectionType::Preferred,
+            1 => ElectionType::Unclean,
+            _ => return Reply::Now(refuse(&request, ErrorCode::InvalidRequest)),
+        };
+        let mut budget = AnswerBudget::default();
+        for topic in request.topic_partitions.iter().flatten() {
+            budget.take(&topic.partitions, ROW_BYTES + topic.topic.len());
+        }
+        if let Err(full) = budget.check() {
+            return Reply::Now(refuse(&request, full.code()));
+        }
+        let named = request
+            .topic_partitions
+            .as_ref()
+            .map(|topics| -> Vec<(Arc<str>, i32)> {
+                let partitions = topics.iter().flat_map(|topic| {
+                    let name: Arc<str> = Arc::from(&*topic.topic);
+                    topic.partitions.iter().map(move |index| (name.clone(), *index))
+                });
+                partitions.collect()
+            });
+        let (sender, receiver) = oneshot::channel();
+        node.controller.submit(
+            deadline_ms(request.timeout_ms),
+            move |context, _| elect_leaders(context, election, named.as_deref()),
+            // A connection that is gone waits for nothing.
+            move |reply| drop(sender.send(reply)),
+        );
+        Reply::after(receiver, Keeps::Request, move |reply| match reply {
+            // Of all partitions it may be many.
+            Ok(results) => Reply::blocking(move || respond(&results)),
+            Err(error) => Reply::Now(refuse(&request, controller_code(error))),
+        })
+    }
+}
+
+/// The first version has no error but those of the partitions.
+fn refuse(request: &ElectLeadersRequest, error: ErrorCode) -> ElectLeadersResponse {
+    let partition = |index: &i32| PartitionResult {
+        partition_id: *index,
+        error_code: error.code(),
+        error_message: None,
+    };
+    let topics = request.topic_partitions.iter().flatten();
+    let refused = topics.map(|topic| ReplicaElectionResult {
+        topic: topic.topic.clone(),
+        partition_result: topic.partitions.iter().map(partition).collect(),
+    });
+    ElectLeadersResponse {
+        error_code: error.code(),
+        replica_election_results: refused.collect(),
+        ..ElectLeadersResponse::default()
+    }
+}
+
+fn respond(results: &ElectionResults) -> ElectLeadersResponse {
+    let partition = |(index, result): &(i32, Result<(), ElectionError>)| {
+        let error = result.as_ref().err();
+        PartitionResult {
+            partition_id: *index,
+            error_code: error.map_or(ErrorCode::None, ElectionError::code).code(),
+            error_message: error.map(|error| error.to_string().into()),
+        }
+    };
+    let topics = results.iter().map(|(topic, results)| ReplicaElectionResult {
+        topic: (&**topic).into(),
+        partition_result: results.iter().map(partition).collect(),
+    });
+    ElectLeadersResponse {
+        replica_election_results: topics.collect(),
+        ..ElectLeadersResponse::default()
+    }
+}

@@ -1,0 +1,40 @@
+//! `UnregisterBroker` (KIP-631): a broker that will not come back is forgotten.
+
+use std::sync::Arc;
+
+use controller::{BrokerError, unregister_broker};
+use model::{BrokerId, ErrorCode};
+use wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+
+use super::outcome;
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct UnregisterBroker;
+
+impl Handler for UnregisterBroker {
+    type Request = UnregisterBrokerRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<UnregisterBrokerRequest>(Place::Inline).by_controller();
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: UnregisterBrokerRequest,
+    ) -> Reply<UnregisterBrokerResponse> {
+        let id = BrokerId(request.broker_id);
+        let decided = node
+            .controller
+            .ask_for_client(move |context, sessions, _| unregister_broker(context, sessions, id));
+        Reply::after(decided, Keeps::Bytes(0), move |reply| {
+            let (error, message) = match outcome(reply, BrokerError::code) {
+                Ok(()) => (ErrorCode::None, None),
+                Err((error, message)) => (error, Some(message)),
+            };
+            Reply::Now(UnregisterBrokerResponse {
+                throttle_time_ms: 0,
+                error_code: error.code(),
+                error_message: message.map(Into::into),
+            })
+        })
+    }
+}

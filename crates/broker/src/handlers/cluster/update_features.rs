@@ -1,0 +1,98 @@
+//! `UpdateFeatures` (KIP-584): other levels of the cluster's features, all of them or none.
+//!
+//! - v1 (KIP-778): a kind of upgrade where v0 only allows a downgrade or not; it can be tried first.
+//! - v2: no answer for each feature: all have the same.
+
+use std::sync::Arc;
+
+use controller::{FeatureUpdate, Mode, UpdateFeaturesError, UpgradeType, update_features};
+use model::ErrorCode;
+use tokio::sync::oneshot;
+use wire::messages::update_features::{
+    FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
+};
+
+use super::outcome;
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::topics::deadline_ms;
+
+/// The handler.
+pub struct UpdateFeatures;
+
+impl Handler for UpdateFeatures {
+    type Request = UpdateFeaturesRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<UpdateFeaturesRequest>(Place::Inline).by_controller();
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: UpdateFeaturesRequest,
+    ) -> Reply<UpdateFeaturesResponse> {
+        let version = context.api_version;
+        let updates: Vec<FeatureUpdate> = request
+            .feature_updates
+            .iter()
+            .map(|key| update(version, key))
+            .collect();
+        let mode = if request.validate_only {
+            Mode::ValidateOnly
+        } else {
+            Mode::Commit
+        };
+        let (sender, receiver) = oneshot::channel();
+        node.controller.submit(
+            deadline_ms(request.timeout_ms),
+            move |context, _| update_features(context, &updates, mode),
+            // A connection that is gone waits for nothing.
+            move |reply| drop(sender.send(reply)),
+        );
+        Reply::after(receiver, Keeps::Request, move |reply| {
+            Reply::Now(match outcome(reply, UpdateFeaturesError::code) {
+                Ok(()) => UpdateFeaturesResponse {
+                    error_message: None,
+                    results: if version < 2 {
+                        fine(&request.feature_updates)
+                    } else {
+                        Vec::new()
+                    },
+                    ..UpdateFeaturesResponse::default()
+                },
+                Err((error, message)) => {
+                    let message = format!(
+                        "The update failed for all features since the following feature had an error: {message}"
+                    );
+                    UpdateFeaturesResponse {
+                        error_code: error.code(),
+                        error_message: Some(message.into()),
+                        ..UpdateFeaturesResponse::default()
+                    }
+                }
+            })
+        })
+    }
+}
+
+fn update(version: i16, key: &FeatureUpdateKey) -> FeatureUpdate {
+    let upgrade_type = match (version, key.allow_downgrade, key.upgrade_type) {
+        (0, false, _) | (1.., _, 1) => UpgradeType::Upgrade,
+        (0, true, _) | (1.., _, 2) => UpgradeType::SafeDowngrade,
+        (1.., _, 3) => UpgradeType::UnsafeDowngrade,
+        _ => UpgradeType::Unknown,
+    };
+    FeatureUpdate {
+        feature: Arc::from(&*key.feature),
+        level: key.max_version_level,
+        upgrade_type,
+    }
+}
+
+fn fine(updates: &[FeatureUpdateKey]) -> Vec<UpdatableFeatureResult> {
+    updates
+        .iter()
+        .map(|key| UpdatableFeatureResult {
+            feature: key.feature.clone(),
+            error_code: ErrorCode::None.code(),
+            error_message: None,
+        })
+        .collect()
+}

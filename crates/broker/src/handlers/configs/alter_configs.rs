@@ -1,0 +1,78 @@
+//! `AlterConfigs` (KIP-133): the settings of a resource are replaced by others. Clients use `IncrementalAlterConfigs` since
+//! version 2.3, for whoever forgets one here takes it away.
+
+use std::sync::Arc;
+
+use controller::{AlterConfigs as Change, ConfigChange};
+use metadata::image::ConfigKind;
+use wire::messages::alter_configs::{
+    AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
+};
+
+use super::altering::{Altering, Answered, alter};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct AlterConfigs;
+
+impl Handler for AlterConfigs {
+    type Request = AlterConfigsRequest;
+    const SPEC: ApiSpec =
+        ApiSpec::of::<AlterConfigsRequest>(Place::RequestHandler).by_broker_and_controller();
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: AlterConfigsRequest,
+    ) -> Reply<AlterConfigsResponse> {
+        alter::<AlterConfigs>(node, context, request)
+    }
+}
+
+impl Altering for AlterConfigs {
+    fn changes(request: &AlterConfigsRequest) -> Vec<Change> {
+        request.resources.iter().map(change).collect()
+    }
+
+    fn validates_only(request: &AlterConfigsRequest) -> bool {
+        request.validate_only
+    }
+
+    fn leave_out(request: &mut AlterConfigsRequest, done: &[bool]) {
+        let mut done = done.iter();
+        request.resources.retain(|_| done.next() == Some(&false));
+    }
+
+    fn response(results: Vec<Answered>) -> AlterConfigsResponse {
+        let result = |answered: Answered| AlterConfigsResourceResponse {
+            error_code: answered.error_code,
+            error_message: answered.error_message,
+            resource_type: answered.resource_type,
+            resource_name: answered.resource_name,
+        };
+        AlterConfigsResponse {
+            throttle_time_ms: 0,
+            responses: results.into_iter().map(result).collect(),
+        }
+    }
+
+    fn results(response: AlterConfigsResponse) -> Vec<Answered> {
+        let result = |result: AlterConfigsResourceResponse| Answered {
+            resource_type: result.resource_type,
+            resource_name: result.resource_name,
+            error_code: result.error_code,
+            error_message: result.error_message,
+        };
+        response.responses.into_iter().map(result).collect()
+    }
+}
+
+fn change(resource: &AlterConfigsResource) -> Change {
+    let configs = resource.configs.iter();
+    let all = configs.map(|config| (Arc::from(&*config.name), config.value.as_deref().map(Arc::from)));
+    Change {
+        kind: ConfigKind(resource.resource_type),
+        name: (&*resource.resource_name).into(),
+        change: ConfigChange::Replace(all.collect()),
+    }
+}

@@ -1,0 +1,315 @@
+//! What AlterConfigs and IncrementalAlterConfigs have in common.
+//!
+//! The broker that is asked has the first word: whether a setting of its own can hold there, and what it logs, which is
+//! nobody else's. All else is decided by the active controller, which gets the rest of the request. Each resource
+//! succeeds or fails by itself. No value is ever taken for the name of another: `${file:..}` is a text like any other.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use controller::{AlterConfigs, Amendment, ConfigChange, ConfigOperation, Mode, alter_configs};
+use metadata::image::ConfigKind;
+use model::ErrorCode;
+use model::config::Reach;
+use tokio::sync::oneshot;
+use wire::{Request, Str};
+
+use super::{Access, BROKER_LOGGER, Refusal, authorize};
+use crate::cluster::forward_rest;
+use crate::config::ListenerUse;
+use crate::dispatch::{Handler, Keeps, Node, Reply, RequestContext};
+use crate::handlers::topics::controller_code;
+use crate::log_levels::{self, LevelError};
+use crate::telemetry::check_patterns;
+
+/// What one of the two APIs says of its messages.
+pub(super) trait Altering: Handler {
+    /// What is asked for, a resource after the other.
+    fn changes(request: &Self::Request) -> Vec<AlterConfigs>;
+
+    fn validates_only(request: &Self::Request) -> bool;
+
+    /// Leaves out the resources that are marked as done.
+    fn leave_out(request: &mut Self::Request, done: &[bool]);
+
+    /// Answers for each resource.
+    fn response(results: Vec<Answered>) -> ResponseOf<Self>;
+
+    /// The answers in a response.
+    fn results(response: ResponseOf<Self>) -> Vec<Answered>;
+}
+
+type ResponseOf<A> = <<A as Handler>::Request as Request>::Response;
+
+/// What became of one resource.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Answered {
+    pub(super) resource_type: i8,
+    pub(super) resource_name: Str,
+    pub(super) error_code: i16,
+    pub(super) error_message: Option<Str>,
+}
+
+impl Answered {
+    fn new(change: &AlterConfigs, result: Result<(), Refusal>) -> Answered {
+        let (code, message) = match result {
+            Ok(()) => (ErrorCode::None, None),
+            Err((code, message)) => (code, Some(message.into())),
+        };
+        Answered {
+            resource_type: change.kind.0,
+            resource_name: (&*change.name).into(),
+            error_code: code.code(),
+            error_message: message,
+        }
+    }
+}
+
+/// Answers a request of either API.
+pub(super) fn alter<A: Altering>(
+    node: &Arc<Node>,
+    context: &RequestContext,
+    mut request: A::Request,
+) -> Reply<ResponseOf<A>>
+where
+    A::Request: Send,
+{
+    let changes = A::changes(&request);
+    let mode = match A::validates_only(&request) {
+        true => Mode::ValidateOnly,
+        false => Mode::Commit,
+    };
+    let mut results = part_of_node(node, context, &changes, mode);
+    if results.iter().all(Option::is_some) {
+        return Reply::Now(A::response(results.into_iter().flatten().collect()));
+    }
+    if context.listener().used_by == ListenerUse::Controller {
+        return decide::<A>(node, changes, results, mode);
+    }
+    let done: Vec<bool> = results.iter().map(Option::is_some).collect();
+    A::leave_out(&mut request, &done);
+    let (node, context) = (node.clone(), context.clone());
+    let answer = async move {
+        let answered = forward_rest::<A>(&node, &context, request).await;
+        let mut by_resource = BTreeMap::new();
+        let lost = match answered {
+            Ok(response) => {
+                for result in A::results(response) {
+                    by_resource.insert((result.resource_type, result.resource_name.clone()), result);
+                }
+                (
+                    ErrorCode::UnknownServerError,
+                    "the controller said nothing of it".to_owned(),
+                )
+            }
+            Err(error) => (ErrorCode::RequestTimedOut, error.to_string()),
+        };
+        for (change, result) in changes.iter().zip(&mut results) {
+            result.get_or_insert_with(|| {
+                let known = by_resource.remove(&(change.kind.0, (&*change.name).into()));
+                known.unwrap_or_else(|| Answered::new(change, Err(lost.clone())))
+            });
+        }
+        Reply::Now(A::response(results.into_iter().flatten().collect()))
+    };
+    Reply::of_future(answer, Keeps::Request)
+}
+
+/// Has this node decide, as the active controller.
+fn decide<A: Altering>(
+    node: &Arc<Node>,
+    changes: Vec<AlterConfigs>,
+    mut results: Vec<Option<Answered>>,
+    mode: Mode,
+) -> Reply<ResponseOf<A>> {
+    let left = changes
+        .iter()
+        .zip(&results)
+        .filter(|(_, result)| result.is_none());
+    let left: Vec<AlterConfigs> = left.map(|(change, _)| change.clone()).collect();
+    let (sender, receiver) = oneshot::channel();
+    node.controller.submit(
+        None,
+        move |context, _| alter_configs(context, &left, mode),
+        // A connection that is gone waits for nothing.
+        move |reply| drop(sender.send(reply)),
+    );
+    Reply::after(receiver, Keeps::Request, move |reply| {
+        let (mut decided, failed) = match reply {
+            Ok(decided) => (decided.into_iter(), None),
+            Err(error) => (
+                Vec::new().into_iter(),
+                Some((controller_code(error), error.to_string())),
+            ),
+        };
+        for (change, result) in changes.iter().zip(&mut results) {
+            result.get_or_insert_with(|| {
+                let outcome = match (&failed, decided.next()) {
+                    (Some(failed), _) => Err(failed.clone()),
+                    (None, Some(Err(error))) => Err((error.code(), error.to_string())),
+                    (None, _) => Ok(()),
+                };
+                if outcome.is_ok() && mode == Mode::Commit {
+                    log(change);
+                }
+                Answered::new(change, outcome)
+            });
+        }
+        Reply::Now(A::response(results.into_iter().flatten().collect()))
+    })
+}
+
+/// Names what was set, and never to what: it may be a secret.
+fn log(change: &AlterConfigs) {
+    let what = match change.kind {
+        ConfigKind::TOPIC => "topic",
+        ConfigKind::BROKER if change.name.is_empty() => "all brokers",
+        ConfigKind::BROKER => "broker",
+        ConfigKind::GROUP => "group",
+        _ => "client metrics",
+    };
+    let names: Vec<&str> = match &change.change {
+        ConfigChange::Replace(all) => all.iter().map(|(name, _)| &**name).collect(),
+        ConfigChange::Amend(amendments) => amendments.iter().map(|it| &*it.name).collect(),
+    };
+    tracing::info!("settings of {what} {} changed: {}", change.name, names.join(", "));
+}
+
+/// What this node has to say of each resource: that it is refused, or done where no controller is needed.
+fn part_of_node(
+    node: &Node,
+    context: &RequestContext,
+    changes: &[AlterConfigs],
+    mode: Mode,
+) -> Vec<Option<Answered>> {
+    let mut named = BTreeMap::<(ConfigKind, &str), usize>::new();
+    for change in changes {
+        *named.entry((change.kind, &change.name)).or_default() += 1;
+    }
+    let of_client = context.listener().used_by == ListenerUse::Broker;
+    let part = |change: &AlterConfigs| {
+        authorize(context, change.kind, &change.name, Access::Alter)?;
+        if named.get(&(change.kind, &*change.name)) != Some(&1) {
+            let text = "Each resource must appear at most once.";
+            return Err((ErrorCode::InvalidRequest, text.to_owned()));
+        }
+        match (change.kind, &change.change) {
+            (BROKER_LOGGER, ConfigChange::Amend(amendments)) => {
+                change
+                    .check_request()
+                    .map_err(|error| (error.code(), error.to_string()))?;
+                set_levels(node, change, amendments, mode).map(|()| true)
+            }
+            // Whoever asks a controller asks for any broker.
+            (ConfigKind::BROKER, _) if of_client => check_broker(node, change).map(|()| false),
+            (ConfigKind::CLIENT_METRICS, _) => check_subscription(change).map(|()| false),
+            _ => Ok(false),
+        }
+    };
+    let answered = |change| match part(change) {
+        Ok(false) => None,
+        Ok(true) => Some(Answered::new(change, Ok(()))),
+        Err(refused) => Some(Answered::new(change, Err(refused))),
+    };
+    changes.iter().map(answered).collect()
+}
+
+fn wrong(text: impl Into<String>) -> Refusal {
+    (ErrorCode::InvalidRequest, text.into())
+}
+
+/// Settings of one broker go to that broker, which alone knows whether they can hold there.
+fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
+    let own = node.config.node_id.0;
+    let reach = match &*change.name {
+        "" => Reach::All,
+        name => match name.parse::<i32>() {
+            Ok(id) if id == own => Reach::One,
+            Ok(_) => {
+                return Err(wrong(format!(
+                    "Unexpected broker id, expected {own}, but received {name}"
+                )));
+            }
+            Err(_) => return Err(wrong(format!("Node id must be an integer, but it is: {name}"))),
+        },
+    };
+    node.running
+        .check(&node.metadata.image(), &wanted(change), reach)
+        .map_err(wrong)
+}
+
+/// The controller's decisions know no regular expressions.
+fn check_subscription(change: &AlterConfigs) -> Result<(), Refusal> {
+    // A key that is named twice is refused anyway.
+    let selectors = wanted(change).into_iter().find(|(name, _)| *name == "match");
+    let checked = selectors.map_or(Ok(()), |(_, text)| check_patterns(text));
+    checked.map_err(|why| (ErrorCode::InvalidConfig, why))
+}
+
+/// The values that a change sets or adds, by name.
+fn wanted(change: &AlterConfigs) -> Vec<(&str, &str)> {
+    match &change.change {
+        ConfigChange::Replace(all) => {
+            let given = all.iter();
+            given
+                .filter_map(|(name, value)| Some((&**name, value.as_deref()?)))
+                .collect()
+        }
+        ConfigChange::Amend(amendments) => {
+            let adds =
+                |it: &&Amendment| matches!(it.operation, ConfigOperation::Set | ConfigOperation::Append);
+            let given = amendments.iter().filter(adds);
+            given
+                .filter_map(|it| Some((&*it.name, it.value.as_deref()?)))
+                .collect()
+        }
+    }
+}
+
+/// What this process logs changes all or nothing.
+fn set_levels(
+    node: &Node,
+    change: &AlterConfigs,
+    amendments: &[Amendment],
+    mode: Mode,
+) -> Result<(), Refusal> {
+    let own = node.config.node_id.0;
+    match change.name.parse::<i32>() {
+        Ok(id) if id == own => {}
+        Ok(_) => {
+            let text = format!("Unexpected node id. Expected {own}, but received {}", change.name);
+            return Err(wrong(text));
+        }
+        Err(_) => {
+            return Err(wrong(format!(
+                "Node id must be an integer, but it is: {}",
+                change.name
+            )));
+        }
+    }
+    let mut levels = Vec::new();
+    for amendment in amendments {
+        let level = match amendment.operation {
+            ConfigOperation::Set => amendment.value.as_deref(),
+            ConfigOperation::Delete => None,
+            ConfigOperation::Append | ConfigOperation::Subtract => {
+                let operation = format!("{:?}", amendment.operation).to_uppercase();
+                return Err(wrong(format!(
+                    "{operation} operation is not allowed for the BROKER_LOGGER resource"
+                )));
+            }
+            ConfigOperation::Unknown(code) => return Err(wrong(format!("Unknown operations type {code}"))),
+        };
+        log_levels::check(&amendment.name, level).map_err(|error| match error {
+            LevelError::Root => wrong(error.to_string()),
+            _ => (ErrorCode::InvalidConfig, error.to_string()),
+        })?;
+        levels.push((&amendment.name, level));
+    }
+    if mode == Mode::Commit {
+        levels
+            .into_iter()
+            .for_each(|(part, level)| log_levels::set(part, level));
+    }
+    Ok(())
+}

@@ -1,0 +1,147 @@
+//! `DescribeClientQuotas` (KIP-546): the quotas whose entities fit a filter.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use controller::{CLIENT_ID, IP, USER};
+use metadata::image::QuotaEntity;
+use model::ErrorCode;
+use wire::messages::describe_client_quotas::{
+    DescribeClientQuotasRequest, DescribeClientQuotasResponse, EntityData, EntryData, ValueData,
+};
+
+use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// What the texts of an entry take, about.
+const TEXT: usize = 200;
+
+/// The handler.
+pub struct DescribeClientQuotas;
+
+impl Handler for DescribeClientQuotas {
+    type Request = DescribeClientQuotasRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<DescribeClientQuotasRequest>(Place::RequestHandler);
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: DescribeClientQuotasRequest,
+    ) -> Reply<DescribeClientQuotasResponse> {
+        let filter = match Filter::of(&request) {
+            Ok(filter) => filter,
+            Err((error, message)) => return Reply::Now(refused(error, message)),
+        };
+        let image = node.metadata.image();
+        let mut budget = AnswerBudget::default();
+        let mut entries = Vec::new();
+        for (entity, quotas) in image.quotas.iter().filter(|(entity, _)| filter.fits(entity)) {
+            if let Err(full) = budget.check() {
+                return Reply::Now(refused(full.code(), full.to_string()));
+            }
+            let entry = entry(entity, quotas);
+            budget.take(std::slice::from_ref(&entry), TEXT);
+            entries.push(entry);
+        }
+        Reply::Now(DescribeClientQuotasResponse {
+            error_message: None,
+            entries: Some(entries),
+            ..DescribeClientQuotasResponse::default()
+        })
+    }
+}
+
+fn refused(error: ErrorCode, message: String) -> DescribeClientQuotasResponse {
+    DescribeClientQuotasResponse {
+        error_code: error.code(),
+        error_message: Some(message.into()),
+        entries: None,
+        ..DescribeClientQuotasResponse::default()
+    }
+}
+
+fn entry(entity: &QuotaEntity, quotas: &BTreeMap<Arc<str>, f64>) -> EntryData {
+    let parts = entity.iter().map(|(kind, name)| EntityData {
+        entity_type: (&**kind).into(),
+        entity_name: name.as_deref().map(Into::into),
+    });
+    let values = quotas.iter().map(|(key, value)| ValueData {
+        key: (&**key).into(),
+        value: *value,
+    });
+    EntryData {
+        entity: parts.collect(),
+        values: values.collect(),
+    }
+}
+
+/// What an entity has to have, by kind.
+struct Filter<'r> {
+    parts: BTreeMap<&'r str, Part<'r>>,
+    /// And nothing else.
+    is_strict: bool,
+}
+
+enum Part<'r> {
+    /// This name; none for the default.
+    Named(Option<&'r str>),
+    Any,
+}
+
+impl Filter<'_> {
+    fn of(request: &DescribeClientQuotasRequest) -> Result<Filter<'_>, (ErrorCode, String)> {
+        let invalid = |message: String| (ErrorCode::InvalidRequest, message);
+        let mut parts = BTreeMap::new();
+        for component in &request.components {
+            let kind = &*component.entity_type;
+            if kind.is_empty() {
+                return Err(invalid("Invalid empty entity type.".to_owned()));
+            }
+            if parts.contains_key(kind) {
+                return Err(invalid(format!(
+                    "Entity type {kind} cannot appear more than once in the filter."
+                )));
+            }
+            if ![USER, CLIENT_ID, IP].contains(&kind) {
+                let message = format!("Unsupported entity type {kind}");
+                return Err((ErrorCode::UnsupportedVersion, message));
+            }
+            let part = match (component.match_type, component.r#match.as_deref()) {
+                (0, Some(name)) => Part::Named(Some(name)),
+                (1, None) => Part::Named(None),
+                (2, None) => Part::Any,
+                (0, None) => {
+                    return Err(invalid(
+                        "Request specified MATCH_TYPE_EXACT, but set match string to null.".to_owned(),
+                    ));
+                }
+                (1 | 2, Some(_)) => {
+                    return Err(invalid(
+                        "A match string belongs to MATCH_TYPE_EXACT alone.".to_owned(),
+                    ));
+                }
+                (other, _) => return Err(invalid(format!("Unknown match type {other}"))),
+            };
+            parts.insert(kind, part);
+        }
+        if parts.contains_key(IP) && parts.len() > 1 {
+            return Err(invalid(
+                "Invalid entity filter component combination. IP filter component should not be used with user or \
+                 clientId filter component."
+                    .to_owned(),
+            ));
+        }
+        Ok(Filter {
+            parts,
+            is_strict: request.strict,
+        })
+    }
+
+    fn fits(&self, entity: &QuotaEntity) -> bool {
+        let has = |(kind, part): (&&str, &Part<'_>)| match (entity.get(*kind), part) {
+            (Some(name), Part::Named(wanted)) => name.as_deref() == *wanted,
+            (Some(_), Part::Any) => true,
+            (None, _) => false,
+        };
+        (!self.is_strict || self.parts.len() == entity.len()) && self.parts.iter().all(has)
+    }
+}

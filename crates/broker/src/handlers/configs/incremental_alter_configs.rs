@@ -1,0 +1,82 @@
+//! `IncrementalAlterConfigs` (KIP-339): single settings change, the others stay. Also what a broker logs (KIP-412).
+
+use std::sync::Arc;
+
+use controller::{AlterConfigs as Change, Amendment, ConfigChange, ConfigOperation};
+use metadata::image::ConfigKind;
+use wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest,
+    IncrementalAlterConfigsResponse,
+};
+
+use super::altering::{Altering, Answered, alter};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct IncrementalAlterConfigs;
+
+impl Handler for IncrementalAlterConfigs {
+    type Request = IncrementalAlterConfigsRequest;
+    const SPEC: ApiSpec =
+        ApiSpec::of::<IncrementalAlterConfigsRequest>(Place::RequestHandler).by_broker_and_controller();
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: IncrementalAlterConfigsRequest,
+    ) -> Reply<IncrementalAlterConfigsResponse> {
+        alter::<IncrementalAlterConfigs>(node, context, request)
+    }
+}
+
+impl Altering for IncrementalAlterConfigs {
+    fn changes(request: &IncrementalAlterConfigsRequest) -> Vec<Change> {
+        request.resources.iter().map(change).collect()
+    }
+
+    fn validates_only(request: &IncrementalAlterConfigsRequest) -> bool {
+        request.validate_only
+    }
+
+    fn leave_out(request: &mut IncrementalAlterConfigsRequest, done: &[bool]) {
+        let mut done = done.iter();
+        request.resources.retain(|_| done.next() == Some(&false));
+    }
+
+    fn response(results: Vec<Answered>) -> IncrementalAlterConfigsResponse {
+        let result = |answered: Answered| AlterConfigsResourceResponse {
+            error_code: answered.error_code,
+            error_message: answered.error_message,
+            resource_type: answered.resource_type,
+            resource_name: answered.resource_name,
+        };
+        IncrementalAlterConfigsResponse {
+            throttle_time_ms: 0,
+            responses: results.into_iter().map(result).collect(),
+        }
+    }
+
+    fn results(response: IncrementalAlterConfigsResponse) -> Vec<Answered> {
+        let result = |result: AlterConfigsResourceResponse| Answered {
+            resource_type: result.resource_type,
+            resource_name: result.resource_name,
+            error_code: result.error_code,
+            error_message: result.error_message,
+        };
+        response.responses.into_iter().map(result).collect()
+    }
+}
+
+fn change(resource: &AlterConfigsResource) -> Change {
+    let configs = resource.configs.iter();
+    let amendments = configs.map(|config| Amendment {
+        name: (&*config.name).into(),
+        operation: ConfigOperation::from_code(config.config_operation),
+        value: config.value.as_deref().map(Arc::from),
+    });
+    Change {
+        kind: ConfigKind(resource.resource_type),
+        name: (&*resource.resource_name).into(),
+        change: ConfigChange::Amend(amendments.collect()),
+    }
+}

@@ -1,0 +1,188 @@
+//! DeleteRecords (key 21): deletes the records of partitions below an offset (KIP-107, rule 123).
+//!
+//! Answered when the log of every replica that is there begins behind them. Where we differ from Apache Kafka: that the log
+//! begins later is on stable storage before the answer, and the room is free after `file.delete.delay.ms`, not with the next
+//! look at retention.
+
+use std::sync::Arc;
+
+use metadata::Image;
+use model::{ErrorCode, Offset, is_internal};
+use replication::ProduceOutcome;
+use wire::Str;
+use wire::messages::delete_records::{
+    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
+    DeleteRecordsTopicResult,
+};
+
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, steady_ms};
+use crate::replicas::{Hosted, HostedPartition, ProduceToken, Replicas, SlotEnd, Waits};
+
+/// Everything that is committed.
+const HIGH_WATERMARK: i64 = -1;
+/// The longest that an answer waits, whatever the request says.
+const TIMEOUT_MAX_MS: i64 = 3_600_000;
+
+/// See the module.
+pub struct DeleteRecords;
+
+impl Handler for DeleteRecords {
+    type Request = DeleteRecordsRequest;
+
+    const SPEC: ApiSpec = ApiSpec::of::<DeleteRecordsRequest>(Place::RequestHandler);
+
+    fn handle(
+        node: &Arc<Node>,
+        _context: &RequestContext,
+        request: DeleteRecordsRequest,
+    ) -> Reply<DeleteRecordsResponse> {
+        delete_records(node.replicas(), &node.metadata.image(), &request)
+    }
+}
+
+/// A partition that was asked for, and what to say of it.
+struct Asked {
+    partition: Option<Arc<HostedPartition>>,
+    result: DeleteRecordsPartitionResult,
+}
+
+pub(crate) fn delete_records(
+    replicas: &Arc<Replicas>,
+    image: &Image,
+    request: &DeleteRecordsRequest,
+) -> Reply<DeleteRecordsResponse> {
+    let waits = Waits::default();
+    let mut all = Vec::new();
+    for topic in &request.topics {
+        for asked in &topic.partitions {
+            let slot = all.len();
+            let deleted = find(replicas, image, &topic.name, asked.partition_index)
+                .and_then(|partition| delete(partition, asked, (&waits, slot)));
+            all.push(match deleted {
+                Ok((partition, low_watermark)) => Asked {
+                    partition: Some(partition),
+                    result: result(asked.partition_index, Ok(low_watermark)),
+                },
+                Err(code) => Asked {
+                    partition: None,
+                    result: result(asked.partition_index, Err(code)),
+                },
+            });
+        }
+    }
+    for asked in &mut all {
+        if let Some(partition) = &asked.partition
+            && !partition.note_log_start()
+        {
+            *asked = Asked {
+                partition: None,
+                result: result(asked.result.partition_index, Err(ErrorCode::KafkaStorageError)),
+            };
+        }
+    }
+    let names: Vec<(Str, usize)> = request
+        .topics
+        .iter()
+        .map(|topic| (Str::from(&*topic.name), topic.partitions.len()))
+        .collect();
+    let timeout_ms = i64::from(request.timeout_ms).clamp(0, TIMEOUT_MAX_MS);
+    let deadline_ms = steady_ms().saturating_add(timeout_ms);
+    let ends = waits.pending().wait(replicas.timers(), deadline_ms);
+    let keeps = Keeps::Bytes(all.len() * size_of::<Asked>());
+    Reply::after(ends, keeps, move |ends| {
+        drop(waits);
+        Reply::Now(answer(names, all, ends))
+    })
+}
+
+/// The partition, where this broker may lead it.
+fn find(
+    replicas: &Replicas,
+    image: &Image,
+    topic: &str,
+    index: i32,
+) -> Result<Arc<HostedPartition>, ErrorCode> {
+    let known = image
+        .topics
+        .by_name(topic)
+        .and_then(|topic| topic.partition(index));
+    if known.is_none() {
+        return Err(ErrorCode::UnknownTopicOrPartition);
+    }
+    if is_internal(topic) {
+        return Err(ErrorCode::InvalidTopicException);
+    }
+    let topics = replicas.topics();
+    let hosted = topics
+        .by_name(topic)
+        .and_then(|topic| topic.partitions.get(&index));
+    match hosted {
+        Some(Hosted::Online(partition)) => Ok(partition.clone()),
+        Some(Hosted::Offline) => Err(ErrorCode::KafkaStorageError),
+        None => Err(ErrorCode::NotLeaderOrFollower),
+    }
+}
+
+fn delete(
+    partition: Arc<HostedPartition>,
+    asked: &DeleteRecordsPartition,
+    (waits, slot): (&Waits, usize),
+) -> Result<(Arc<HostedPartition>, Offset), ErrorCode> {
+    let upto = Some(Offset(asked.offset)).filter(|offset| offset.0 != HIGH_WATERMARK);
+    let deleted = partition.delete_records(upto, || {
+        let pending = waits.pending().clone();
+        pending.add(slot, partition.clone());
+        ProduceToken::Request { pending, slot }
+    });
+    let low_watermark = deleted.map_err(|refused| refused.code())?.low_watermark;
+    Ok((partition, low_watermark))
+}
+
+fn result(partition_index: i32, outcome: Result<Offset, ErrorCode>) -> DeleteRecordsPartitionResult {
+    DeleteRecordsPartitionResult {
+        partition_index,
+        low_watermark: outcome.map_or(-1, |low_watermark| low_watermark.0),
+        error_code: outcome.err().map_or(0, ErrorCode::code),
+    }
+}
+
+/// The answer with what became of the partitions that waited for their followers.
+fn answer(
+    names: Vec<(Str, usize)>,
+    mut all: Vec<Asked>,
+    ends: Vec<(usize, SlotEnd)>,
+) -> DeleteRecordsResponse {
+    for (slot, end) in ends {
+        let Some(Asked {
+            partition: Some(partition),
+            result: told,
+        }) = all.get_mut(slot)
+        else {
+            continue;
+        };
+        let outcome = match end {
+            SlotEnd::Ended(ProduceOutcome::Replicated) => {
+                partition.low_watermark().ok_or(ErrorCode::NotLeaderOrFollower)
+            }
+            SlotEnd::Ended(ProduceOutcome::NotLeader | ProduceOutcome::NotEnoughReplicas) => {
+                Err(ErrorCode::NotLeaderOrFollower)
+            }
+            SlotEnd::Ended(ProduceOutcome::Offline) => Err(ErrorCode::KafkaStorageError),
+            // They are deleted, and some replica has not said so yet.
+            SlotEnd::TimedOut => {
+                told.error_code = ErrorCode::RequestTimedOut.code();
+                continue;
+            }
+        };
+        *told = result(told.partition_index, outcome);
+    }
+    let mut results = all.into_iter().map(|asked| asked.result);
+    let topics = names.into_iter().map(|(name, count)| DeleteRecordsTopicResult {
+        name,
+        partitions: results.by_ref().take(count).collect(),
+    });
+    DeleteRecordsResponse {
+        topics: topics.collect(),
+        ..DeleteRecordsResponse::default()
+    }
+}

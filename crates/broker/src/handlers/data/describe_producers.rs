@@ -1,0 +1,107 @@
+//! `DescribeProducers` (KIP-664): what idempotent and transactional producers have done in partitions of this broker. A
+//! follower knows it as well as the leader.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use metadata::Image;
+use model::{ErrorCode, validate_topic_name};
+use storage::ActiveProducer;
+use wire::messages::describe_producers::{
+    DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
+};
+
+use crate::dispatch::{AnswerBudget, AnswerFull, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::replicas::{Hosted, Topics};
+
+/// The handler.
+pub struct DescribeProducers;
+
+impl Handler for DescribeProducers {
+    type Request = DescribeProducersRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<DescribeProducersRequest>(Place::RequestHandler);
+
+    fn handle(
+        node: &Arc<Node>,
+        _context: &RequestContext,
+        request: DescribeProducersRequest,
+    ) -> Reply<DescribeProducersResponse> {
+        let (image, topics) = (node.metadata.image(), node.replicas().topics());
+        let mut budget = AnswerBudget::default();
+        let mut seen = BTreeSet::new();
+        let answers = request.topics.into_iter().map(|mut asked| {
+            // A partition is described once however often it is asked for.
+            let id = image.topics.by_name(&asked.name).map(|topic| topic.id);
+            asked
+                .partition_indexes
+                .retain(|index| id.is_none_or(|id| seen.insert((id, *index))));
+            let partitions = asked.partition_indexes.into_iter().map(|partition_index| {
+                let found = budget
+                    .check()
+                    .map_err(|full: AnswerFull| (full.code(), None))
+                    .and_then(|()| producers(&image, &topics, &asked.name, partition_index));
+                let (error, message, active_producers) = match found {
+                    Ok(producers) => (ErrorCode::None, None, producers),
+                    Err((error, message)) => (error, message, Vec::new()),
+                };
+                budget.take(&active_producers, 0);
+                budget.take(message.as_slice(), message.as_ref().map_or(0, String::capacity));
+                PartitionResponse {
+                    partition_index,
+                    error_code: error.code(),
+                    error_message: message.map(Into::into),
+                    active_producers,
+                }
+            });
+            TopicResponse {
+                partitions: partitions.collect(),
+                name: asked.name,
+            }
+        });
+        Reply::Now(DescribeProducersResponse {
+            topics: answers.collect(),
+            ..DescribeProducersResponse::default()
+        })
+    }
+}
+
+fn producers(
+    image: &Image,
+    topics: &Topics,
+    name: &str,
+    index: i32,
+) -> Result<Vec<ProducerState>, (ErrorCode, Option<String>)> {
+    if let Err(error) = validate_topic_name(name) {
+        return Err((ErrorCode::InvalidTopicException, Some(error.to_string())));
+    }
+    let hosted = topics
+        .by_name(name)
+        .and_then(|topic| topic.partitions.get(&index));
+    match hosted {
+        Some(Hosted::Online(partition)) => {
+            let producers = partition.active_producers().into_iter().map(state);
+            Ok(producers.collect())
+        }
+        Some(Hosted::Offline) => Err((ErrorCode::KafkaStorageError, None)),
+        None => {
+            let known = image.topics.by_name(name);
+            match known.is_some_and(|topic| topic.partition(index).is_some()) {
+                true => Err((ErrorCode::NotLeaderOrFollower, None)),
+                false => Err((ErrorCode::UnknownTopicOrPartition, None)),
+            }
+        }
+    }
+}
+
+fn state(producer: ActiveProducer) -> ProducerState {
+    ProducerState {
+        producer_id: producer.producer_id.0,
+        producer_epoch: i32::from(producer.producer_epoch.0),
+        last_sequence: producer.last_sequence,
+        last_timestamp: producer.last_timestamp,
+        coordinator_epoch: producer.coordinator_epoch,
+        current_txn_start_offset: producer
+            .current_transaction_first_offset
+            .map_or(-1, |offset| offset.0),
+    }
+}

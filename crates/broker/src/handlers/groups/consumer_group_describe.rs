@@ -1,0 +1,136 @@
+//! `ConsumerGroupDescribe` (KIP-848): consumer groups with what their members have and shall have.
+//!
+//! - v1 (KIP-1099): which protocol a member speaks.
+//! - A group is described once however often it is asked for. Groups of other kinds are GROUP_ID_NOT_FOUND.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use coordinator::{DescribedConsumer, PartitionId, by_topic};
+use metadata::Image;
+use model::ErrorCode;
+use wire::messages::consumer_group_describe::{
+    Assignment, ConsumerGroupDescribeRequest as Request, ConsumerGroupDescribeResponse as Response,
+    DescribedGroup, Member, TopicPartitions,
+};
+
+use super::describe_groups::ALL_OPERATIONS;
+use super::{code, message, serves_consumer_groups, text};
+use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::distinct;
+
+/// The handler.
+pub struct ConsumerGroupDescribe;
+
+impl Handler for ConsumerGroupDescribe {
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let mut budget = AnswerBudget::default();
+        let groups = distinct(request.group_ids.iter()).map(|id| {
+            let described = match describe(node, id, &mut budget) {
+                Ok(group) if request.include_authorized_operations => DescribedGroup {
+                    authorized_operations: ALL_OPERATIONS,
+                    ..group
+                },
+                Ok(group) => group,
+                Err((error, why)) => DescribedGroup {
+                    error_code: error.code(),
+                    error_message: why.map(Into::into),
+                    ..DescribedGroup::default()
+                },
+            };
+            DescribedGroup {
+                group_id: id.clone(),
+                ..described
+            }
+        });
+        Reply::Now(Response {
+            groups: groups.collect(),
+            ..Response::default()
+        })
+    }
+}
+
+fn describe(
+    node: &Node,
+    id: &str,
+    budget: &mut AnswerBudget,
+) -> Result<DescribedGroup, (ErrorCode, Option<String>)> {
+    if !serves_consumer_groups(node) {
+        return Err((ErrorCode::UnsupportedVersion, None));
+    }
+    if id.is_empty() {
+        return Err((ErrorCode::InvalidGroupId, None));
+    }
+    let group = node
+        .groups()
+        .look(id, |shard, _| shard.describe_consumers(id))
+        .map_err(|unavailable| (unavailable.code(), None))?
+        .map_err(|error| (code(error), Some(message(id, error))))?;
+    let image = node.metadata.image();
+    let mut members = Vec::new();
+    for described in &group.members {
+        budget
+            .check()
+            .map_err(|full| (full.code(), Some(full.to_string())))?;
+        members.push(member(&image, described, budget));
+    }
+    Ok(DescribedGroup {
+        group_state: group.state.into(),
+        group_epoch: group.epoch,
+        assignment_epoch: group.assignment_epoch,
+        assignor_name: group.assignor.name().into(),
+        members,
+        ..DescribedGroup::default()
+    })
+}
+
+fn member(image: &Image, described: &DescribedConsumer, budget: &mut AnswerBudget) -> Member {
+    let said = &described.subscriber;
+    let held: BTreeSet<_> = described.holding.partitions().collect();
+    let member = Member {
+        member_id: text(&described.member),
+        instance_id: said.instance.as_ref().map(text),
+        rack_id: said.rack.as_ref().map(text),
+        member_epoch: described.holding.epoch,
+        client_id: text(&said.client_id),
+        client_host: text(&said.client_host),
+        subscribed_topic_names: said.topics.iter().map(text).collect(),
+        subscribed_topic_regex: Some(text(&said.pattern)),
+        assignment: assignment(image, held.into_iter(), budget),
+        target_assignment: assignment(image, described.target.iter(), budget),
+        member_type: said.classic.is_none().into(),
+    };
+    budget.take(
+        std::slice::from_ref(&member),
+        described.member.len() + said.bytes(),
+    );
+    member
+}
+
+/// Without topics that are gone.
+fn assignment<'a>(
+    image: &Image,
+    partitions: impl Iterator<Item = &'a PartitionId>,
+    budget: &mut AnswerBudget,
+) -> Assignment {
+    let topics = by_topic(partitions)
+        .into_iter()
+        .filter_map(|(topic_id, partitions)| {
+            let topic_name = text(&image.topics.by_id(topic_id)?.name);
+            budget.take(
+                &[topic_id],
+                size_of::<TopicPartitions>() + topic_name.len() + size_of_val(&*partitions),
+            );
+            Some(TopicPartitions {
+                topic_id,
+                topic_name,
+                partitions,
+            })
+        });
+    Assignment {
+        topic_partitions: topics.collect(),
+    }
+}

@@ -1,0 +1,165 @@
+//! `ConsumerGroupHeartbeat` (KIP-848): a member joins, is alive, says what it reads, or leaves; and is told what it may read.
+//!
+//! - v0: a member may ask for an id. v1 (KIP-1082): it brings its own; and may subscribe by a regular expression.
+
+use std::sync::Arc;
+
+use coordinator::{Answer, ConsumerHeartbeat, Membership, by_topic};
+use model::ErrorCode;
+use wire::Str;
+use wire::messages::consumer_group_heartbeat::{
+    Assignment, ConsumerGroupHeartbeatRequest as Request, ConsumerGroupHeartbeatResponse as Response,
+    TopicPartitions,
+};
+
+use super::{MISMATCH, ask, code, message, own, own_some, serves_consumer_groups};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::pattern;
+use crate::storage_dirs::random_uuid;
+
+/// The handler.
+pub struct ConsumerGroupHeartbeat;
+
+impl Handler for ConsumerGroupHeartbeat {
+    type Request = Request;
+    // It compiles patterns, and an assignment may be as large as the cluster.
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, context: &RequestContext, mut request: Request) -> Reply<Response> {
+        if let Some(refusal) = refusal(node, context.api_version, &request) {
+            return Reply::Now(refusal);
+        }
+        if request.member_id.is_empty() {
+            let Ok(id) = random_uuid() else {
+                return Reply::Now(refused(ErrorCode::UnknownServerError, None));
+            };
+            request.member_id = id.to_string().into();
+        }
+        let heartbeat = to_domain(context, &request);
+        let (group, member) = (request.group_id, request.member_id);
+        ask(
+            node,
+            &heartbeat.group,
+            |shard, now, waiter| shard.consumer_heartbeat(now, &heartbeat, waiter),
+            move |answer| match answer {
+                Ok(Answer::Membership(Ok(membership))) => accepted(member, &membership),
+                Ok(Answer::Membership(Err(error))) => refused(code(error), Some(message(&group, error))),
+                Ok(_) => refused(MISMATCH, None),
+                Err(error) => refused(error, None),
+            },
+        )
+    }
+}
+
+/// What is refused without a look at the group.
+fn refusal(node: &Node, version: i16, request: &Request) -> Option<Response> {
+    if !serves_consumer_groups(node) {
+        return Some(refused(ErrorCode::UnsupportedVersion, None));
+    }
+    if let Some(mistake) = mistake(version, request) {
+        return Some(refused(ErrorCode::InvalidRequest, Some(mistake.into())));
+    }
+    let assignors = || node.config.consumer_groups.assignors.iter().map(|it| it.name());
+    if let Some(name) = request
+        .server_assignor
+        .as_deref()
+        .filter(|name| assignors().all(|it| it != *name))
+    {
+        let known = assignors().collect::<Vec<_>>().join(", ");
+        let why = format!("ServerAssignor {name:.100} is not supported. Supported assignors: {known}.");
+        return Some(refused(ErrorCode::UnsupportedAssignor, Some(why)));
+    }
+    let text = request.subscribed_topic_regex.as_deref();
+    let wrong = text.filter(|text| !text.is_empty() && pattern::whole(text).is_none())?;
+    let why =
+        format!("SubscribedTopicRegex `{wrong:.1000}` is not a valid regular expression, or too large.");
+    Some(refused(ErrorCode::InvalidRegularExpression, Some(why)))
+}
+
+fn mistake(version: i16, request: &Request) -> Option<&'static str> {
+    let is_blank = |text: &Str| text.trim().is_empty();
+    let epoch = request.member_epoch;
+    let joins = epoch == ConsumerHeartbeat::JOINS;
+    let owns_nothing = request.topic_partitions.as_ref().is_some_and(Vec::is_empty);
+    let subscribes = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
+    let mistakes = [
+        (
+            (version > 0 || !joins) && is_blank(&request.member_id),
+            "MemberId can't be empty.",
+        ),
+        (is_blank(&request.group_id), "GroupId can't be empty."),
+        (
+            request.instance_id.as_ref().is_some_and(is_blank),
+            "InstanceId can't be empty.",
+        ),
+        (
+            request.rack_id.as_ref().is_some_and(is_blank),
+            "RackId can't be empty.",
+        ),
+        (
+            joins && request.rebalance_timeout_ms == -1,
+            "Who joins must give RebalanceTimeoutMs.",
+        ),
+        (
+            joins && !owns_nothing,
+            "Who joins must give empty TopicPartitions.",
+        ),
+        (
+            joins && !subscribes,
+            "Who joins must give SubscribedTopicNames or SubscribedTopicRegex.",
+        ),
+        (
+            epoch == ConsumerHeartbeat::PAUSES && request.instance_id.is_none(),
+            "InstanceId can't be null.",
+        ),
+        (epoch < ConsumerHeartbeat::PAUSES, "MemberEpoch is invalid."),
+    ];
+    mistakes
+        .into_iter()
+        .find_map(|(is_made, mistake)| is_made.then_some(mistake))
+}
+
+fn to_domain(context: &RequestContext, request: &Request) -> ConsumerHeartbeat {
+    let owned = |topics: &Vec<TopicPartitions>| {
+        topics
+            .iter()
+            .flat_map(|it| it.partitions.iter().map(|index| (it.topic_id, *index)))
+            .collect()
+    };
+    let names = request.subscribed_topic_names.as_ref();
+    ConsumerHeartbeat {
+        group: own(&request.group_id),
+        member: own(&request.member_id),
+        epoch: request.member_epoch,
+        instance: own_some(&request.instance_id),
+        rack: own_some(&request.rack_id),
+        client_id: context.client_id().into(),
+        client_host: context.client_host().into(),
+        rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout| *timeout != -1),
+        topics: names.map(|names| Arc::new(names.iter().map(own).collect())),
+        pattern: own_some(&request.subscribed_topic_regex),
+        assignor: own_some(&request.server_assignor),
+        owned: request.topic_partitions.as_ref().map(owned),
+    }
+}
+
+fn accepted(member: Str, membership: &Membership) -> Response {
+    let topic = |(topic_id, partitions)| TopicPartitions { topic_id, partitions };
+    Response {
+        member_id: Some(member),
+        member_epoch: membership.epoch,
+        heartbeat_interval_ms: membership.heartbeat_interval_ms,
+        assignment: membership.assignment.as_ref().map(|partitions| Assignment {
+            topic_partitions: by_topic(partitions).into_iter().map(topic).collect(),
+        }),
+        ..Response::default()
+    }
+}
+
+fn refused(error: ErrorCode, why: Option<String>) -> Response {
+    Response {
+        error_code: error.code(),
+        error_message: why.map(Into::into),
+        ..Response::default()
+    }
+}

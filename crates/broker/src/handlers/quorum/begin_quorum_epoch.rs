@@ -1,0 +1,30 @@
+//! `BeginQuorumEpoch`: a node says that it leads the quorum.
+
+use std::sync::Arc;
+
+use wire::messages::begin_quorum_epoch::{BeginQuorumEpochRequest, BeginQuorumEpochResponse};
+
+use super::ask;
+use crate::controller::messages::epochs;
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct BeginQuorumEpoch;
+
+impl Handler for BeginQuorumEpoch {
+    type Request = BeginQuorumEpochRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<BeginQuorumEpochRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: BeginQuorumEpochRequest,
+    ) -> Reply<BeginQuorumEpochResponse> {
+        match epochs::begin_asked(&node.member.me, request) {
+            Ok(asked) => ask(node, context, asked, |response, listener| {
+                epochs::begin_response(&response, listener)
+            }),
+            Err(error) => Reply::Now(epochs::begin_refused(error)),
+        }
+    }
+}

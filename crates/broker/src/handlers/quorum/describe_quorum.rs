@@ -1,0 +1,126 @@
+//! `DescribeQuorum` (KIP-595): who leads the metadata log, and how far its replicas are. Only the leader knows.
+
+use std::sync::Arc;
+
+use model::{CLUSTER_METADATA, ErrorCode};
+use quorum::raft::{ReplicaProgress, VoterSet};
+use quorum_controller::QuorumController;
+use wire::Str;
+use wire::messages::describe_quorum::{
+    DescribeQuorumRequest, DescribeQuorumRequestTopicData, DescribeQuorumResponse,
+    DescribeQuorumResponsePartitionData, DescribeQuorumResponseTopicData, Listener, Node as QuorumNode,
+    ReplicaState,
+};
+
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// Apache Kafka says it with an empty text here, and its tools expect one.
+const NOTHING_WRONG: Option<Str> = Some(Str::from_static(""));
+
+/// The handler.
+pub struct DescribeQuorum;
+
+impl Handler for DescribeQuorum {
+    type Request = DescribeQuorumRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<DescribeQuorumRequest>(Place::Inline).by_controller();
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: DescribeQuorumRequest,
+    ) -> Reply<DescribeQuorumResponse> {
+        let is_known = match request.topics.as_slice() {
+            [topic] => {
+                &*topic.topic_name == CLUSTER_METADATA
+                    && matches!(topic.partitions.as_slice(), [partition] if partition.partition_index == 0)
+            }
+            _ => false,
+        };
+        if !is_known {
+            return Reply::Now(unknown(&request));
+        }
+        Reply::after(node.controller.look(describe), Keeps::Bytes(0), Reply::Now)
+    }
+}
+
+fn unknown(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
+    let partitions = |topic: &DescribeQuorumRequestTopicData| {
+        let partitions = topic.partitions.iter();
+        let refused = partitions.map(|partition| DescribeQuorumResponsePartitionData {
+            partition_index: partition.partition_index,
+            error_code: ErrorCode::UnknownTopicOrPartition.code(),
+            error_message: Some("only partition 0 of __cluster_metadata has a quorum".into()),
+            ..DescribeQuorumResponsePartitionData::default()
+        });
+        refused.collect()
+    };
+    let topics = request
+        .topics
+        .iter()
+        .map(|topic| DescribeQuorumResponseTopicData {
+            topic_name: topic.topic_name.clone(),
+            partitions: partitions(topic),
+        });
+    DescribeQuorumResponse {
+        topics: topics.collect(),
+        ..DescribeQuorumResponse::default()
+    }
+}
+
+fn describe(node: &QuorumController) -> DescribeQuorumResponse {
+    let raft = node.raft();
+    let mut partition = DescribeQuorumResponsePartitionData {
+        partition_index: 0,
+        leader_epoch: raft.epoch().0,
+        leader_id: raft.leader().map_or(-1, |leader| leader.id.0),
+        high_watermark: raft.high_watermark().0,
+        error_message: NOTHING_WRONG,
+        ..DescribeQuorumResponsePartitionData::default()
+    };
+    match raft.progress() {
+        Some((voters, observers)) => {
+            partition.current_voters = voters.iter().map(state).collect();
+            partition.observers = observers.iter().map(state).collect();
+        }
+        None => {
+            partition.error_code = ErrorCode::NotLeaderOrFollower.code();
+            partition.high_watermark = -1;
+        }
+    }
+    DescribeQuorumResponse {
+        error_code: 0,
+        error_message: NOTHING_WRONG,
+        topics: vec![DescribeQuorumResponseTopicData {
+            topic_name: CLUSTER_METADATA.into(),
+            partitions: vec![partition],
+        }],
+        nodes: nodes(raft.voters().latest()),
+    }
+}
+
+fn state(progress: &ReplicaProgress) -> ReplicaState {
+    ReplicaState {
+        replica_id: progress.replica.id.0,
+        replica_directory_id: progress.replica.directory_id,
+        log_end_offset: progress.end.0,
+        last_fetch_timestamp: progress.heard_at,
+        last_caught_up_timestamp: progress.caught_up_at,
+    }
+}
+
+fn nodes(voters: &VoterSet) -> Vec<QuorumNode> {
+    let voters = voters.0.iter().map(|voter| QuorumNode {
+        node_id: voter.key.id.0,
+        listeners: voter
+            .node
+            .endpoints
+            .iter()
+            .map(|endpoint| Listener {
+                name: endpoint.name.clone(),
+                host: endpoint.host.clone(),
+                port: endpoint.port,
+            })
+            .collect(),
+    });
+    voters.collect()
+}

@@ -1,0 +1,30 @@
+//! `EndQuorumEpoch`: a node says that it leads the quorum no more, and who should.
+
+use std::sync::Arc;
+
+use wire::messages::end_quorum_epoch::{EndQuorumEpochRequest, EndQuorumEpochResponse};
+
+use super::ask;
+use crate::controller::messages::epochs;
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct EndQuorumEpoch;
+
+impl Handler for EndQuorumEpoch {
+    type Request = EndQuorumEpochRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<EndQuorumEpochRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: EndQuorumEpochRequest,
+    ) -> Reply<EndQuorumEpochResponse> {
+        match epochs::end_asked(&node.member.me, request) {
+            Ok(asked) => ask(node, context, asked, |response, listener| {
+                epochs::end_response(&response, listener)
+            }),
+            Err(error) => Reply::Now(epochs::end_refused(error)),
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! `Envelope` (KIP-590): a broker brings what a client asked it and only the active controller can do, and who asked.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::atomic::AtomicI64;
+use std::sync::{Arc, LazyLock, OnceLock};
+use std::task::{Context, Poll, ready};
+
+use bytes::{Bytes, BytesMut};
+use model::ErrorCode;
+use wire::Segment;
+use wire::messages::envelope::{EnvelopeRequest, EnvelopeResponse};
+
+use crate::config::ListenerUse;
+use crate::dispatch::{
+    ANONYMOUS, ApiSpec, ApiTable, Awaited, ConnectionInfo, Handler, Keeps, Node, Outcome, Pending, Place,
+    Reply, RequestContext, parse,
+};
+use crate::handlers::APIS;
+
+/// What an answer has before its header.
+const LENGTH_BYTES: usize = 4;
+
+/// The handler.
+pub struct Envelope;
+
+impl Handler for Envelope {
+    type Request = EnvelopeRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<EnvelopeRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: EnvelopeRequest,
+    ) -> Reply<EnvelopeResponse> {
+        static FORWARDED: LazyLock<ApiTable> = LazyLock::new(|| ApiTable::new(APIS, ListenerUse::Broker));
+        if !node.controller.is_active() {
+            return Reply::Now(refused(ErrorCode::NotController));
+        }
+        let Some(connection) = client(context, &request) else {
+            return Reply::Now(refused(ErrorCode::PrincipalDeserializationFailure));
+        };
+        match parse(&FORWARDED, request.request_data) {
+            Ok(inner) if inner.is_by_controller() => {
+                // The listener it came through decides nothing here: what is forwarded is the controller's to do.
+                reply(node, inner.run_here(node, &connection))
+            }
+            _ => Reply::Now(refused(ErrorCode::InvalidRequest)),
+        }
+    }
+}
+
+fn refused(error: ErrorCode) -> EnvelopeResponse {
+    EnvelopeResponse {
+        response_data: None,
+        error_code: error.code(),
+        ..EnvelopeResponse::default()
+    }
+}
+
+/// The client behind the broker.
+fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<ConnectionInfo>> {
+    let principal = match &request.request_principal {
+        Some(data) => read_principal(data.clone())?,
+        None => ANONYMOUS.to_owned(),
+    };
+    let address: IpAddr = match &*request.client_host_address {
+        [a, b, c, d] => Ipv4Addr::new(*a, *b, *c, *d).into(),
+        bytes => Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).into(),
+    };
+    Some(Arc::new(ConnectionInfo {
+        id: context.connection.id,
+        peer: SocketAddr::new(address, 0),
+        listener: context.connection.listener.clone(),
+        principal: principal.into(),
+        software: OnceLock::new(),
+        muted_until_ms: AtomicI64::default(),
+    }))
+}
+
+/// A principal in the form of Apache Kafka's `DefaultPrincipalData`: version 0 with type, name and whether a token was
+/// shown.
+pub(crate) fn principal_data(principal: &str) -> Bytes {
+    let (kind, name) = principal.split_once(':').unwrap_or(("User", principal));
+    let mut bytes = BytesMut::from(&[0, 0][..]);
+    for text in [kind, name] {
+        let mut length = text.len() + 1;
+        while length >= 0x80 {
+            bytes.extend_from_slice(&[u8::try_from(length & 0x7f).unwrap_or(0) | 0x80]);
+            length >>= 7;
+        }
+        bytes.extend_from_slice(&[u8::try_from(length).unwrap_or(0)]);
+        bytes.extend_from_slice(text.as_bytes());
+    }
+    bytes.extend_from_slice(&[0, 0]);
+    bytes.freeze()
+}
+
+fn read_principal(data: Bytes) -> Option<String> {
+    let mut rest = data.strip_prefix(&[0, 0])?;
+    let mut text = || {
+        let (mut length, mut shift) = (0usize, 0);
+        loop {
+            let (first, left) = rest.split_first()?;
+            rest = left;
+            length |= usize::from(first & 0x7f) << shift;
+            shift += 7;
+            if first & 0x80 == 0 {
+                break;
+            }
+            if shift > 28 {
+                return None;
+            }
+        }
+        let (text, left) = rest.split_at_checked(length.checked_sub(1)?)?;
+        rest = left;
+        std::str::from_utf8(text).ok().map(str::to_owned)
+    };
+    let (kind, name) = (text()?, text()?);
+    Some(format!("{kind}:{name}"))
+}
+
+/// The answer to the client, once it is there.
+fn reply(node: &Arc<Node>, outcome: Outcome) -> Reply<EnvelopeResponse> {
+    match outcome {
+        Outcome::Answer(frame) => Reply::Now(answer(node, &frame)),
+        Outcome::Pending(pending) => Reply::Later {
+            answer: Box::new(Enveloped {
+                node: node.clone(),
+                pending,
+            }),
+            keeps: Keeps::Request,
+        },
+        Outcome::Blocking(work) => {
+            let node = node.clone();
+            Reply::Blocking(Box::new(move || reply(&node, work())))
+        }
+        Outcome::Nothing | Outcome::Close(_) => Reply::Now(refused(ErrorCode::InvalidRequest)),
+    }
+}
+
+fn answer(node: &Node, frame: &[Segment]) -> EnvelopeResponse {
+    let mut bytes = BytesMut::new();
+    for segment in frame {
+        if let Segment::Bytes(part) = segment {
+            bytes.extend_from_slice(part);
+        }
+    }
+    EnvelopeResponse {
+        response_data: Some(bytes.freeze().slice(LENGTH_BYTES..)),
+        error_code: 0,
+        committed_end: node.controller.standing().borrow().committed_end.0,
+    }
+}
+
+struct Enveloped {
+    node: Arc<Node>,
+    pending: Box<dyn Pending>,
+}
+
+impl Awaited<EnvelopeResponse> for Enveloped {
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<EnvelopeResponse>> {
+        let outcome = ready!(self.pending.poll(context));
+        Poll::Ready(reply(&self.node, outcome))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_principal_comes_back_as_it_went() {
+        let long = format!("User:{}", "n".repeat(300));
+        for principal in ["User:ANONYMOUS", "User:", "Group:a:b", &*long] {
+            assert_eq!(
+                read_principal(principal_data(principal)).as_deref(),
+                Some(principal)
+            );
+        }
+        // As Apache Kafka writes it.
+        assert_eq!(
+            &*principal_data("User:ANONYMOUS"),
+            b"\0\0\x05User\x0aANONYMOUS\0\0"
+        );
+        for damaged in [
+            &b""[..],
+            b"\0",
+            b"\0\0\x05Use",
+            b"\0\0\xff\xff\xff\xff\xff\xff",
+            b"\0\x01\x01\x01",
+        ] {
+            assert_eq!(read_principal(Bytes::copy_from_slice(damaged)), None);
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! `FetchSnapshot`: a part of a snapshot, for a node that lags behind the log's beginning.
+
+use std::sync::Arc;
+
+use wire::messages::fetch_snapshot::{FetchSnapshotRequest, FetchSnapshotResponse};
+
+use super::ask;
+use crate::controller::messages::fetch_snapshot;
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct FetchSnapshot;
+
+impl Handler for FetchSnapshot {
+    type Request = FetchSnapshotRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<FetchSnapshotRequest>(Place::Inline);
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: FetchSnapshotRequest,
+    ) -> Reply<FetchSnapshotResponse> {
+        match fetch_snapshot::asked(&node.member.me, request) {
+            Ok((asked, snapshot)) => ask(node, context, asked, move |response, listener| {
+                fetch_snapshot::response(response, snapshot, listener)
+            }),
+            Err(error) => Reply::Now(fetch_snapshot::refused(error)),
+        }
+    }
+}

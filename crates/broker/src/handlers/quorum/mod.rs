@@ -1,0 +1,28 @@
+//! The quorum: what its nodes ask one another, what people ask about it, and what brokers bring on behalf of clients.
+
+pub mod begin_quorum_epoch;
+pub mod describe_quorum;
+pub mod end_quorum_epoch;
+pub mod envelope;
+pub mod fetch;
+pub mod fetch_snapshot;
+pub mod vote;
+
+use std::sync::Arc;
+
+use quorum::raft::{Request, Response};
+
+use crate::dispatch::{Keeps, Node, Reply, RequestContext};
+
+/// Has this node's part in the quorum answer.
+fn ask<R: Send + 'static>(
+    node: &Arc<Node>,
+    context: &RequestContext,
+    request: Request,
+    respond: impl FnOnce(Response, &str) -> R + Send + 'static,
+) -> Reply<R> {
+    let listener = context.listener().name.clone();
+    Reply::after(node.controller.asked(request), Keeps::Bytes(0), move |response| {
+        Reply::Now(respond(response, &listener))
+    })
+}

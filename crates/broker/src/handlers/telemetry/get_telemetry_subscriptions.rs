@@ -1,0 +1,59 @@
+//! `GetTelemetrySubscriptions`: which metrics a client is to push, and how often. One without an instance id gets one.
+
+use std::sync::Arc;
+
+use model::{ErrorCode, Uuid};
+use wire::messages::get_telemetry_subscriptions::{
+    GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse,
+};
+use wire::records::Codec;
+
+use super::{code, sender};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::storage_dirs::random_uuid;
+
+/// A client takes the first that it has.
+const CODECS: [Codec; 4] = [Codec::Zstd, Codec::Lz4, Codec::Gzip, Codec::Snappy];
+
+/// The handler.
+pub struct GetTelemetrySubscriptions;
+
+impl Handler for GetTelemetrySubscriptions {
+    type Request = GetTelemetrySubscriptionsRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<Self::Request>(Place::RequestHandler).advertised_with_collector();
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: Self::Request,
+    ) -> Reply<GetTelemetrySubscriptionsResponse> {
+        let answer = subscribe(node, context, request.client_instance_id);
+        Reply::Now(answer.unwrap_or_else(|error| GetTelemetrySubscriptionsResponse {
+            error_code: error.code(),
+            ..GetTelemetrySubscriptionsResponse::default()
+        }))
+    }
+}
+
+fn subscribe(
+    node: &Node,
+    context: &RequestContext,
+    id: Uuid,
+) -> Result<GetTelemetrySubscriptionsResponse, ErrorCode> {
+    let id = match id.is_zero() {
+        true => random_uuid().map_err(|_| ErrorCode::UnknownServerError)?,
+        false => id,
+    };
+    let (image, sender) = (node.metadata.image(), sender(node, context, id));
+    let subscription = node.telemetry.subscribe(&image.configs, &sender).map_err(code)?;
+    Ok(GetTelemetrySubscriptionsResponse {
+        client_instance_id: id,
+        subscription_id: subscription.id,
+        accepted_compression_types: CODECS.map(Codec::id).to_vec(),
+        push_interval_ms: subscription.interval_ms,
+        telemetry_max_bytes: i32::try_from(node.config.telemetry_max_bytes).unwrap_or(i32::MAX),
+        delta_temporality: true,
+        requested_metrics: subscription.metrics.into_iter().map(Into::into).collect(),
+        ..GetTelemetrySubscriptionsResponse::default()
+    })
+}

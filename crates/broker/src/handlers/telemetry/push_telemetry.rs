@@ -1,0 +1,43 @@
+//! `PushTelemetry`: a client's metrics. The answer says that they were accepted, not that the collector has them.
+
+use std::sync::Arc;
+
+use model::{ErrorCode, Uuid};
+use wire::messages::push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
+
+use super::{code, sender};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::telemetry::Push;
+
+/// The handler.
+pub struct PushTelemetry;
+
+impl Handler for PushTelemetry {
+    type Request = PushTelemetryRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<Self::Request>(Place::RequestHandler).advertised_with_collector();
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: PushTelemetryRequest,
+    ) -> Reply<PushTelemetryResponse> {
+        let push = Push {
+            subscription_id: request.subscription_id,
+            is_last: request.terminating,
+            codec: request.compression_type,
+            metrics: request.metrics,
+        };
+        let taken = match request.client_instance_id {
+            // No client is given one of these.
+            Uuid::ZERO | Uuid::METADATA_TOPIC => Err(ErrorCode::InvalidRequest),
+            id => {
+                let (image, sender) = (node.metadata.image(), sender(node, context, id));
+                node.telemetry.push(&image.configs, &sender, &push).map_err(code)
+            }
+        };
+        Reply::Now(PushTelemetryResponse {
+            error_code: taken.err().unwrap_or(ErrorCode::None).code(),
+            ..PushTelemetryResponse::default()
+        })
+    }
+}

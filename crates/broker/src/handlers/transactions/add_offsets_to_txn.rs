@@ -1,0 +1,52 @@
+//! AddOffsetsToTxn (key 25): a group's offsets join a transaction. v2 knows PRODUCER_FENCED. Clients since KIP-890 do without:
+//! TxnOffsetCommit adds them.
+
+use std::sync::Arc;
+
+use coordinator::{AddPartitions, TransactionVersion};
+use model::ErrorCode;
+use wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+
+use super::{ask, identity, offsets_partition};
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct AddOffsetsToTxn;
+
+impl Handler for AddOffsetsToTxn {
+    type Request = AddOffsetsToTxnRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<AddOffsetsToTxnRequest>(Place::InlineWhileFast);
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: AddOffsetsToTxnRequest,
+    ) -> Reply<AddOffsetsToTxnResponse> {
+        let answer = |code: ErrorCode| AddOffsetsToTxnResponse {
+            error_code: code.code(),
+            ..AddOffsetsToTxnResponse::default()
+        };
+        if request.transactional_id.is_empty() {
+            return Reply::Now(answer(ErrorCode::InvalidRequest));
+        }
+        let Some(partition) = offsets_partition(node, &request.group_id) else {
+            return Reply::Now(answer(ErrorCode::CoordinatorNotAvailable));
+        };
+        let add = AddPartitions {
+            id: (&*request.transactional_id).into(),
+            producer: identity(request.producer_id, request.producer_epoch),
+            partitions: vec![partition],
+            version: TransactionVersion::V0,
+        };
+        let (node, version) = (node.clone(), context.api_version);
+        let added = async move {
+            let id = add.id.clone();
+            let added = ask(&node, &id, move |shard, now, waiter| shard.add(now, &add, waiter)).await;
+            Reply::Now(answer(match added {
+                Ok(_) => ErrorCode::None,
+                Err(refused) => refused.code(version, 2),
+            }))
+        };
+        Reply::of_future(added, Keeps::Request)
+    }
+}

@@ -1,0 +1,196 @@
+//! AddPartitionsToTxn (key 24): partitions join a transaction before they are written to.
+//!
+//! - v0 to v3: a producer asks for its own; v2 knows PRODUCER_FENCED.
+//! - v4 (KIP-890): brokers ask for many, to add them or only to know whether they belong to it; v5 answers the latter with
+//!   TRANSACTION_ABORTABLE, which was INVALID_TXN_STATE before.
+//!
+//! Where one partition does not exist, none is added. What brokers ask is decided as it comes, while earlier answers still wait
+//! for the log: one connection carries the questions of many producers.
+
+use std::sync::Arc;
+
+use coordinator::{AddPartitions, TransactionAnswer, TransactionVersion};
+use model::ErrorCode;
+use tokio::sync::oneshot;
+use wire::messages::add_partitions_to_txn::{
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
+    AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
+    AddPartitionsToTxnTransaction,
+};
+
+use super::{Refused, answer_of, identity, submit};
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct AddPartitionsToTxn;
+
+impl Handler for AddPartitionsToTxn {
+    type Request = AddPartitionsToTxnRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<AddPartitionsToTxnRequest>(Place::InlineWhileFast).pipelined();
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: AddPartitionsToTxnRequest,
+    ) -> Reply<AddPartitionsToTxnResponse> {
+        let version = context.api_version;
+        if version < 4 {
+            return add_own(node.clone(), version, request);
+        }
+        let begun = request
+            .transactions
+            .iter()
+            .map(|transaction| add(node, version, transaction));
+        let begun: Vec<Adding> = begun.collect();
+        let answer = async move {
+            let mut results = Vec::new();
+            for (transaction, adding) in request.transactions.into_iter().zip(begun) {
+                results.push(AddPartitionsToTxnResult {
+                    topic_results: adding.results(version, &transaction.topics).await,
+                    transactional_id: transaction.transactional_id,
+                });
+            }
+            Reply::Now(AddPartitionsToTxnResponse {
+                results_by_transaction: results,
+                ..AddPartitionsToTxnResponse::default()
+            })
+        };
+        Reply::of_future(answer, Keeps::Request)
+    }
+}
+
+/// A producer's request keeps its turn: records behind it count on their partitions being in.
+fn add_own(
+    node: Arc<Node>,
+    version: i16,
+    request: AddPartitionsToTxnRequest,
+) -> Reply<AddPartitionsToTxnResponse> {
+    let own = AddPartitionsToTxnTransaction {
+        transactional_id: request.v3_and_below_transactional_id,
+        producer_id: request.v3_and_below_producer_id,
+        producer_epoch: request.v3_and_below_producer_epoch,
+        verify_only: false,
+        topics: request.v3_and_below_topics,
+    };
+    let answer = async move {
+        Reply::Now(AddPartitionsToTxnResponse {
+            results_by_topic_v3_and_below: add(&node, version, &own).results(version, &own.topics).await,
+            ..AddPartitionsToTxnResponse::default()
+        })
+    };
+    Reply::of_future(answer, Keeps::Turn)
+}
+
+/// One transaction of a request, once it is decided on.
+enum Adding {
+    Answered(Vec<AddPartitionsToTxnTopicResult>),
+    Submitted(oneshot::Receiver<TransactionAnswer>),
+}
+
+impl Adding {
+    async fn results(
+        self,
+        version: i16,
+        topics: &[AddPartitionsToTxnTopic],
+    ) -> Vec<AddPartitionsToTxnTopicResult> {
+        let added = match self {
+            Adding::Answered(results) => return results,
+            Adding::Submitted(receiver) => answer_of(receiver).await,
+        };
+        let code = added.map_or_else(|refused| refused.code(version, 2), |_| ErrorCode::None);
+        answer(topics, |_, _| code)
+    }
+}
+
+fn add(node: &Node, version: i16, transaction: &AddPartitionsToTxnTransaction) -> Adding {
+    let topics = &transaction.topics;
+    let id = &*transaction.transactional_id;
+    if id.is_empty() {
+        return Adding::Answered(answer(topics, |_, _| ErrorCode::InvalidRequest));
+    }
+    let unknown = {
+        let image = node.metadata.image();
+        let is_there = |topic: &str, index: i32| {
+            let found = image.topics.by_name(topic);
+            found.is_some_and(|found| found.partition(index).is_some())
+        };
+        let judged = |topic: &str, index| match is_there(topic, index) {
+            true => ErrorCode::OperationNotAttempted,
+            false => ErrorCode::UnknownTopicOrPartition,
+        };
+        let all = |topic: &AddPartitionsToTxnTopic| {
+            let mut partitions = topic.partitions.iter();
+            partitions.all(|index| is_there(&topic.name, *index))
+        };
+        (!topics.iter().all(all)).then(|| answer(topics, judged))
+    };
+    if let Some(unknown) = unknown {
+        return Adding::Answered(unknown);
+    }
+    let partitions = topics.iter().flat_map(|topic| {
+        let name: Arc<str> = Arc::from(&*topic.name);
+        topic.partitions.iter().map(move |index| (name.clone(), *index))
+    });
+    let request = AddPartitions {
+        id: id.into(),
+        producer: identity(transaction.producer_id, transaction.producer_epoch),
+        partitions: partitions.collect(),
+        version: match version {
+            ..4 => TransactionVersion::V0,
+            _ => TransactionVersion::V2,
+        },
+    };
+    if transaction.verify_only {
+        return Adding::Answered(verify(node, version, topics, &request));
+    }
+    match submit(node, id, |shard, now, waiter| shard.add(now, &request, waiter)) {
+        Ok(receiver) => Adding::Submitted(receiver),
+        Err(refused) => Adding::Answered(answer(topics, |_, _| refused.code(version, 2))),
+    }
+}
+
+fn verify(
+    node: &Node,
+    version: i16,
+    topics: &[AddPartitionsToTxnTopic],
+    request: &AddPartitions,
+) -> Vec<AddPartitionsToTxnTopicResult> {
+    let verified = node
+        .transactions()
+        .look(&request.id, |shard, _| shard.verify(request));
+    let verified = match verified {
+        Ok(Ok(verified)) => verified,
+        Ok(Err(error)) => return answer(topics, |_, _| Refused::Rule(error).code(version, 2)),
+        Err(unavailable) => return answer(topics, |_, _| unavailable.code()),
+    };
+    let not_in = match version {
+        ..5 => ErrorCode::InvalidTxnState,
+        _ => ErrorCode::TransactionAbortable,
+    };
+    let mut verified = verified.into_iter();
+    answer(topics, |_, _| match verified.next() {
+        Some(true) => ErrorCode::None,
+        _ => not_in,
+    })
+}
+
+fn answer(
+    topics: &[AddPartitionsToTxnTopic],
+    mut judge: impl FnMut(&str, i32) -> ErrorCode,
+) -> Vec<AddPartitionsToTxnTopicResult> {
+    let mut results = Vec::new();
+    for topic in topics {
+        let partitions = topic
+            .partitions
+            .iter()
+            .map(|index| AddPartitionsToTxnPartitionResult {
+                partition_index: *index,
+                partition_error_code: judge(&topic.name, *index).code(),
+            });
+        results.push(AddPartitionsToTxnTopicResult {
+            name: topic.name.clone(),
+            results_by_partition: partitions.collect(),
+        });
+    }
+    results
+}

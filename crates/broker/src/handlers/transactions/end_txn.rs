@@ -1,0 +1,64 @@
+//! EndTxn (key 26): commits a transaction, or aborts it. Answered when that is decided for good, before readers see it.
+//!
+//! - v2 knows PRODUCER_FENCED. v5 (KIP-890): each end begins an epoch, which the answer tells.
+
+use std::sync::Arc;
+
+use coordinator::{EndTransaction, ProducerIdentity, TransactionError, TransactionVersion};
+use wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
+
+use super::{Refused, ask, fresh_id, identity};
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct EndTxn;
+
+impl Handler for EndTxn {
+    type Request = EndTxnRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<EndTxnRequest>(Place::InlineWhileFast);
+
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: EndTxnRequest) -> Reply<EndTxnResponse> {
+        let version = context.api_version;
+        let end = EndTransaction {
+            id: (&*request.transactional_id).into(),
+            producer: identity(request.producer_id, request.producer_epoch),
+            commit: request.committed,
+            version: match version {
+                ..5 => TransactionVersion::V0,
+                _ => TransactionVersion::V2,
+            },
+            fresh_id: None,
+        };
+        let node = node.clone();
+        let answer = async move {
+            Reply::Now(match carry_out(&node, end).await {
+                Ok(producer) => EndTxnResponse {
+                    producer_id: producer.id.0,
+                    producer_epoch: producer.epoch.0,
+                    ..EndTxnResponse::default()
+                },
+                Err(refused) => EndTxnResponse {
+                    error_code: refused.code(version, 2).code(),
+                    ..EndTxnResponse::default()
+                },
+            })
+        };
+        Reply::of_future(answer, Keeps::Request)
+    }
+}
+
+async fn carry_out(node: &Node, mut end: EndTransaction) -> Result<ProducerIdentity, Refused> {
+    let id = end.id.clone();
+    let first = end.clone();
+    match ask(node, &id, move |shard, now, waiter| {
+        shard.end(now, &first, waiter)
+    })
+    .await
+    {
+        Err(Refused::Rule(TransactionError::NeedsProducerId)) => {
+            end.fresh_id = Some(fresh_id(node).await?);
+            ask(node, &id, move |shard, now, waiter| shard.end(now, &end, waiter)).await
+        }
+        answered => answered,
+    }
+}

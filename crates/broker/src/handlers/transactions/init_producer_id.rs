@@ -1,0 +1,98 @@
+//! InitProducerId (key 22): gives a producer its id and epoch.
+//!
+//! - Without a transactional id every producer gets an id of its own, whatever it had before.
+//! - v3 (KIP-360): a producer that names what it had goes on as it. v4 knows PRODUCER_FENCED, which was
+//!   INVALID_PRODUCER_EPOCH before. v6 (KIP-939): two-phase commit, which is not served.
+
+use std::sync::Arc;
+
+use coordinator::{InitProducer, ProducerIdentity, TransactionError};
+use model::ErrorCode;
+use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+
+use super::{Refused, ask, fresh_id, identity};
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::replicas::Taken;
+
+/// See the module.
+pub struct InitProducerId;
+
+impl Handler for InitProducerId {
+    type Request = InitProducerIdRequest;
+
+    const SPEC: ApiSpec = ApiSpec::of::<InitProducerIdRequest>(Place::InlineWhileFast);
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: InitProducerIdRequest,
+    ) -> Reply<InitProducerIdResponse> {
+        // Both or neither: an epoch belongs to an id.
+        if (request.producer_id == -1) != (request.producer_epoch == -1) {
+            return Reply::Now(answer(Err(ErrorCode::InvalidRequest)));
+        }
+        let Some(id) = request.transactional_id.as_deref() else {
+            return match node.producer_ids().take() {
+                Taken::Now(id) => Reply::Now(answer(Ok(identity(id.0, 0)))),
+                // Every client asks again after this error.
+                Taken::Later(id) => Reply::after(id, Keeps::Bytes(0), |id| {
+                    let id = id.ok_or(ErrorCode::CoordinatorLoadInProgress);
+                    Reply::Now(answer(id.map(|id| identity(id.0, 0))))
+                }),
+            };
+        };
+        if request.enable2_pc {
+            return Reply::Now(answer(Err(ErrorCode::TransactionalIdAuthorizationFailed)));
+        }
+        if request.keep_prepared_txn {
+            return Reply::Now(answer(Err(ErrorCode::UnsupportedVersion)));
+        }
+        let expected = identity(request.producer_id, request.producer_epoch);
+        let init = InitProducer {
+            id: id.into(),
+            timeout_ms: request.transaction_timeout_ms,
+            expected: (request.producer_id != -1).then_some(expected),
+            fresh_id: None,
+        };
+        let (node, version) = (node.clone(), context.api_version);
+        let answer = async move {
+            let initialized = initialize(&node, init).await;
+            Reply::Now(answer(initialized.map_err(|refused| refused.code(version, 4))))
+        };
+        Reply::of_future(answer, Keeps::Request)
+    }
+}
+
+async fn initialize(node: &Node, mut init: InitProducer) -> Result<ProducerIdentity, Refused> {
+    let id = init.id.clone();
+    let first = init.clone();
+    match ask(node, &id, move |shard, now, waiter| {
+        shard.init(now, &first, waiter)
+    })
+    .await
+    {
+        Err(Refused::Rule(TransactionError::NeedsProducerId)) => {
+            init.fresh_id = Some(fresh_id(node).await?);
+            ask(node, &id, move |shard, now, waiter| {
+                shard.init(now, &init, waiter)
+            })
+            .await
+        }
+        answered => answered,
+    }
+}
+
+fn answer(producer: Result<ProducerIdentity, ErrorCode>) -> InitProducerIdResponse {
+    match producer {
+        Ok(producer) => InitProducerIdResponse {
+            producer_id: producer.id.0,
+            producer_epoch: producer.epoch.0,
+            ..InitProducerIdResponse::default()
+        },
+        Err(code) => InitProducerIdResponse {
+            error_code: code as i16,
+            producer_epoch: -1,
+            ..InitProducerIdResponse::default()
+        },
+    }
+}

@@ -1,0 +1,322 @@
+//! The partitions of this broker: their traffic, their logs, and from their leader who is in sync.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use metadata::image::Partition;
+use model::TopicPartition;
+
+use super::page::{Kind, Page};
+use super::traffic::TrafficThen;
+use crate::dispatch::Node;
+use crate::replicas::{Figures, Hosted};
+
+/// A partition here: by topic and index, as the metadata has it, and by the replica itself.
+struct Seen {
+    topic: Arc<str>,
+    index: String,
+    known: Option<Arc<Partition>>,
+    figures: Option<Figures>,
+    leads: bool,
+}
+
+impl Seen {
+    fn labels(&self) -> [(&str, &str); 2] {
+        [("topic", &self.topic), ("partition", &self.index)]
+    }
+
+    /// What the metadata says, where this broker leads.
+    fn led(&self) -> Option<&Partition> {
+        self.known.as_deref().filter(|_| self.leads)
+    }
+
+    /// How many are in sync beyond those that must be.
+    fn spare(&self) -> Option<i64> {
+        let (known, figures) = (self.led()?, self.figures.as_ref()?);
+        let needed = figures.min_in_sync.min(known.replicas.len());
+        Some(known.isr.len() as i64 - needed as i64)
+    }
+}
+
+/// The ends of the partitions that are known here, for who reckons lags.
+pub(super) type Ends = BTreeMap<TopicPartition, i64>;
+
+pub(super) fn write(page: &mut Page, node: &Arc<Node>) -> Ends {
+    let (image, me) = (node.metadata.image(), node.config.node_id);
+    let mut seen = Vec::new();
+    let mut ends = Ends::new();
+    for topic in node.replicas().topics().iter() {
+        let known = image.topics.by_id(topic.id);
+        for (index, hosted) in &topic.partitions {
+            let known = known.and_then(|topic| topic.partition(*index)).cloned();
+            let figures = match hosted {
+                Hosted::Online(partition) => partition.figures(),
+                Hosted::Offline => None,
+            };
+            if let Some(figures) = &figures {
+                let partition = TopicPartition::new(topic.name.clone(), *index);
+                ends.insert(partition, figures.high_watermark.0);
+            }
+            seen.push(Seen {
+                topic: topic.name.clone(),
+                index: index.to_string(),
+                leads: known.as_ref().is_some_and(|known| known.leader == Some(me)),
+                known,
+                figures,
+            });
+        }
+    }
+    write_counts(page, node, &seen);
+    write_traffic(page, &seen);
+    write_logs(page, &seen);
+    write_in_sync(page, &seen);
+    write_topics(page, node, &seen);
+    ends
+}
+
+fn write_counts(page: &mut Page, node: &Node, seen: &[Seen]) {
+    let count = |counts: fn(&Seen) -> bool| seen.iter().filter(|seen| counts(seen)).count() as u64;
+    let lacks = |seen: &Seen| seen.led().is_some_and(|it| it.isr.len() < it.replicas.len());
+    for (name, help, value) in [
+        (
+            "kafka_server_replicamanager_partitioncount",
+            "Partitions here.",
+            seen.len() as u64,
+        ),
+        (
+            "kafka_server_replicamanager_leadercount",
+            "Partitions that this broker leads.",
+            count(|seen| seen.leads),
+        ),
+        (
+            "kafka_server_replicamanager_offlinereplicacount",
+            "Partitions here that cannot be used: see the log for why.",
+            count(|seen| seen.figures.is_none()),
+        ),
+        (
+            "kafka_server_replicamanager_underreplicatedpartitions",
+            "Partitions led here with replicas that are not in sync.",
+            count(lacks),
+        ),
+        (
+            "kafka_server_replicamanager_underminisrpartitioncount",
+            "Partitions led here that refuse acks=all: fewer are in sync than min.insync.replicas.",
+            count(|seen| seen.spare().is_some_and(|spare| spare < 0)),
+        ),
+        (
+            "kafka_server_replicamanager_atminisrpartitioncount",
+            "Partitions led here that would refuse acks=all without one more replica.",
+            count(|seen| seen.spare() == Some(0)),
+        ),
+    ] {
+        page.one(name, Kind::Gauge, help, value);
+    }
+    for (name, help, counter) in [
+        (
+            "kafka_server_replicamanager_isrshrinks_total",
+            "In-sync sets that this broker had made smaller.",
+            &node.metrics.in_sync_shrinks,
+        ),
+        (
+            "kafka_server_replicamanager_isrexpands_total",
+            "In-sync sets that this broker had made larger.",
+            &node.metrics.in_sync_expands,
+        ),
+    ] {
+        page.one(name, Kind::Counter, help, counter.load(Ordering::Relaxed));
+    }
+}
+
+fn write_traffic(page: &mut Page, seen: &[Seen]) {
+    let mut topics: BTreeMap<&Arc<str>, TrafficThen> = BTreeMap::new();
+    for (topic, figures) in seen
+        .iter()
+        .filter_map(|seen| Some((&seen.topic, seen.figures.as_ref()?)))
+    {
+        let sum = topics.entry(topic).or_default();
+        *sum = sum.and(figures.traffic);
+    }
+    type Read = fn(&TrafficThen) -> u64;
+    let families: [(&'static str, &str, Read); 9] = [
+        (
+            "kafka_server_brokertopicmetrics_messagesin_total",
+            "Records that clients produced.",
+            |it| it.records_in,
+        ),
+        (
+            "kafka_server_brokertopicmetrics_bytesin_total",
+            "Bytes that clients produced.",
+            |it| it.bytes_in,
+        ),
+        (
+            "kafka_server_brokertopicmetrics_bytesout_total",
+            "Bytes that consumers fetched.",
+            |it| it.bytes_out,
+        ),
+        (
+            "kafka_server_brokertopicmetrics_replicationbytesin_total",
+            "Bytes fetched from leaders.",
+            |it| it.replicated_bytes_in,
+        ),
+        (
+            "kafka_server_brokertopicmetrics_replicationbytesout_total",
+            "Bytes that followers fetched.",
+            |it| it.replicated_bytes_out,
+        ),
+        (
+            "kafka_server_brokertopicmetrics_totalproducerequests_total",
+            "Produces, one for each partition of a request.",
+            |it| it.produces,
+        ),
+        (
+            "kafka_server_brokertopicmetrics_failedproducerequests_total",
+            "Those of them that were refused.",
+            |it| it.failed_produces,
+        ),
+        (
+            "kafka_server_brokertopicmetrics_totalfetchrequests_total",
+            "Reads of consumers, one for each partition.",
+            |it| it.fetches,
+        ),
+        (
+            "kafka_server_brokertopicmetrics_failedfetchrequests_total",
+            "Those of them that were refused.",
+            |it| it.failed_fetches,
+        ),
+    ];
+    for (name, help, read) in families {
+        let mut family = page.family(name, Kind::Counter, help);
+        for (topic, traffic) in &topics {
+            family.add(&[("topic", topic)], read(traffic));
+        }
+    }
+}
+
+fn write_logs(page: &mut Page, seen: &[Seen]) {
+    type Read = fn(&Figures) -> i64;
+    let families: [(&'static str, &str, Read); 4] = [
+        ("kafka_log_log_size", "Bytes of a log.", |it| {
+            i64::try_from(it.bytes).unwrap_or(i64::MAX)
+        }),
+        ("kafka_log_log_numlogsegments", "Segments of a log.", |it| {
+            it.segments as i64
+        }),
+        (
+            "kafka_log_log_logstartoffset",
+            "The first offset of a log.",
+            |it| it.log_start_offset.0,
+        ),
+        (
+            "kafka_log_log_logendoffset",
+            "The offset that the next record of a log gets.",
+            |it| it.log_end_offset.0,
+        ),
+    ];
+    for (name, help, read) in families {
+        let mut family = page.family(name, Kind::Gauge, help);
+        for seen in seen {
+            if let Some(figures) = &seen.figures {
+                family.add(&seen.labels(), read(figures));
+            }
+        }
+    }
+}
+
+fn write_in_sync(page: &mut Page, seen: &[Seen]) {
+    type Read = fn(&Seen) -> Option<i64>;
+    let families: [(&'static str, &str, Read); 9] = [
+        (
+            "kafka_cluster_partition_replicascount",
+            "Replicas of a partition, from its leader.",
+            |seen| Some(seen.led()?.replicas.len() as i64),
+        ),
+        (
+            "kafka_cluster_partition_insyncreplicascount",
+            "Those of them in sync.",
+            |seen| Some(seen.led()?.isr.len() as i64),
+        ),
+        (
+            "kafka_cluster_partition_underminisr",
+            "1 where fewer are in sync than min.insync.replicas.",
+            |seen| Some(i64::from(seen.spare()? < 0)),
+        ),
+        (
+            "kafka_cluster_partition_atminisr",
+            "1 where just min.insync.replicas are in sync.",
+            |seen| Some(i64::from(seen.spare()? == 0)),
+        ),
+        (
+            "kafka_topic_partition_leader",
+            "The id of the leader of a partition, from that leader.",
+            |seen| Some(i64::from(seen.led()?.leader?.0)),
+        ),
+        (
+            "kafka_topic_partition_leader_is_preferred",
+            "1 where the preferred replica leads.",
+            |seen| {
+                let known = seen.led()?;
+                Some(i64::from(known.leader == known.replicas.first().copied()))
+            },
+        ),
+        (
+            "kafka_topic_partition_replicas",
+            "Replicas of a partition.",
+            |seen| Some(seen.led()?.replicas.len() as i64),
+        ),
+        (
+            "kafka_topic_partition_in_sync_replica",
+            "Replicas in sync.",
+            |seen| Some(seen.led()?.isr.len() as i64),
+        ),
+        (
+            "kafka_topic_partition_under_replicated_partition",
+            "1 where replicas are not in sync.",
+            |seen| {
+                let known = seen.led()?;
+                Some(i64::from(known.isr.len() < known.replicas.len()))
+            },
+        ),
+    ];
+    for (name, help, read) in families {
+        let mut family = page.family(name, Kind::Gauge, help);
+        for seen in seen {
+            if let Some(value) = read(seen) {
+                family.add(&seen.labels(), value);
+            }
+        }
+    }
+}
+
+fn write_topics(page: &mut Page, node: &Node, seen: &[Seen]) {
+    let image = node.metadata.image();
+    let led = || seen.iter().filter(|seen| seen.leads);
+    // One broker speaks for a topic, so that sums over all are right.
+    let mut family = page.family("kafka_topic_partitions", Kind::Gauge, "Partitions of a topic.");
+    for seen in led().filter(|seen| seen.index == "0") {
+        if let Some(topic) = image.topics.by_name(&seen.topic) {
+            family.add(&[("topic", &seen.topic)], topic.partition_count());
+        }
+    }
+    type Read = fn(&Figures) -> i64;
+    let families: [(&'static str, &str, Read); 2] = [
+        (
+            "kafka_topic_partition_current_offset",
+            "The offset up to which consumers can read a partition, from its leader.",
+            |it| it.high_watermark.0,
+        ),
+        (
+            "kafka_topic_partition_oldest_offset",
+            "The first offset of a partition, from its leader.",
+            |it| it.log_start_offset.0,
+        ),
+    ];
+    for (name, help, read) in families {
+        let mut family = page.family(name, Kind::Gauge, help);
+        for seen in led() {
+            if let Some(figures) = &seen.figures {
+                family.add(&seen.labels(), read(figures));
+            }
+        }
+    }
+}

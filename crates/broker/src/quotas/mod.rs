@@ -1,0 +1,173 @@
+//! What clients may use of a broker, and for how long one that used more is not listened to.
+//!
+//! An answer leaves at once and says how long its client has to wait (KIP-219); its connection is not read meanwhile, for
+//! those that do not care. A fetch beyond its quota is answered with its records, which Apache Kafka holds back: the
+//! average is the same, and nothing is read twice.
+
+mod pace;
+mod rules;
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use metadata::Image;
+use metadata::image::ClientQuotas;
+
+use crate::config::QuotasConfig;
+use crate::dispatch::{Charge, RequestContext, steady_ms};
+use pace::Paces;
+use rules::{Client, Limit};
+
+/// The longest that a connection beyond its quota is kept waiting.
+pub(crate) const CONNECTION_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// What is bounded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Resource {
+    /// Bytes produced.
+    Produced,
+    /// Bytes fetched.
+    Fetched,
+    /// Time of threads.
+    Time,
+    /// Partitions made and deleted.
+    Mutations,
+    /// New connections.
+    Connections,
+}
+
+impl Resource {
+    fn key(self) -> &'static str {
+        match self {
+            Resource::Produced => "producer_byte_rate",
+            Resource::Fetched => "consumer_byte_rate",
+            Resource::Time => "request_percentage",
+            Resource::Mutations => "controller_mutation_rate",
+            Resource::Connections => "connection_creation_rate",
+        }
+    }
+}
+
+/// A client that asked for changes of the cluster more often than it may.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("this client changes topics faster than controller_mutation_rate allows; it may go on in {0} ms")]
+pub(crate) struct Exhausted(pub(crate) i32);
+
+/// How fast everybody has been.
+#[derive(Debug)]
+pub(crate) struct Quotas {
+    window_ms: i64,
+    controller_window_ms: i64,
+    paces: Paces,
+}
+
+impl Quotas {
+    pub(crate) fn new(config: &QuotasConfig) -> Quotas {
+        Quotas {
+            window_ms: config.window_ms,
+            controller_window_ms: config.controller_window_ms,
+            paces: Paces::default(),
+        }
+    }
+
+    /// Takes note of what an answered request has used. For how long its client has to wait, in milliseconds.
+    pub(crate) fn charge(&self, image: &Image, context: &RequestContext, used: &Used) -> i32 {
+        let client = Client::of(context);
+        let bytes = match used.charge {
+            Charge::Exempt => return 0,
+            Charge::Time => 0,
+            Charge::Produced => self.spend(image, Resource::Produced, &client, used.request_bytes as f64),
+            Charge::Fetched => self.spend(image, Resource::Fetched, &client, used.answer_bytes as f64),
+        };
+        // A percentage of one thread.
+        let time = self.spend(image, Resource::Time, &client, used.time.as_secs_f64() * 100.0);
+        // A request that took long is over: nobody waits longer for it than a second.
+        bytes.max(time.min(1_000))
+    }
+
+    /// Takes note of changes to the cluster that a client asks for, unless it has to wait for earlier ones.
+    pub(crate) fn change(
+        &self,
+        image: &Image,
+        context: &RequestContext,
+        partitions: usize,
+    ) -> Result<i32, Exhausted> {
+        if image.quotas.is_empty() {
+            return Ok(0);
+        }
+        let client = Client::of(context);
+        let owed = self.spend(image, Resource::Mutations, &client, 0.0);
+        if owed > 0 {
+            return Err(Exhausted(owed));
+        }
+        Ok(self.spend(image, Resource::Mutations, &client, partitions as f64))
+    }
+
+    /// For how long a new connection from an address waits before it is served; `None` for one that would have to wait longer
+    /// than [`CONNECTION_WAIT_MAX`], and is closed after that (KIP-612).
+    pub(crate) fn connected(&self, quotas: &ClientQuotas, ip: IpAddr) -> Option<Duration> {
+        if quotas.is_empty() {
+            return Some(Duration::ZERO);
+        }
+        rules::of_address(quotas, ip).map_or(Some(Duration::ZERO), |limit| self.admit(&limit))
+    }
+
+    fn admit(&self, limit: &Limit) -> Option<Duration> {
+        let wait_ms = self.pay(limit, self.window_ms, 1.0);
+        let wait = Duration::from_millis(u64::from(wait_ms.unsigned_abs()));
+        if wait <= CONNECTION_WAIT_MAX {
+            return Some(wait);
+        }
+        // Or clients that keep trying would never get in.
+        self.pay(limit, self.window_ms, -1.0);
+        None
+    }
+
+    fn spend(&self, image: &Image, resource: Resource, client: &Client<'_>, amount: f64) -> i32 {
+        let window_ms = match resource {
+            Resource::Mutations => self.controller_window_ms,
+            _ => self.window_ms,
+        };
+        let limit = rules::of_client(&image.quotas, resource, client);
+        limit.map_or(0, |limit| self.pay(&limit, window_ms, amount))
+    }
+
+    fn pay(&self, limit: &Limit, window_ms: i64, amount: f64) -> i32 {
+        let owed_ms = self.paces.pay(limit, window_ms, amount, steady_ms());
+        i32::try_from(owed_ms).unwrap_or(i32::MAX)
+    }
+}
+
+/// What a request has used.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Used {
+    pub(crate) charge: Charge,
+    pub(crate) request_bytes: usize,
+    pub(crate) answer_bytes: usize,
+    /// Of threads of this broker.
+    pub(crate) time: Duration,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connections_that_are_refused_keep_no_later_one_out() {
+        let quotas = Quotas {
+            window_ms: 1_000,
+            controller_window_ms: 1_000,
+            paces: Paces::default(),
+        };
+        let limit = Limit {
+            holder: rules::Holder {
+                resource: Resource::Connections,
+                names: [None, None],
+            },
+            a_second: 1.0,
+        };
+        let served = (0..10_000).filter_map(|_| quotas.admit(&limit)).count();
+        assert!((2..1_000).contains(&served), "{served}");
+        assert!(quotas.pay(&limit, 1_000, 0.0) <= 1_001);
+    }
+}

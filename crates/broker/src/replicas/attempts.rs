@@ -1,0 +1,185 @@
+//! What keeps late records out of transactions that have ended (rule 27, KIP-890), and late markers out of those that
+//! have begun since (KIP-1228).
+//!
+//! The first records of a transaction come before the partition knows of it: its coordinator is asked then. If the
+//! transaction ends meanwhile, the answer is worth nothing: the records would open one that nobody ever ends.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use coordinator::{ProducerIdentity, TransactionVersion};
+use model::{BrokerId, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
+use parking_lot::{Mutex, MutexGuard};
+use storage::ActiveProducer;
+
+use super::partition::HostedPartition;
+
+/// The producers of one partition whose coordinator is being asked.
+#[derive(Debug, Default)]
+pub(super) struct Attempts(Mutex<Asking>);
+
+#[derive(Debug, Default)]
+pub(crate) struct Asking {
+    last: u64,
+    /// Those whose answer still counts.
+    open: BTreeSet<Question>,
+}
+
+type Question = (ProducerId, ProducerEpoch, u64);
+
+/// One question, which no other is mistaken for. It is forgotten with its request.
+pub(crate) struct Attempt {
+    partition: Arc<HostedPartition>,
+    question: Question,
+    /// Markers that another leader wrote meanwhile have not passed here.
+    leader: Option<(BrokerId, LeaderEpoch)>,
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        self.partition.attempts.0.lock().open.remove(&self.question);
+    }
+}
+
+/// What speaks for records of a transaction.
+#[derive(Clone, Copy)]
+pub(crate) enum Verification<'a> {
+    /// Nobody was asked: the transaction has to be open here.
+    Unasked,
+    /// The coordinator said yes.
+    Confirmed(&'a Attempt),
+    /// The operator does without: `transaction.partition.verification.enable=false`.
+    Waived,
+}
+
+impl HostedPartition {
+    /// What producers have done here, for who asks.
+    pub(crate) fn active_producers(&self) -> Vec<ActiveProducer> {
+        let producers = self.with(|replica, _| replica.log().active_producers());
+        producers.unwrap_or_default()
+    }
+
+    /// Whether records of a producer's transaction are here, and not its end.
+    fn is_in_transaction(&self, producer: ProducerIdentity) -> bool {
+        let (id, epoch) = (producer.id, producer.epoch);
+        let is_open = self.with(|replica, _| replica.log().is_in_transaction(id, epoch));
+        is_open.unwrap_or_default()
+    }
+
+    /// The newest epoch of a producer; `None` where it is new here.
+    pub(crate) fn producer_epoch(&self, producer_id: ProducerId) -> Option<ProducerEpoch> {
+        self.with(|replica, _| replica.log().producer_epoch(producer_id))?
+    }
+
+    /// Whether the coordinator has to be asked before records of this producer's transaction are appended.
+    pub(crate) fn must_ask(self: &Arc<Self>, producer: ProducerIdentity) -> Option<Attempt> {
+        if self.is_in_transaction(producer) {
+            return None;
+        }
+        let leader = self.leader();
+        let mut asking = self.attempts.0.lock();
+        asking.last += 1;
+        let question = (producer.id, producer.epoch, asking.last);
+        asking.open.insert(question);
+        Some(Attempt {
+            partition: self.clone(),
+            question,
+            leader,
+        })
+    }
+
+    /// Lets records of a transaction in while what is returned is held: it is open here, or its coordinator has said so in
+    /// answer to a question that still counts. No [`Attempt`] of this partition may be dropped by who holds it.
+    pub(crate) fn admit(
+        &self,
+        producer: ProducerIdentity,
+        verification: Verification<'_>,
+    ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+        let asking = self.attempts.0.lock();
+        let counts = match verification {
+            Verification::Confirmed(attempt) if attempt.leader != self.leader() => {
+                return Err(ErrorCode::NotLeaderOrFollower);
+            }
+            Verification::Confirmed(attempt) => asking.open.contains(&attempt.question),
+            Verification::Unasked => false,
+            Verification::Waived => true,
+        };
+        if counts || self.is_in_transaction(producer) {
+            return Ok(asking);
+        }
+        Err(match self.producer_epoch(producer.id) > Some(producer.epoch) {
+            true => ErrorCode::InvalidProducerEpoch,
+            false => ErrorCode::InvalidTxnState,
+        })
+    }
+
+    /// Lets a marker in while what is returned is held: from now on no earlier answer about its transaction counts.
+    pub(crate) fn admit_marker(
+        &self,
+        producer: ProducerIdentity,
+        version: TransactionVersion,
+    ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+        let mut asking = self.attempts.0.lock();
+        // With V2 a marker bears the epoch of the next transaction, unless none was left.
+        let begins_epoch = version == TransactionVersion::V2 && producer.epoch.0 < i16::MAX;
+        if begins_epoch && self.is_in_transaction(producer) {
+            return Err(ErrorCode::InvalidProducerEpoch);
+        }
+        let ends = |epoch| epoch < producer.epoch || (epoch == producer.epoch && !begins_epoch);
+        asking
+            .open
+            .retain(|(id, epoch, _)| *id != producer.id || !ends(*epoch));
+        Ok(asking)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use TransactionVersion::{V0, V2};
+
+    use super::*;
+    use crate::replicas::fixture::Fixture;
+
+    fn at(epoch: i16) -> ProducerIdentity {
+        ProducerIdentity {
+            id: ProducerId(9),
+            epoch: ProducerEpoch(epoch),
+        }
+    }
+
+    fn refusal(attempt: &Attempt) -> Option<ErrorCode> {
+        attempt
+            .partition
+            .admit(at(5), Verification::Confirmed(attempt))
+            .err()
+    }
+
+    #[test]
+    fn an_answer_counts_until_the_marker_of_its_own_transaction() {
+        let mut fixture = Fixture::new();
+        fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let ended = Some(ErrorCode::InvalidTxnState);
+        for (epoch, version, expected) in [(4, V0, None), (5, V0, ended), (5, V2, None), (6, V2, ended)] {
+            let attempt = partition.must_ask(at(5)).unwrap();
+            drop(partition.admit_marker(at(epoch), version).unwrap());
+            assert_eq!(refusal(&attempt), expected, "{epoch} {version:?}");
+        }
+    }
+
+    #[test]
+    fn a_question_ends_with_its_own_request_or_with_the_leadership() {
+        let mut fixture = Fixture::new();
+        let topic = fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let abandoned = partition.must_ask(at(5));
+        let attempt = partition.must_ask(at(5)).unwrap();
+        drop(abandoned);
+        assert_eq!(refusal(&attempt), None);
+        fixture.lead(topic, 0, -1);
+        fixture.lead(topic, 0, 1);
+        assert_eq!(refusal(&attempt), Some(ErrorCode::NotLeaderOrFollower));
+        drop(attempt);
+        assert!(partition.attempts.0.lock().open.is_empty());
+    }
+}

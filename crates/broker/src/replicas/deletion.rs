@@ -1,0 +1,54 @@
+//! Deleting records below an offset: what is asked of a partition, and what has to be durable before anybody is told.
+
+use std::sync::Arc;
+
+use model::Offset;
+use replication::{Deleted, DeletionRefused, LeaderRefusal};
+
+use super::partition::HostedPartition;
+use super::waiting::ProduceToken;
+use crate::dispatch::now_ms;
+
+impl HostedPartition {
+    /// Has the log begin at an offset, or where records are not committed yet. Where followers have to be waited for, `park`
+    /// gives what waits.
+    pub(crate) fn delete_records(
+        &self,
+        upto: Option<Offset>,
+        park: impl FnOnce() -> ProduceToken,
+    ) -> Result<Deleted, DeletionRefused> {
+        let deleted = self.with(|replica, woken| {
+            let deleted = replica.delete_records(upto, woken)?;
+            if !deleted.is_everywhere() {
+                replica.park_deletion(deleted.required, park());
+            }
+            Ok(deleted)
+        });
+        deleted.unwrap_or(Err(LeaderRefusal::NotLeader.into()))
+    }
+
+    /// Where the log of the replica begins that begins first, if this one leads.
+    pub(crate) fn low_watermark(&self) -> Option<Offset> {
+        self.with(|replica, _| replica.low_watermark()).flatten()
+    }
+
+    /// Writes down where logs begin by now: after a crash the records would be back. One write serves all partitions of a
+    /// directory that have moved. Then what is not needed any more makes room. Whether it was possible.
+    pub(crate) fn note_log_start(self: &Arc<Self>) -> bool {
+        let dir = self.dir();
+        let noted = dir.checkpoint_log_starts();
+        // Also where that found no room: the next attempt finds what these leave.
+        let deleted = match self.with(|replica, _| replica.log().count_below_start()) {
+            // Retention keeps its own times: who deletes one old record expects to find the next.
+            None | Some(0) => Ok(()),
+            Some(_) => dir.delete_old_segments_of(self, now_ms()),
+        };
+        match noted.and(deleted) {
+            Ok(()) => !dir.is_failed(),
+            Err(error) => {
+                dir.write_failed(self.topic_partition(), &error);
+                false
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! A partition that follows: what its fetcher does with it. Who asks the leader, and how, is not known here.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use model::{Offset, Uuid};
+use replication::{CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
+use storage::{AppendError, EpochEnd, ReadError};
+
+use super::Replicas;
+use super::partition::HostedPartition;
+use super::table::Hosted;
+use super::waiting::{Wakes, wake};
+use crate::dispatch::now_ms;
+
+/// Called when more of a followed partition is durable. Must neither wait nor ask for the partition.
+pub(crate) type OnDurable = Arc<dyn Fn() + Send + Sync>;
+
+/// What is to become of a log that its leader's does not go on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cut {
+    /// Everything from an offset on goes.
+    At(Offset),
+    /// Everything goes, and the log begins anew there.
+    RestartAt(Offset),
+}
+
+impl Replicas {
+    /// Writes down where logs begin, in the directories where one has moved. Waits for the disk.
+    pub(crate) fn note_log_starts(&self) {
+        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+            if let Err(error) = dir.checkpoint_log_starts() {
+                dir.write_problem("checkpoint of log starts", &error);
+            }
+        }
+    }
+
+    /// A partition that is served here, by its topic's id.
+    pub(crate) fn partition_by_id(&self, topic_id: Uuid, partition: i32) -> Option<Arc<HostedPartition>> {
+        match self.topics().by_id(topic_id)?.partitions.get(&partition)? {
+            Hosted::Online(partition) => Some(partition.clone()),
+            Hosted::Offline => None,
+        }
+    }
+}
+
+impl HostedPartition {
+    /// Begins to be fetched for: `on_durable` is to tell the leader of finished syncs.
+    pub(crate) fn begin_following(&self, on_durable: OnDurable) {
+        self.set_on_durable(Some(on_durable));
+    }
+
+    /// Nobody fetches for it any more.
+    pub(crate) fn end_following(&self) {
+        self.set_on_durable(None);
+    }
+
+    /// Where its log stands; `None` when it does not follow.
+    pub(crate) fn follower_position(&self) -> Option<FollowerPosition> {
+        self.with(|replica, _| replica.follower_position()).flatten()
+    }
+
+    /// Appends what the leader sent in answer to a fetch from `asked_from`.
+    pub(crate) fn append_fetched(
+        self: &Arc<Self>,
+        asked: (Following, Offset),
+        records: &Bytes,
+        marks: LeadersMarks,
+    ) -> Result<(), FollowRefused> {
+        let appended =
+            self.with(|replica, woken| replica.append_fetched(asked, records, marks, now_ms(), woken));
+        let appended = appended.unwrap_or(Err(FollowRefused::Overtaken));
+        match &appended {
+            Ok(Some(appended)) => self.fetched(appended),
+            Err(FollowRefused::Log(AppendError::Disk(error))) => {
+                self.dir().write_failed(self.topic_partition(), error);
+            }
+            _ => {}
+        }
+        appended.map(drop)
+    }
+
+    /// Cuts the log where the leader's has gone another way (rule 69). Waits for the disk.
+    pub(crate) fn cut_diverging(
+        &self,
+        asked: (Following, Offset),
+        leaders: EpochEnd,
+    ) -> Result<(), CutRefused> {
+        let offset = self.with(|replica, _| replica.diverges_at(leaders));
+        self.cut(asked, Cut::At(offset.ok_or(CutRefused::Offline)?))
+    }
+
+    /// Cuts the log if it is as it was when its leader was asked, and says so loudly where records go that were committed (rule
+    /// 74). Waits for the disk.
+    pub(crate) fn cut(&self, asked: (Following, Offset), cut: Cut) -> Result<(), CutRefused> {
+        let mut woken = Wakes::new();
+        let done = self.dir().cut(self, asked, cut, &mut woken);
+        wake(woken);
+        match &done {
+            Ok(Some(loss)) => tracing::error!(
+                "{}: records from {} on are removed, since the leader does not have them, but up to {} they were committed",
+                self.topic_partition(),
+                loss.end,
+                loss.committed
+            ),
+            Ok(None) => tracing::info!("{}: {cut:?}, as its leader's log", self.topic_partition()),
+            Err(CutRefused::Log(ReadError::Disk(error))) => {
+                self.dir().write_failed(self.topic_partition(), error);
+            }
+            Err(_) => {}
+        }
+        done.map(drop)
+    }
+}

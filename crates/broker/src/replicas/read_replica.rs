@@ -1,0 +1,42 @@
+//! Which replica a consumer should read from (KIP-392): one in its own rack, if there is one that has what it asks for.
+
+use std::sync::Arc;
+
+use model::{BrokerId, Offset};
+use replication::Source;
+
+use super::Replicas;
+use super::fetch::Asker;
+use super::partition::HostedPartition;
+
+impl Replicas {
+    /// The follower that a consumer should ask from `offset` on instead of this broker; `None` for this one. As Apache Kafka's
+    /// `RackAwareReplicaSelector` has it: the leader where it is in the rack itself, else who has the most.
+    pub(super) fn read_replica(
+        &self,
+        partition: &Arc<HostedPartition>,
+        asker: &Asker,
+        offset: Offset,
+    ) -> Option<BrokerId> {
+        let Asker::Consumer {
+            rack: Some(rack),
+            source: Source::AnyReplica,
+        } = asker
+        else {
+            return None;
+        };
+        if !self.replication.reads_by_rack {
+            return None;
+        }
+        let racks = self.racks.load();
+        let is_near = |id: &BrokerId| racks.get(id) == Some(rack);
+        if is_near(&self.config.node_id) {
+            return None;
+        }
+        let most = partition.with(|replica, _| {
+            let near = replica.read_replicas(offset).filter(|it| is_near(&it.id));
+            near.max_by_key(|it| it.end).map(|it| it.id)
+        });
+        most.flatten()
+    }
+}

@@ -1,0 +1,37 @@
+//! A broker that does not reach its controller may lead no more, and not know.
+
+use model::{ErrorCode, ProducerEpoch, ProducerId};
+use wire::records::{BatchBuilder, Producer};
+
+use super::compaction::try_produce;
+use super::scrubbing::{fill, wait_until};
+use super::support::Node;
+
+#[test]
+fn a_gap_in_sequences_is_fatal_only_while_the_session_of_the_leader_lasts() {
+    let mut controller = Node::start(&[("broker.session.timeout.ms", "600000")]);
+    let short = [
+        ("broker.session.timeout.ms", "2000"),
+        ("broker.heartbeat.interval.ms", "200"),
+    ];
+    let leader = controller.another_broker("2", &short);
+    fill(&leader, &[2]);
+    let mut client = leader.connect();
+    let mut send = |base_sequence| {
+        let producer = Producer {
+            id: ProducerId(7),
+            epoch: ProducerEpoch(0),
+            base_sequence,
+        };
+        let mut batch = BatchBuilder::new().with_producer(producer);
+        batch
+            .append(broker::dispatch::now_ms(), None, Some(b"v"), &[])
+            .unwrap();
+        try_produce(&mut client, batch.build().unwrap())
+    };
+    assert_eq!(send(0), 0);
+    wait_until(|| send(9) == ErrorCode::OutOfOrderSequenceNumber.code());
+    controller.stop();
+    wait_until(|| send(9) == ErrorCode::NotLeaderOrFollower.code());
+    assert_eq!(send(1), 0);
+}

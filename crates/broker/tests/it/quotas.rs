@@ -1,0 +1,153 @@
+//! Quotas as clients see them: an answer that says how long to wait, and a connection that waits.
+
+use model::ErrorCode;
+use wire::messages::alter_client_quotas::{
+    AlterClientQuotasRequest, AlterClientQuotasRequestEntryData, EntityData, OpData,
+};
+use wire::messages::api_versions::ApiVersionsRequest;
+use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
+use wire::messages::describe_client_quotas::{ComponentData, DescribeClientQuotasRequest};
+use wire::messages::produce::ProduceRequest;
+
+use crate::support::{Client, Node};
+
+/// Everybody's quota.
+fn bound(client: &mut Client, key: &str, value: f64) {
+    let request = AlterClientQuotasRequest {
+        entries: vec![AlterClientQuotasRequestEntryData {
+            entity: vec![EntityData {
+                entity_type: "client-id".into(),
+                entity_name: None,
+            }],
+            ops: vec![OpData {
+                key: key.into(),
+                value,
+                remove: false,
+            }],
+        }],
+        validate_only: false,
+    };
+    let answer = client.call(1, &request);
+    assert_eq!(answer.entries[0].error_code, 0, "{answer:?}");
+}
+
+fn create(client: &mut Client, name: &str, partitions: i32) -> (i16, i32) {
+    let request = CreateTopicsRequest {
+        topics: vec![CreatableTopic {
+            name: name.into(),
+            num_partitions: partitions,
+            replication_factor: 1,
+            ..CreatableTopic::default()
+        }],
+        timeout_ms: 10_000,
+        ..CreateTopicsRequest::default()
+    };
+    let answer = client.call(7, &request);
+    (answer.topics[0].error_code, answer.throttle_time_ms)
+}
+
+#[test]
+fn a_client_beyond_its_time_is_told_and_not_listened_to_for_a_while() {
+    let node = Node::start(&[]);
+    let mut client = node.connect();
+    assert_eq!(client.call(2, &ApiVersionsRequest::default()).throttle_time_ms, 0);
+    // A millionth of a thread: the next request is more than ten seconds allow.
+    bound(&mut client, "request_percentage", 0.000_1);
+    let mut waits = Vec::new();
+    for _ in 0..200 {
+        let wait_ms = client.call(2, &ApiVersionsRequest::default()).throttle_time_ms;
+        waits.push(wait_ms);
+        if wait_ms > 0 {
+            break;
+        }
+    }
+    assert!(
+        waits.last().is_some_and(|wait| (1..=1_000).contains(wait)),
+        "{waits:?}"
+    );
+    // Answered once the time is over: what came meanwhile is not lost.
+    assert_eq!(client.call(2, &ApiVersionsRequest::default()).error_code, 0);
+}
+
+#[test]
+fn changes_beyond_a_quota_are_refused_until_they_are_paid() {
+    let node = Node::start(&[]);
+    let mut client = node.connect();
+    bound(&mut client, "controller_mutation_rate", 1.0);
+    assert_eq!(
+        create(&mut client, "many", 50),
+        (0, 0),
+        "what begins within the quota is done"
+    );
+    let (error, wait_ms) = create(&mut client, "one", 1);
+    assert_eq!(error, ErrorCode::ThrottlingQuotaExceeded.code());
+    assert!(wait_ms > 0);
+    let request = DeleteTopicsRequest {
+        topics: vec![DeleteTopicState {
+            name: Some("many".into()),
+            ..DeleteTopicState::default()
+        }],
+        timeout_ms: 10_000,
+        ..DeleteTopicsRequest::default()
+    };
+    let answer = client.call(6, &request);
+    assert_eq!(
+        answer.responses[0].error_code,
+        ErrorCode::ThrottlingQuotaExceeded.code()
+    );
+}
+
+#[test]
+fn quotas_are_shown_by_whom_they_bound() {
+    let node = Node::start(&[]);
+    let mut client = node.connect();
+    bound(&mut client, "producer_byte_rate", 1024.0);
+    let mut find = |kind: &str, match_type| {
+        let request = DescribeClientQuotasRequest {
+            components: vec![ComponentData {
+                entity_type: kind.into(),
+                match_type,
+                r#match: None,
+            }],
+            strict: true,
+        };
+        let answer = client.call(1, &request);
+        let values = answer.entries.map(|entries| {
+            let values = entries.into_iter().flat_map(|entry| entry.values);
+            values
+                .map(|value| (value.key.to_string(), value.value))
+                .collect::<Vec<_>>()
+        });
+        (answer.error_code, values)
+    };
+    assert_eq!(
+        find("client-id", 1),
+        (0, Some(vec![("producer_byte_rate".to_owned(), 1024.0)]))
+    );
+    assert_eq!(find("user", 2), (0, Some(Vec::new())));
+    assert_eq!(find("client-id", 0), (ErrorCode::InvalidRequest.code(), None));
+    assert_eq!(find("group", 2), (ErrorCode::UnsupportedVersion.code(), None));
+}
+
+#[test]
+fn what_is_produced_without_acknowledgement_counts() {
+    let node = Node::start(&[]);
+    let mut client = node.connect();
+    bound(&mut client, "producer_byte_rate", 10_000.0);
+    let produce = |acks, bytes| ProduceRequest {
+        acks,
+        transactional_id: Some("x".repeat(bytes).into()),
+        ..ProduceRequest::default()
+    };
+    // Together a minute's worth; those that ask use less than they may.
+    let mut silent: Vec<Client> = (0..20).map(|_| node.connect()).collect();
+    for client in &mut silent {
+        client.send(9, &produce(0, 30_000));
+    }
+    let is_throttled = |_| {
+        std::thread::sleep(std::time::Duration::from_millis(50));
+        client.call(9, &produce(1, 1)).throttle_time_ms > 0
+    };
+    assert!((0..600).any(is_throttled));
+}

@@ -1,0 +1,169 @@
+//! Sealed segments of running brokers are damaged: another broker's copy repairs them, and a single node destroys nothing.
+
+use std::fs;
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use broker::metrics::Scrubbing;
+use model::ErrorCode;
+use wire::messages::create_topics::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
+};
+use wire::records::BatchBuilder;
+
+use super::compaction::{fetch, produce, read};
+use super::configs::{BROKER, TOPIC, alter};
+use super::support::Node;
+
+const RATE: &str = "log.scrubber.io.max.bytes.per.second";
+const FAST: &str = "100000000";
+/// No passes until somebody sets a rate; then one after the other.
+const SETTINGS: [(&str, &str); 5] = [
+    (RATE, "0"),
+    ("log.scrubber.interval.ms", "100"),
+    ("log.cleaner.backoff.ms", "20"),
+    ("log.cleaner.min.cleanable.ratio", "0.01"),
+    // However busy the machine is, the leader stays.
+    ("broker.session.timeout.ms", "600000"),
+];
+const RECORDS: usize = 12;
+/// Places in the first batch of a segment.
+const MAGIC: u64 = 16;
+const VALUE: u64 = 100;
+
+#[track_caller]
+pub(crate) fn wait_until(mut holds: impl FnMut() -> bool) {
+    let began = Instant::now();
+    while !holds() {
+        assert!(began.elapsed() < 3 * testkit::PATIENCE, "it does not come about");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
+/// A topic of a few segments on these brokers, led by the first; all records have one key.
+pub(crate) fn fill(leader: &Node, brokers: &[i32]) {
+    let topic = CreatableTopic {
+        name: "t".into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: vec![CreatableReplicaAssignment {
+            partition_index: 0,
+            broker_ids: brokers.to_vec(),
+        }],
+        configs: vec![CreatableTopicConfig {
+            name: "internal.segment.bytes".into(),
+            value: Some("10000".into()),
+        }],
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: 20_000,
+        ..CreateTopicsRequest::default()
+    };
+    let mut client = leader.connect();
+    assert_eq!(client.call(7, &request).topics[0].error_code, 0);
+    wait_until(|| fetch(&mut client, "t", 0).error_code == 0);
+    for _ in 0..RECORDS {
+        let mut builder = BatchBuilder::new();
+        builder
+            .append(broker::dispatch::now_ms(), Some(b"key"), Some(&[7; 3000]), &[])
+            .unwrap();
+        produce(&mut client, builder.build().unwrap());
+    }
+}
+
+/// The follower comes first: it has to stop while its controller is there.
+fn two() -> [Node; 2] {
+    let leader = Node::start(&SETTINGS);
+    let follower = leader.another_broker("2", &SETTINGS);
+    fill(&leader, &[1, 2]);
+    [follower, leader]
+}
+
+fn file(node: &Node, base_offset: u64, kind: &str) -> PathBuf {
+    node.dir().join(format!("data/t-0/{base_offset:020}.{kind}"))
+}
+
+/// Yields what the file held before.
+fn flip(path: &PathBuf, position: u64) -> Vec<u8> {
+    let before = fs::read(path).unwrap();
+    let file = fs::File::options().write(true).open(path).unwrap();
+    file.write_all_at(&[before[position as usize] ^ 4], position)
+        .unwrap();
+    before
+}
+
+fn count(node: &Node, which: fn(&Scrubbing) -> &AtomicU64) -> u64 {
+    which(&node.broker().metrics().scrubbing).load(Ordering::Relaxed)
+}
+
+#[test]
+fn leader_and_follower_repair_each_other_once_passes_are_switched_on() {
+    let [follower, leader] = &two();
+    let (led, followed) = (file(leader, 0, "log"), file(follower, 0, "log"));
+    let sound = flip(&led, VALUE);
+    flip(&followed, 8000);
+    alter(&mut leader.connect(), BROKER, "", &[(RATE, Some(FAST))]);
+    for (node, path) in [(leader, led), (follower, followed)] {
+        wait_until(|| count(node, |it| &it.repaired) == 1 && count(node, |it| &it.damaged) == 0);
+        assert!(fs::read(path).unwrap() == sound);
+        wait_until(|| read(&mut node.connect(), "t").len() == RECORDS);
+    }
+}
+
+#[test]
+fn a_damaged_active_segment_is_sealed_and_repaired_and_a_sound_one_left_alone() {
+    let [follower, leader] = &two();
+    let path = file(follower, 9, "log");
+    let sound = flip(&path, VALUE);
+    alter(&mut leader.connect(), BROKER, "", &[(RATE, Some(FAST))]);
+    wait_until(|| count(follower, |it| &it.repaired) == 1 && count(leader, |it| &it.passes) >= 2);
+    assert!(fs::read(path).unwrap() == sound);
+    assert!(file(follower, 12, "log").exists() && !file(leader, 12, "log").exists());
+}
+
+#[test]
+fn damage_that_stops_a_consumer_is_repaired_without_a_pass_each_time() {
+    let [_, leader] = &two();
+    let mut client = leader.connect();
+    for time in 1..=2 {
+        flip(&file(leader, 3, "log"), MAGIC);
+        assert_eq!(
+            fetch(&mut client, "t", 3).error_code,
+            ErrorCode::CorruptMessage as i16
+        );
+        wait_until(|| count(leader, |it| &it.repaired) == time);
+        assert_eq!(read(&mut client, "t").len(), RECORDS);
+    }
+    assert_eq!(count(leader, |it| &it.passes), 0);
+}
+
+#[test]
+fn damage_that_stops_the_cleaner_is_repaired_and_compaction_goes_on() {
+    let [_, leader] = &two();
+    let mut client = leader.connect();
+    flip(&file(leader, 3, "log"), VALUE);
+    alter(&mut client, TOPIC, "t", &[("cleanup.policy", Some("compact"))]);
+    wait_until(|| count(leader, |it| &it.repaired) == 1);
+    // The newest of the sealed segments, and the three of the active one.
+    wait_until(|| read(&mut client, "t").len() == 4);
+}
+
+#[test]
+fn a_single_node_rebuilds_indexes_and_only_reports_damaged_records() {
+    let node = Node::start(&SETTINGS);
+    fill(&node, &[1]);
+    let (log, index) = (file(&node, 0, "log"), file(&node, 3, "index"));
+    flip(&log, VALUE);
+    let (damaged, sound_index) = (fs::read(&log).unwrap(), flip(&index, 7));
+    alter(&mut node.connect(), BROKER, "1", &[(RATE, Some(FAST))]);
+    wait_until(|| count(&node, |it| &it.passes) >= 3 && count(&node, |it| &it.repaired) == 1);
+    wait_until(|| count(&node, |it| &it.damaged) == 1);
+    assert_eq!(count(&node, |it| &it.found), 2, "each is told of once");
+    assert!(fs::read(&log).unwrap() == damaged);
+    assert_eq!(fs::read(&index).unwrap(), sound_index);
+    flip(&log, VALUE);
+    wait_until(|| count(&node, |it| &it.damaged) == 0);
+}

@@ -1,0 +1,420 @@
+//! Transactions over sockets: by clients that add partitions first, and by those that do not (KIP-890).
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use model::{CONSUMER_OFFSETS, ErrorCode, ProducerEpoch, ProducerId, Uuid, partition_for_id};
+use wire::Records;
+use wire::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
+use wire::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use wire::messages::end_txn::EndTxnRequest;
+use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use wire::messages::find_coordinator::FindCoordinatorRequest;
+use wire::messages::init_producer_id::InitProducerIdRequest;
+use wire::messages::list_transactions::ListTransactionsRequest;
+use wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use wire::messages::txn_offset_commit::{
+    TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
+use wire::records::{BatchBuilder, DecompressionLimit, Producer, batches};
+
+use crate::support::{Client, Node};
+
+const CONCURRENT: i16 = ErrorCode::ConcurrentTransactions.code();
+const ABORTABLE: i16 = ErrorCode::TransactionAbortable.code();
+const INVALID_STATE: i16 = ErrorCode::InvalidTxnState.code();
+const FENCED: i16 = ErrorCode::InvalidProducerEpoch.code();
+
+/// A transactional producer on a connection of its own.
+struct Writer {
+    client: Client,
+    topic_id: Uuid,
+    id: &'static str,
+    producer_id: i64,
+    epoch: i16,
+    sequence: i32,
+}
+
+impl Writer {
+    fn new(node: &Node, topic_id: Uuid, id: &'static str) -> Writer {
+        let mut writer = Writer {
+            client: node.connect(),
+            topic_id,
+            id,
+            producer_id: -1,
+            epoch: -1,
+            sequence: 0,
+        };
+        let request = InitProducerIdRequest {
+            transactional_id: Some(id.into()),
+            transaction_timeout_ms: 60_000,
+            ..InitProducerIdRequest::default()
+        };
+        let given = again(|| {
+            let given = writer.client.call(5, &request);
+            (given.error_code, given)
+        });
+        assert_eq!(given.error_code, 0);
+        (writer.producer_id, writer.epoch) = (given.producer_id, given.producer_epoch);
+        writer
+    }
+
+    fn send(&mut self, version: i16, value: &str) -> i16 {
+        let producer = Producer {
+            id: ProducerId(self.producer_id),
+            epoch: ProducerEpoch(self.epoch),
+            base_sequence: self.sequence,
+        };
+        let mut batch = BatchBuilder::new().with_producer(producer).transactional();
+        let now_ms = broker::dispatch::now_ms();
+        batch.append(now_ms, None, Some(value.as_bytes()), &[]).unwrap();
+        let request = ProduceRequest {
+            transactional_id: Some(self.id.into()),
+            acks: -1,
+            timeout_ms: 10_000,
+            topic_data: vec![TopicProduceData {
+                name: "t".into(),
+                topic_id: self.topic_id,
+                partition_data: vec![PartitionProduceData {
+                    index: 0,
+                    records: Some(Records::from(batch.build().unwrap())),
+                }],
+            }],
+        };
+        let code = again(|| {
+            let answer = self.client.call(version, &request);
+            let code = answer.responses[0].partition_responses[0].error_code;
+            (code, code)
+        });
+        self.sequence += i32::from(code == 0);
+        code
+    }
+
+    fn add_partition(&mut self) {
+        let request = AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: self.id.into(),
+            v3_and_below_producer_id: self.producer_id,
+            v3_and_below_producer_epoch: self.epoch,
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+                name: "t".into(),
+                partitions: vec![0],
+            }],
+            ..AddPartitionsToTxnRequest::default()
+        };
+        let added = self.client.call(3, &request);
+        let added = &added.results_by_topic_v3_and_below[0].results_by_partition[0];
+        assert_eq!(added.partition_error_code, 0);
+    }
+
+    fn commit_offset(&mut self, version: i16) -> i16 {
+        let request = TxnOffsetCommitRequest {
+            transactional_id: self.id.into(),
+            group_id: "g".into(),
+            producer_id: self.producer_id,
+            producer_epoch: self.epoch,
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: "t".into(),
+                partitions: vec![TxnOffsetCommitRequestPartition {
+                    partition_index: 0,
+                    committed_offset: 7,
+                    ..TxnOffsetCommitRequestPartition::default()
+                }],
+                ..TxnOffsetCommitRequestTopic::default()
+            }],
+            ..TxnOffsetCommitRequest::default()
+        };
+        again(|| {
+            let answer = self.client.call(version, &request);
+            let code = answer.topics[0].partitions[0].error_code;
+            (code, code)
+        })
+    }
+
+    /// What `t` and the offsets of `g` say to a marker that commits, by the second protocol.
+    fn mark(&mut self, producer_epoch: i16, coordinator_epoch: i32) -> Vec<i16> {
+        let places = [("t", 0), (CONSUMER_OFFSETS, partition_for_id("g", 2))];
+        let topics = places.map(|(name, index)| WritableTxnMarkerTopic {
+            name: name.into(),
+            partition_indexes: vec![index],
+        });
+        let markers = vec![WritableTxnMarker {
+            producer_id: self.producer_id,
+            producer_epoch,
+            transaction_result: true,
+            topics: topics.into(),
+            coordinator_epoch,
+            transaction_version: 2,
+        }];
+        let answer = self.client.call(2, &WriteTxnMarkersRequest { markers });
+        let topics = answer.markers[0].topics.iter();
+        topics.map(|topic| topic.partitions[0].error_code).collect()
+    }
+
+    fn end(&mut self, version: i16, committed: bool) -> i16 {
+        let request = EndTxnRequest {
+            transactional_id: self.id.into(),
+            producer_id: self.producer_id,
+            producer_epoch: self.epoch,
+            committed,
+        };
+        let answer = again(|| {
+            let answer = self.client.call(version, &request);
+            (answer.error_code, answer)
+        });
+        if version >= 5 && answer.error_code == 0 {
+            (self.producer_id, self.epoch, self.sequence) = (answer.producer_id, answer.producer_epoch, 0);
+        }
+        answer.error_code
+    }
+}
+
+/// The end of a transaction is answered when it is decided: its markers follow.
+fn until(mut is_so: impl FnMut() -> bool) {
+    let so = (0..2_000).any(|_| {
+        std::thread::sleep(Duration::from_millis(5));
+        is_so()
+    });
+    assert!(so, "it does not come to that");
+}
+
+/// Asks until no other step of the transaction is under way, as clients do.
+fn again<R>(mut ask: impl FnMut() -> (i16, R)) -> R {
+    for _ in 0..2_000 {
+        let (code, answer) = ask();
+        if code != CONCURRENT {
+            return answer;
+        }
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    panic!("a step of the transaction never ends");
+}
+
+fn start() -> (Node, Client, Uuid) {
+    start_verifying("true")
+}
+
+fn start_verifying(verification: &str) -> (Node, Client, Uuid) {
+    let node = Node::start(&[
+        ("transaction.partition.verification.enable", verification),
+        ("group.initial.rebalance.delay.ms", "0"),
+        ("offsets.topic.num.partitions", "2"),
+        ("offsets.topic.replication.factor", "1"),
+        ("transaction.state.log.num.partitions", "2"),
+        ("transaction.state.log.replication.factor", "1"),
+        ("transaction.state.log.min.isr", "1"),
+    ]);
+    let mut client = node.connect();
+    for key_type in [0, 1] {
+        let request = FindCoordinatorRequest {
+            key: "any".into(),
+            key_type,
+            ..FindCoordinatorRequest::default()
+        };
+        assert_eq!(client.call(3, &request).error_code, 0);
+    }
+    let request = CreateTopicsRequest {
+        topics: vec![CreatableTopic {
+            name: "t".into(),
+            num_partitions: 1,
+            replication_factor: 1,
+            ..CreatableTopic::default()
+        }],
+        timeout_ms: 10_000,
+        ..CreateTopicsRequest::default()
+    };
+    let id = client.call(7, &request).topics[0].topic_id;
+    (node, client, id)
+}
+
+/// The values that readers see: committed ones, or all.
+fn read(client: &mut Client, topic_id: Uuid, committed: bool) -> Vec<String> {
+    let request = FetchRequest {
+        max_bytes: 1 << 20,
+        isolation_level: i8::from(committed),
+        topics: vec![FetchTopic {
+            topic_id,
+            partitions: vec![FetchPartition {
+                partition_max_bytes: 1 << 20,
+                ..FetchPartition::default()
+            }],
+            ..FetchTopic::default()
+        }],
+        ..FetchRequest::default()
+    };
+    let answer = client.call(16, &request);
+    let data = &answer.responses[0].partitions[0];
+    assert_eq!(data.error_code, 0);
+    let mut aborted: Vec<(i64, i64)> = data
+        .aborted_transactions
+        .iter()
+        .flatten()
+        .map(|aborted| (aborted.producer_id, aborted.first_offset))
+        .collect();
+    let bytes = data.records.as_ref().unwrap().to_bytes().unwrap();
+    let mut values = Vec::new();
+    for batch in batches(&bytes).map_while(Result::ok) {
+        let header = *batch.header();
+        let ended = aborted.iter().position(|(producer, first)| {
+            *producer == header.producer_id.0 && *first <= header.base_offset.0
+        });
+        if header.attributes.is_control() {
+            // The marker of that very transaction: what its producer writes next is another one.
+            ended.map(|ended| aborted.remove(ended));
+        }
+        if header.attributes.is_control() || ended.is_some() {
+            continue;
+        }
+        for record in batch.records(DecompressionLimit::default()).unwrap() {
+            let value: Bytes = record.unwrap().value.unwrap();
+            values.push(String::from_utf8(value.to_vec()).unwrap());
+        }
+    }
+    values
+}
+
+#[test]
+fn readers_of_what_is_committed_see_whole_transactions_and_no_others() {
+    let (node, mut client, topic) = start();
+    let mut writer = Writer::new(&node, topic, "w");
+    assert_eq!(writer.send(13, "a"), 0);
+    assert_eq!(writer.send(13, "b"), 0);
+    assert_eq!(read(&mut client, topic, true), Vec::<String>::new());
+    assert_eq!(read(&mut client, topic, false), ["a", "b"]);
+    assert_eq!(writer.end(5, true), 0);
+    // Who writes again waits for the markers of before, and with them readers.
+    assert_eq!(writer.send(13, "c"), 0);
+    assert_eq!(read(&mut client, topic, true), ["a", "b"]);
+    assert_eq!(writer.end(5, false), 0);
+    assert_eq!(writer.send(13, "d"), 0);
+    assert_eq!(writer.end(5, true), 0);
+    until(|| read(&mut client, topic, true) == ["a", "b", "d"]);
+    assert_eq!(read(&mut client, topic, false), ["a", "b", "c", "d"]);
+    let listed = client.call(2, &ListTransactionsRequest::default());
+    assert_eq!(&*listed.transaction_states[0].transactional_id, "w");
+}
+
+#[test]
+fn an_older_producer_adds_its_partitions_first() {
+    let (node, _client, topic) = start();
+    let mut writer = Writer::new(&node, topic, "old");
+    assert_eq!(writer.send(10, "a"), INVALID_STATE);
+    assert_eq!(writer.send(11, "a"), ABORTABLE);
+    writer.add_partition();
+    assert_eq!(writer.send(10, "a"), 0);
+    assert_eq!(writer.end(4, true), 0);
+    assert_eq!(writer.end(4, true), 0, "the answer may have got lost");
+    assert_eq!(writer.end(4, false), INVALID_STATE);
+}
+
+#[test]
+fn a_producer_that_was_replaced_writes_nothing_more() {
+    let (node, mut client, topic) = start();
+    let mut first = Writer::new(&node, topic, "w");
+    assert_eq!(first.send(13, "lost"), 0);
+    let mut second = Writer::new(&node, topic, "w");
+    assert_eq!(first.send(13, "late"), FENCED);
+    assert_eq!(second.send(13, "kept"), 0);
+    assert_eq!(second.end(5, true), 0);
+    until(|| read(&mut client, topic, true) == ["kept"]);
+}
+
+fn committed(client: &mut Client) -> (i16, i64) {
+    let request = OffsetFetchRequest {
+        groups: vec![OffsetFetchRequestGroup {
+            group_id: "g".into(),
+            topics: Some(vec![OffsetFetchRequestTopics {
+                name: "t".into(),
+                partition_indexes: vec![0],
+                ..OffsetFetchRequestTopics::default()
+            }]),
+            ..OffsetFetchRequestGroup::default()
+        }],
+        require_stable: true,
+        ..OffsetFetchRequest::default()
+    };
+    let answer = client.call(8, &request);
+    let partition = &answer.groups[0].topics[0].partitions[0];
+    (partition.error_code, partition.committed_offset)
+}
+
+#[test]
+fn offsets_take_effect_with_their_transaction() {
+    let (node, mut client, topic) = start();
+    let mut writer = Writer::new(&node, topic, "w");
+    let unstable = (ErrorCode::UnstableOffsetCommit.code(), -1);
+    for (version, end, commits, before) in [(3, 4, false, -1), (5, 5, true, -1), (3, 4, true, 7)] {
+        if version == 3 {
+            let request = AddOffsetsToTxnRequest {
+                transactional_id: "w".into(),
+                producer_id: writer.producer_id,
+                producer_epoch: writer.epoch,
+                group_id: "g".into(),
+            };
+            let code = again(|| {
+                let code = writer.client.call(3, &request).error_code;
+                (code, code)
+            });
+            assert_eq!(code, 0);
+        }
+        assert_eq!(writer.commit_offset(version), 0);
+        assert_eq!(committed(&mut client), unstable);
+        assert_eq!(writer.end(end, commits), 0);
+        let after = if commits { 7 } else { before };
+        until(|| committed(&mut client) == (0, after));
+    }
+}
+
+#[test]
+fn a_marker_that_comes_again_does_not_end_the_next_transaction() {
+    let (node, mut client, topic) = start();
+    let mut writer = Writer::new(&node, topic, "w");
+    assert_eq!(writer.send(13, "kept"), 0);
+    assert_eq!(writer.end(5, true), 0);
+    assert_eq!(writer.mark(1, 0), [0, 0], "nothing has begun since");
+    assert_eq!(writer.send(13, "aborted"), 0);
+    assert_eq!(writer.commit_offset(5), 0);
+    assert_eq!(writer.mark(1, 0), [FENCED; 2]);
+    assert_eq!(writer.end(5, false), 0);
+    until(|| committed(&mut client) == (0, -1));
+    assert_eq!(read(&mut client, topic, true), ["kept"]);
+}
+
+#[test]
+fn offsets_tell_who_is_fenced_as_any_partition_does() {
+    let (node, _client, topic) = start();
+    let mut writer = Writer::new(&node, topic, "w");
+    assert_eq!(writer.mark(3, 5), [0, 0]);
+    assert_eq!(writer.mark(2, 5), [FENCED; 2]);
+    assert_eq!(
+        writer.mark(4, 4),
+        [ErrorCode::TransactionCoordinatorFenced.code(); 2]
+    );
+    assert_eq!(writer.commit_offset(5), FENCED);
+}
+
+#[test]
+fn without_verification_older_producers_are_believed() {
+    let (node, mut client, topic) = start_verifying("false");
+    let mut writer = Writer::new(&node, topic, "old");
+    writer.add_partition();
+    assert_eq!(writer.send(11, "a"), 0);
+    assert_eq!(writer.end(4, true), 0);
+    until(|| read(&mut client, topic, true) == ["a"]);
+    assert_eq!(writer.commit_offset(3), 0, "though it has not added them");
+}
+
+#[test]
+fn a_transaction_of_the_second_protocol_begins_with_sequence_zero() {
+    let (node, _client, topic) = start();
+    let mut writer = Writer::new(&node, topic, "w");
+    writer.sequence = 1;
+    assert_eq!(
+        writer.send(13, "second"),
+        ErrorCode::OutOfOrderSequenceNumber.code()
+    );
+    writer.sequence = 0;
+    assert_eq!([writer.send(13, "first"), writer.send(13, "second")], [0, 0]);
+}
