@@ -4,10 +4,16 @@ use std::io::IsTerminal as _;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
 use client::{Client, ClientConfig, SettingTarget, apply_settings};
+use tracing_subscriber::EnvFilter;
 
-use crate::commands::{config, consume, dev, group, log, perf, produce, server, storage, topic};
+use crate::commands::cluster::servers_here;
+use crate::commands::{
+    cluster, config, consume, dev, group, log, partition, perf, produce, quorum, records, server, storage,
+    top, topic, transaction,
+};
 use crate::{exit, failure, reference};
 
 /// An event-streaming platform that speaks the Apache Kafka protocol.
@@ -24,28 +30,56 @@ enum Command {
     Dev(dev::DevArgs),
     /// Run a node from a server.properties file
     Server(server::ServerArgs),
-    /// Check a server.properties file and mend it; show settings of a running cluster
+    /// Check a server.properties file and mend it; show, change and explain settings of a running cluster
     #[command(subcommand)]
     Config(config::ConfigCommand),
     /// Format and inspect data directories
     #[command(subcommand)]
     Storage(storage::StorageCommand),
+    /// Show a cluster and what it lacks; run one on this machine
+    #[command(subcommand)]
+    Cluster(cluster::ClusterCommand),
+    /// Show the controllers
+    #[command(subcommand)]
+    Quorum(quorum::QuorumCommand),
     /// Create, list, describe, alter and delete topics
     #[command(subcommand)]
     Topic(topic::TopicCommand),
+    /// Choose who leads partitions
+    #[command(subcommand)]
+    Partition(partition::PartitionCommand),
     /// Write records, one for each line of the input
     Produce(produce::ProduceArgs),
     /// Read records
     Consume(consume::ConsumeArgs),
+    /// Delete records below an offset
+    #[command(subcommand)]
+    Records(records::RecordsCommand),
     /// Measure how fast records go in, come out, and go through
     #[command(subcommand)]
     Perf(perf::PerfCommand),
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(group::GroupCommand),
+    /// List transactions, and abort those that hold readers up
+    #[command(subcommand)]
+    Txn(transaction::TransactionCommand),
+    /// Watch topics and groups at work
+    Top(top::TopArgs),
     /// Look into the files of a data directory
     #[command(subcommand)]
     Log(log::LogCommand),
+    /// Print what a shell needs to complete commands and flags: `source <(gracchus completion bash)`
+    Completion {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
+    /// Write a manual page for each command into a folder
+    #[command(hide = true)]
+    Man {
+        /// The folder, which must be there
+        folder: std::path::PathBuf,
+    },
     /// What this binary speaks, reads and takes, as Markdown
     #[command(hide = true)]
     Reference {
@@ -76,13 +110,16 @@ pub(crate) struct Connect {
         long,
         value_name = "SERVERS",
         env = "GRACCHUS_BOOTSTRAP_SERVER",
-        default_value = "localhost:9092"
+        default_value = DEFAULT_SERVER
     )]
     pub(crate) bootstrap_server: String,
     /// A client setting under Kafka's name; may be given several times
     #[arg(short = 'X', long = "setting", value_name = "KEY=VALUE", value_parser = key_value)]
     pub(crate) settings: Vec<(String, String)>,
 }
+
+/// Where `gracchus dev` serves.
+const DEFAULT_SERVER: &str = "localhost:9092";
 
 impl Connect {
     /// The client, and `target`, with the settings that were given.
@@ -94,7 +131,19 @@ impl Connect {
             client_id: "gracchus-cli".to_owned(),
             ..ClientConfig::default()
         };
-        config.set("bootstrap.servers", &self.bootstrap_server)?;
+        // One address of a cluster that `cluster up` runs here may be that of a node that was killed to try it out.
+        let here = Some(&self.bootstrap_server)
+            .filter(|server| *server == DEFAULT_SERVER)
+            .and_then(|_| servers_here())
+            .filter(|servers| {
+                servers
+                    .split(',')
+                    .any(|server| [DEFAULT_SERVER, "127.0.0.1:9092"].contains(&server))
+            });
+        config.set(
+            "bootstrap.servers",
+            here.as_ref().unwrap_or(&self.bootstrap_server),
+        )?;
         let settings = self
             .settings
             .iter()
@@ -139,12 +188,27 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Server(args) => server::run(&args),
         Command::Config(command) => config::run(command),
         Command::Storage(command) => storage::run(command),
+        Command::Cluster(command) => cluster::run(command),
+        Command::Quorum(command) => with_runtime(quorum::run(command)),
         Command::Topic(command) => with_runtime(topic::run(command)),
+        Command::Partition(command) => with_runtime(partition::run(command)),
+        Command::Records(command) => with_runtime(records::run(command)),
         Command::Produce(args) => with_runtime(produce::run(args)),
         Command::Consume(args) => with_runtime(consume::run(args)),
         Command::Perf(command) => with_runtime(perf::run(command)),
         Command::Group(command) => with_runtime(group::run(command)),
+        Command::Txn(command) => with_runtime(transaction::run(command)),
         Command::Log(command) => log::run(&command),
+        Command::Top(args) => with_runtime(top::run(args)),
+        Command::Completion { shell } => {
+            let mut text = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "gracchus", &mut text);
+            crate::output::text(&String::from_utf8_lossy(&text))
+        }
+        Command::Man { folder } => {
+            let written = clap_mangen::generate_to(Cli::command(), &folder);
+            written.with_context(|| folder.display().to_string())
+        }
         Command::Reference { page } => crate::output::text(&reference::text(page, Cli::command())),
     };
     failure::exit_code(outcome)
@@ -165,7 +229,7 @@ pub(crate) fn with_runtime<T>(work: impl Future<Output = anyhow::Result<T>>) -> 
 /// What the client has to say beside results goes to the error output: warnings, or what `GRACCHUS_LOG` chooses.
 fn log_to_stderr() {
     let lines = tracing_subscriber::fmt()
-        .with_env_filter(server::log_filter("warn"))
+        .with_env_filter(EnvFilter::new(server::log_filter("warn")))
         .with_target(false);
     // A second runtime in one process finds it there.
     let _ = lines

@@ -10,6 +10,8 @@ mod commands;
 mod exit;
 mod failure;
 mod log_dump;
+mod log_json;
+mod log_levels;
 mod output;
 mod perf;
 mod reference;

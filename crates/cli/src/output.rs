@@ -48,12 +48,17 @@ pub(crate) fn table(columns: &[&str], rows: Vec<Vec<String>>) -> String {
         .load_style(presets::NOTHING)
         .set_content_arrangement(ContentArrangement::Disabled)
         .set_header(columns)
-        .add_rows(rows);
+        .add_rows(rows.iter().map(|row| row.iter().map(|cell| harmless(cell))));
     for column in table.column_iter_mut() {
         column.set_padding((0, 3));
     }
     let lines = table.lines().map(|line| line.trim_end().to_owned() + "\n");
     lines.collect()
+}
+
+/// Any client may choose the name of a group or a member: it must not steer the terminal of whoever looks.
+pub(crate) fn harmless(text: &str) -> String {
+    text.replace(char::is_control, "\u{fffd}")
 }
 
 #[cfg(test)]
@@ -72,5 +77,9 @@ orders                     3
 a-topic-with-a-long-name   12
 ";
         assert_eq!(table(&["TOPIC", "PARTITIONS"], rows), expected);
+        assert_eq!(
+            table(&["A"], vec![vec!["\x1b[0\nb".into()]]),
+            "A\n\u{fffd}[0\u{fffd}b\n"
+        );
     }
 }

@@ -27,6 +27,17 @@ impl Moment {
         shown(self, &ZonedDateTime::now())
     }
 
+    /// By this machine's clock, to the millisecond: `2026-12-17 14:30:00.000`.
+    pub(crate) fn clock(self) -> String {
+        match Timestamp::from_millisecond(self.0) {
+            Ok(timestamp) => {
+                let then = timestamp.to_zoned_datetime(ZonedDateTime::now().time_zone().clone());
+                then.strftime("%Y-%m-%d %H:%M:%S%.3f").to_string()
+            }
+            Err(_) => self.0.to_string(),
+        }
+    }
+
     fn of(timestamp: Timestamp) -> Moment {
         Moment(timestamp.as_millisecond())
     }

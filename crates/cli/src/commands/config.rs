@@ -1,4 +1,5 @@
-//! `gracchus config`: what a configuration comes to, before a node starts from it.
+//! `gracchus config check`: what a configuration comes to, before a node starts from it. Beside it stand the commands that
+//! ask a running cluster.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -9,12 +10,10 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use broker::config::{Given, NodeConfig, Review, read_file};
 use clap::{Args, Subcommand};
-use client::{ConfigEntry, ConfigResource};
-use serde_json::json;
 
 use super::server::given;
-use super::topic::ClusterArgs;
-use crate::args::{Format, key_value, with_runtime};
+use super::settings;
+use crate::args::{key_value, with_runtime};
 use crate::failure::Exit;
 use crate::{exit, output};
 
@@ -22,23 +21,14 @@ use crate::{exit, output};
 pub(crate) enum ConfigCommand {
     /// Say everything that is wrong with a configuration, and what of it does nothing
     Check(CheckArgs),
-    /// Show the settings of a topic or a broker as they hold in a running cluster
-    Describe(DescribeArgs),
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct DescribeArgs {
-    /// The topic
-    #[arg(short, long, value_name = "NAME", required_unless_present = "broker")]
-    topic: Option<String>,
-    /// The broker, by its node.id
-    #[arg(long, value_name = "ID", conflicts_with = "topic")]
-    broker: Option<i32>,
-    /// Those too that are as built in
-    #[arg(short, long)]
-    all: bool,
-    #[command(flatten)]
-    cluster: ClusterArgs,
+    /// Show settings as they hold in a running cluster
+    Describe(settings::DescribeArgs),
+    /// Change settings of a running cluster
+    Set(settings::SetArgs),
+    /// Take settings back that somebody has set in a running cluster
+    Unset(settings::UnsetArgs),
+    /// Say what a setting does, what it takes, where its value comes from, and when a change holds
+    Explain(settings::ExplainArgs),
 }
 
 #[derive(Debug, Args)]
@@ -56,40 +46,11 @@ pub(crate) struct CheckArgs {
 pub(crate) fn run(command: ConfigCommand) -> anyhow::Result<()> {
     match command {
         ConfigCommand::Check(args) => check(&args),
-        ConfigCommand::Describe(args) => with_runtime(describe(args)),
+        ConfigCommand::Describe(args) => with_runtime(settings::describe(args)),
+        ConfigCommand::Set(args) => with_runtime(settings::set(args)),
+        ConfigCommand::Unset(args) => with_runtime(settings::unset(args)),
+        ConfigCommand::Explain(args) => with_runtime(settings::explain(args)),
     }
-}
-
-async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
-    let client = args.cluster.connect.client().await?;
-    let resource = match (args.topic, args.broker) {
-        (Some(topic), _) => ConfigResource::Topic(topic),
-        (None, id) => ConfigResource::Broker(id.unwrap_or_default()),
-    };
-    let mut entries = Vec::new();
-    for (name, outcome) in client.describe_configs(&[resource]).await? {
-        entries.extend(outcome.with_context(|| format!("the settings of {name}"))?);
-    }
-    entries.retain(|entry| args.all || !entry.is_default());
-    if entries.is_empty() && args.cluster.output == Format::Table {
-        return output::line("every setting is as built in; --all shows them");
-    }
-    let value = |entry: &ConfigEntry| match entry.is_sensitive {
-        true => "(secret)".to_owned(),
-        false => entry.value.clone().unwrap_or_default(),
-    };
-    let rows = entries
-        .iter()
-        .map(|entry| vec![entry.name.clone(), value(entry), entry.origin().to_owned()]);
-    let values = entries.iter().map(|entry| {
-        json!({ "name": entry.name, "value": entry.value, "from": entry.origin(), "secret": entry.is_sensitive })
-    });
-    output::found(
-        args.cluster.output,
-        &["SETTING", "VALUE", "FROM"],
-        rows.collect(),
-        &values.collect(),
-    )
 }
 
 fn check(args: &CheckArgs) -> anyhow::Result<()> {
@@ -125,6 +86,7 @@ fn report(path: &Path, given: &Given, review: &Review) -> String {
             review.idle.join(", ")
         ));
     }
+    review.doubtful.iter().cloned().for_each(&mut say);
     for lonely in &review.lonely {
         say(lonely.to_string());
     }
@@ -191,6 +153,10 @@ fn fix(file: &Path, given: &Given) -> anyhow::Result<()> {
         })?;
     }
     if mended.left.is_empty() {
+        eprintln!(
+            "`gracchus config check {}` tells what is ignored, and what has to be formatted first",
+            file.display()
+        );
         return output::line(&format!("a node starts from {}", file.display()));
     }
     for mistake in &mended.left {

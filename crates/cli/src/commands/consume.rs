@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal as _, Write as _};
+use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
@@ -10,6 +11,7 @@ use model::TopicPartition;
 use tokio::time::Instant;
 
 use crate::args::Format;
+use crate::commands::record_filter::FilterArgs;
 use crate::commands::record_format::{self, Template};
 use crate::commands::topic::ClusterArgs;
 use crate::failure::{Exit, Usage};
@@ -18,6 +20,9 @@ use crate::times::{self, Moment};
 
 /// The longest a poll waits, so that limits of time are noticed.
 const POLL: Duration = Duration::from_millis(500);
+
+/// How long a write that a signal met half-way may still take.
+const LAST_WRITE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArgs {
@@ -48,9 +53,19 @@ pub(crate) struct ConsumeArgs {
     /// End when no record came for this many seconds
     #[arg(short, long, value_name = "SECONDS")]
     timeout: Option<f64>,
-    /// End at what is the end of the partitions now
+    /// End at what is the end of the partitions now; begins with the first record, unless --offset says where
     #[arg(short = 'e', long, conflicts_with = "group")]
     until_end: bool,
+    /// End at records of this time: -15m, 14:30, 2026-12-17T14:30, @SECONDS
+    #[arg(
+        long,
+        value_name = "TIME",
+        allow_hyphen_values = true,
+        conflicts_with_all = ["group", "until_end"]
+    )]
+    until: Option<String>,
+    #[command(flatten)]
+    filter: FilterArgs,
     /// Leave out records of transactions that are open or were aborted
     #[arg(long)]
     committed: bool,
@@ -66,6 +81,9 @@ pub(crate) struct ConsumeArgs {
     /// Print timestamps
     #[arg(short = 'T', long)]
     timestamps: bool,
+    /// Print a table, a line a record
+    #[arg(long, conflicts_with_all = ["keys", "headers", "offsets", "timestamps", "format"])]
+    table: bool,
     /// Print by a template: %t topic, %p partition, %o offset, %T timestamp, %h headers, %k key, %v value, \n, \t
     #[arg(long, value_name = "TEMPLATE", conflicts_with_all = ["keys", "headers", "offsets", "timestamps"])]
     format: Option<String>,
@@ -73,7 +91,9 @@ pub(crate) struct ConsumeArgs {
     cluster: ClusterArgs,
 }
 
-pub(crate) async fn run(args: ConsumeArgs) -> anyhow::Result<()> {
+pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
+    // From the end to the end there is nothing to find.
+    args.from_beginning |= args.offset.is_none() && (args.until_end || args.until.is_some());
     let begin = args
         .offset
         .as_deref()
@@ -81,6 +101,8 @@ pub(crate) async fn run(args: ConsumeArgs) -> anyhow::Result<()> {
         .transpose()
         .map_err(Usage)?;
     let template = Template::parse(&args.format.clone().unwrap_or_else(|| args.template())).map_err(Usage)?;
+    let filter = args.filter.filter().map_err(Usage)?;
+    args.until_time()?;
     let mut config = ConsumerConfig {
         group_id: args.group.clone(),
         ..ConsumerConfig::default()
@@ -110,9 +132,19 @@ pub(crate) async fn run(args: ConsumeArgs) -> anyhow::Result<()> {
         offline = args.assign(&client, &mut consumer, begin, &mut limits).await?;
     }
     args.say_what_is_awaited();
-    let write = |record: &ConsumerRecord, out: &mut Vec<u8>| match args.cluster.output {
-        Format::Table => template.write(record, out),
-        Format::Json => out.extend_from_slice(format!("{}\n", record_format::json(record)).as_bytes()),
+    if args.table {
+        crate::output::text(record_format::TABLE_HEAD)?;
+    }
+    let write = |record: &ConsumerRecord, out: &mut Vec<u8>| {
+        if !filter.fits(record) {
+            return false;
+        }
+        match args.cluster.output {
+            Format::Table if args.table => out.extend_from_slice(record_format::row(record).as_bytes()),
+            Format::Table => template.write(record, out),
+            Format::Json => out.extend_from_slice(format!("{}\n", record_format::json(record)).as_bytes()),
+        }
+        true
     };
     // Before this a signal ends the process by itself: nothing is to be put in order yet.
     let stop = StopSignals::listen()?;
@@ -124,10 +156,7 @@ pub(crate) async fn run(args: ConsumeArgs) -> anyhow::Result<()> {
         Ended::Stopped(code) if limits.max.is_some() || limits.ends.is_some() => Err(Exit(code).into()),
         Ended::Done if !offline.is_empty() => anyhow::bail!("not all was read: {}", offline.join("; ")),
         Ended::Done if tally.records == 0 && limits.ends.is_some() => {
-            eprintln!(
-                "no records: there is nothing from there to the end of {}",
-                args.topics.join(", ")
-            );
+            args.say_that_nothing_is_there();
             Ok(())
         }
         _ => Ok(()),
@@ -154,6 +183,14 @@ pub(crate) async fn close(consumer: Consumer, outcome: &anyhow::Result<Tally>) -
 }
 
 impl ConsumeArgs {
+    fn until_time(&self) -> Result<Option<Moment>, Usage> {
+        let read = |text: &str| {
+            let moment = Moment::parse(text.strip_prefix('@').unwrap_or(text));
+            moment.ok_or_else(|| Usage(format!("`{text}` is no time; expected {}", times::EXPECTED)))
+        };
+        self.until.as_deref().map(read).transpose()
+    }
+
     /// The template that the flags amount to.
     fn template(&self) -> String {
         let shown = [
@@ -194,7 +231,8 @@ impl ConsumeArgs {
             }
             partitions.extend(chosen);
         }
-        let needs_offsets = self.until_end || !matches!(begin, None | Some(Begin::End(_)));
+        let until = self.until_time()?;
+        let needs_offsets = self.until_end || until.is_some() || !matches!(begin, None | Some(Begin::End(_)));
         let offline = match needs_offsets {
             true => leave_out_offline(client, &mut partitions).await?,
             false => Vec::new(),
@@ -206,7 +244,23 @@ impl ConsumeArgs {
         if self.until_end {
             limits.ends = Some(ends(client, &partitions, OffsetSpec::Latest).await?);
         }
+        if let Some(until) = until {
+            eprintln!("until {}", until.shown());
+            limits.ends = Some(ends(client, &partitions, OffsetSpec::Timestamp(until.0)).await?);
+        }
         Ok(offline)
+    }
+
+    fn say_that_nothing_is_there(&self) {
+        let topics = self.topics.join(", ");
+        let end = self
+            .until
+            .as_deref()
+            .map_or("the end of".to_owned(), |until| format!("{until} in"));
+        match self.filter.is_empty() {
+            true => eprintln!("no records: there is nothing from there to {end} {topics}"),
+            false => eprintln!("no records: nothing from there to {end} {topics} fits"),
+        }
     }
 
     fn say_what_is_awaited(&self) {
@@ -402,28 +456,25 @@ pub(crate) enum Ended {
 /// What reading came to.
 #[derive(Debug)]
 pub(crate) struct Tally {
+    /// Those that were written.
     pub(crate) records: u64,
     pub(crate) ended: Ended,
 }
 
 /// Reads and writes records until a limit or a signal. Records fetched but not written stay unread: the consumer is put
-/// back before them, so that what it commits is what was written.
+/// back before them, so that what it commits is what was written. `write` says whether a record counts.
 pub(crate) async fn read(
     consumer: &mut Consumer,
     limits: &Limits,
     mut stop: StopSignals,
-    write: impl FnMut(&ConsumerRecord, &mut Vec<u8>),
+    write: impl FnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
 ) -> anyhow::Result<Tally> {
     let mut tally = Tally {
         records: 0,
         ended: Ended::Done,
     };
     let mut unwritten = Vec::new();
-    let reading = read_to_limit(consumer, limits, &mut tally, &mut unwritten, write);
-    let ended = tokio::select! {
-        ended = reading => ended,
-        code = stop.stopped() => Ok(Ended::Stopped(code)),
-    };
+    let ended = read_to_limit(consumer, limits, &mut stop, &mut tally, &mut unwritten, write).await;
     // Nobody has them, or not whole: the group must not go on behind them.
     put_back(consumer, &unwritten)?;
     tally.ended = ended?;
@@ -433,9 +484,10 @@ pub(crate) async fn read(
 async fn read_to_limit(
     consumer: &mut Consumer,
     limits: &Limits,
+    stop: &mut StopSignals,
     tally: &mut Tally,
     unwritten: &mut Vec<ConsumerRecord>,
-    mut write: impl FnMut(&ConsumerRecord, &mut Vec<u8>),
+    mut write: impl FnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
 ) -> anyhow::Result<Ended> {
     let mut out = Vec::new();
     let mut last = Instant::now();
@@ -446,23 +498,43 @@ async fn read_to_limit(
         let patience = limits
             .idle
             .map_or(POLL, |idle| idle.saturating_sub(last.elapsed()).min(POLL));
-        *unwritten = consumer.poll(patience).await?;
+        *unwritten = tokio::select! {
+            records = consumer.poll(patience) => records?,
+            code = stop.stopped() => return Ok(Ended::Stopped(code)),
+        };
         if unwritten.is_empty() {
             if limits.idle.is_some_and(|idle| last.elapsed() >= idle) {
                 return Ok(Ended::Idle);
             }
             continue;
         }
-        let wanted = limits.max.map_or(usize::MAX, |max| {
-            usize::try_from(max - tally.records).unwrap_or(usize::MAX)
-        });
-        for record in unwritten.iter().take(wanted) {
-            write(record, &mut out);
+        let (mut taken, mut written) = (0, 0);
+        for record in unwritten.iter() {
+            if limits.max.is_some_and(|max| tally.records + written >= max) {
+                break;
+            }
+            taken += 1;
+            written += u64::from(write(record, &mut out));
         }
-        out = print(out).await?;
-        tally.records += unwritten.len().min(wanted) as u64;
-        put_back(consumer, unwritten.get(wanted..).unwrap_or_default())?;
+        let mut printing = pin!(print(out));
+        let mut stopped = None;
+        out = tokio::select! {
+            out = &mut printing => out?,
+            code = stop.stopped() => {
+                stopped = Some(Ended::Stopped(code));
+                // The reader may have it already: it counts as unwritten only if nobody takes it.
+                match tokio::time::timeout(LAST_WRITE, printing).await {
+                    Ok(out) => out?,
+                    Err(_) => return Ok(Ended::Stopped(code)),
+                }
+            }
+        };
+        tally.records += written;
+        put_back(consumer, unwritten.get(taken..).unwrap_or_default())?;
         unwritten.clear();
+        if let Some(stopped) = stopped {
+            return Ok(stopped);
+        }
         last = Instant::now();
     }
 }

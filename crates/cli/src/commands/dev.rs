@@ -4,6 +4,7 @@
 //! is written.
 
 use std::io::{self, Write as _};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -15,6 +16,7 @@ use broker::{BindError, Broker};
 use clap::Args;
 use storage::{Disk, MetaProperties, RealDisk};
 
+use super::seed::Seed;
 use super::server::{ended, log_to_stdout, log_what_does_nothing, variables};
 use crate::failure::Usage;
 
@@ -46,7 +48,7 @@ const LEFT_BY_FORMAT: [&str; 4] = [
     "lost+found",
 ];
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct DevArgs {
     /// The port to serve; 0 for any that is free [default: 9092]
     #[arg(short, long)]
@@ -57,6 +59,13 @@ pub(crate) struct DevArgs {
     /// The folder for all data; made and formatted when it is empty or not there [default: ./gracchus-data]
     #[arg(short, long, value_name = "FOLDER")]
     data_dir: Option<PathBuf>,
+    /// Keep nothing: all data is in a folder of its own that goes with the broker
+    #[arg(long, conflicts_with = "data_dir")]
+    ephemeral: bool,
+    /// Make topics and write records from a file of JSON lines, where the topics are not there yet: `{"topic": "orders",
+    /// "partitions": 3, "configs": {}}` makes one, and what `gracchus consume -o json` prints is a record
+    #[arg(long, value_name = "FILE")]
+    seed: Option<PathBuf>,
     /// A setting of the node under Kafka's name; may be given several times
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = crate::args::key_value)]
     overrides: Vec<(String, String)>,
@@ -64,6 +73,26 @@ pub(crate) struct DevArgs {
 
 pub(crate) fn run(args: &DevArgs) -> anyhow::Result<()> {
     log_to_stdout("warn");
+    let seed = args.seed.as_deref().map(Seed::read).transpose()?;
+    if !args.ephemeral {
+        return serve(args, seed);
+    }
+    if args.overrides("log.dirs") || args.overrides("log.dir") {
+        let text = "--ephemeral and --override log.dirs both say where the data is; give one of them";
+        return Err(Usage(text.to_owned()).into());
+    }
+    let folder = tempfile::Builder::new()
+        .prefix("gracchus-")
+        .tempdir()
+        .context("no folder for the data can be made")?;
+    let args = DevArgs {
+        data_dir: Some(folder.path().join("data")),
+        ..args.clone()
+    };
+    serve(&args, seed)
+}
+
+fn serve(args: &DevArgs, seed: Option<Seed>) -> anyhow::Result<()> {
     let config = args.node(variables())?;
     if let Err(error) = broker::check_listeners(&config) {
         return match args.overrides("listeners") {
@@ -75,6 +104,9 @@ pub(crate) fn run(args: &DevArgs) -> anyhow::Result<()> {
     ended(broker::serve_and(config.clone(), |broker| {
         // Who started this may have closed its output: the broker serves all the same.
         let _ = io::stdout().write_all(args.greeting(&config, broker, is_new).as_bytes());
+        if let (Some(seed), Some(server)) = (seed, args.server(&config, broker)) {
+            seed.sow(server);
+        }
     }))
 }
 
@@ -116,6 +148,13 @@ impl DevArgs {
         let mut given = Given::default();
         given.add_variables(variables);
         DECIDED.iter().for_each(|key| given.remove(key));
+        let roles = self.overrides.iter().rfind(|(key, _)| key == "process.roles");
+        if let Some((_, role @ ("broker" | "controller"))) = roles.map(|(key, role)| (key, role.trim())) {
+            return Err(Usage(format!(
+                "--override: process.roles={role}: `gracchus dev` is broker and controller in one; see `gracchus cluster \
+                 up` for more nodes"
+            )));
+        }
         self.choose_folder(&mut given)?;
         self.choose_listeners(&mut given)?;
         // The older name would lose against what was chosen.
@@ -228,18 +267,30 @@ impl DevArgs {
         }
     }
 
-    fn greeting(&self, config: &NodeConfig, broker: &Broker, is_new: bool) -> String {
-        let name = std::env::args().next().unwrap_or_else(|| "gracchus".to_owned());
+    /// The address that clients are told.
+    fn address(config: &NodeConfig, broker: &Broker) -> Option<SocketAddr> {
         let is_told = |name: &str| config.advertised.iter().any(|told| told.name == name);
         let bound = broker.listeners().iter().find(|bound| is_told(&bound.name));
-        let (mut server, mut elsewhere) = (String::new(), String::new());
-        if let Some(address) = bound.map(|bound| bound.address) {
+        bound.map(|bound| bound.address)
+    }
+
+    /// The same as one gives it to a tool on this machine.
+    fn server(&self, config: &NodeConfig, broker: &Broker) -> Option<String> {
+        let address = DevArgs::address(config, broker)?;
+        let port = address.port();
+        Some(match self.overrides("listeners") || self.host().contains(':') {
+            _ if address.ip().is_unspecified() => format!("{HOST}:{port}"),
+            true => address.to_string(),
+            false => format!("{}:{port}", self.host()),
+        })
+    }
+
+    fn greeting(&self, config: &NodeConfig, broker: &Broker, is_new: bool) -> String {
+        let name = std::env::args().next().unwrap_or_else(|| "gracchus".to_owned());
+        let server = self.server(config, broker).unwrap_or_default();
+        let mut elsewhere = String::new();
+        if let Some(address) = DevArgs::address(config, broker) {
             let port = address.port();
-            server = match self.overrides("listeners") || self.host().contains(':') {
-                _ if address.ip().is_unspecified() => format!("{HOST}:{port}"),
-                true => address.to_string(),
-                false => format!("{}:{port}", self.host()),
-            };
             let is_told_here = config.advertised.iter().all(|told| told.host == HOST);
             let told: Vec<_> = config.advertised.iter().map(ToString::to_string).collect();
             let is_known = |host: &str| host == self.host() || host == address.ip().to_string();
@@ -380,7 +431,7 @@ fn check_empty(folder: &Path) -> anyhow::Result<()> {
 }
 
 /// The time in milliseconds since 1970.
-pub(super) fn now_ms() -> i64 {
+pub(crate) fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

@@ -1,4 +1,4 @@
-//! `gracchus group`: list, describe, reset, delete.
+//! `gracchus group`: list, describe, and the changes, which show their plan unless told to execute it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IsTerminal as _};
@@ -25,10 +25,13 @@ pub(crate) enum GroupCommand {
     List(ListArgs),
     /// Show a group's members, and how far it is in each partition
     Describe(DescribeArgs),
-    /// Move a group that has no members to other offsets
-    Reset(ResetArgs),
-    /// Delete groups that have no members, with their offsets
+    /// Move a group that has no members to other offsets: shows the plan, and --execute does it
+    #[command(visible_alias = "reset")]
+    ResetOffsets(ResetArgs),
+    /// Delete groups that have no members, with their offsets: shows the plan, and --execute does it
     Delete(DeleteArgs),
+    /// Delete a group's offsets of topics that it reads no more: shows the plan, and --execute does it
+    DeleteOffsets(DeleteOffsetsArgs),
 }
 
 #[derive(Debug, Args)]
@@ -53,18 +56,18 @@ pub(crate) struct DescribeArgs {
 pub(crate) struct ResetArgs {
     /// The group's id
     group: String,
-    /// A topic, or some of its partitions as TOPIC:0,1; may be given several times
-    #[arg(short, long, required = true)]
+    /// A topic, or some of its partitions as TOPIC:0,1; may be given several times [default: all that it has offsets of]
+    #[arg(short, long)]
     topic: Vec<String>,
     /// earliest, latest, an offset, +N or -N to move, or a time: -15m, 14:30, 2026-12-17T14:30, @SECONDS
     #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
     to: String,
-    /// Move it without asking, even to where no records are
+    /// With --execute: move it without asking, even to where no records are
     #[arg(short, long)]
     yes: bool,
-    /// Only show what would be set
+    /// Set the offsets, instead of only showing them
     #[arg(long)]
-    dry_run: bool,
+    execute: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -74,6 +77,23 @@ pub(crate) struct DeleteArgs {
     /// The groups' ids
     #[arg(required = true)]
     groups: Vec<String>,
+    /// Delete them, instead of only showing what would go
+    #[arg(long)]
+    execute: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DeleteOffsetsArgs {
+    /// The group's id
+    group: String,
+    /// A topic, or some of its partitions as TOPIC:0,1; may be given several times
+    #[arg(short, long, required = true)]
+    topic: Vec<String>,
+    /// Delete the offsets, instead of only showing them
+    #[arg(long)]
+    execute: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -82,8 +102,9 @@ pub(crate) async fn run(command: GroupCommand) -> anyhow::Result<()> {
     match command {
         GroupCommand::List(args) => list(args).await,
         GroupCommand::Describe(args) => describe(args).await,
-        GroupCommand::Reset(args) => reset(args).await,
+        GroupCommand::ResetOffsets(args) => reset(args).await,
         GroupCommand::Delete(args) => delete(args).await,
+        GroupCommand::DeleteOffsets(args) => delete_offsets(args).await,
     }
 }
 
@@ -122,7 +143,7 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
 
 /// How many records each group has still to read, of the partitions that it committed an offset of. The ends of all
 /// partitions are asked for once, however many groups read them.
-async fn lags(client: &Client, groups: Vec<String>) -> Result<BTreeMap<String, i64>, ClientError> {
+pub(super) async fn lags(client: &Client, groups: Vec<String>) -> Result<BTreeMap<String, i64>, ClientError> {
     let mut committed = client.committed_offsets_of(&groups).await?;
     committed.retain(|_, offsets| !offsets.is_empty());
     let read: BTreeSet<&TopicPartition> = committed.values().flat_map(BTreeMap::keys).collect();
@@ -179,21 +200,98 @@ pub(crate) fn existing(group: GroupDescription) -> Result<GroupDescription, Clie
     })
 }
 
+/// Ends a command that has only shown its plan.
+fn say_not_executed() {
+    eprintln!("nothing was changed; the same command with --execute does it");
+}
+
+/// All groups are looked at before the first is deleted.
 async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
+    for id in &args.groups {
+        let group = client.describe_group(id).await.and_then(existing)?;
+        anyhow::ensure!(
+            group.members.is_empty(),
+            "group {id} has members; stop them first"
+        );
+    }
     for group in &args.groups {
-        client.delete_group(group).await?;
-        let sentence = format!("deleted group {group}");
-        output::done(args.cluster.output, &sentence, &json!({ "deleted": group }))?;
+        let (sentence, value) = if args.execute {
+            client.delete_group(group).await?;
+            (format!("deleted group {group}"), json!({ "deleted": group }))
+        } else {
+            let offsets = client.committed_offsets(group).await?.len();
+            let plural = if offsets == 1 { "" } else { "s" };
+            (
+                format!("would delete group {group} with {offsets} offset{plural}"),
+                json!({ "would_delete": group, "offsets": offsets }),
+            )
+        };
+        output::done(args.cluster.output, &sentence, &value)?;
+    }
+    if !args.execute {
+        say_not_executed();
     }
     Ok(())
+}
+
+async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
+    let (client, group) = (args.cluster.connect.client().await?, &args.group);
+    let scope = BTreeSet::from_iter(reset::scope(&client, &args.topic).await?);
+    let mut offsets = client.committed_offsets(group).await?;
+    offsets.retain(|partition, _| scope.contains(partition));
+    if offsets.is_empty() {
+        anyhow::bail!("group {group} has no offsets there; `gracchus group describe {group}` shows its own");
+    }
+    let mut outcomes = BTreeMap::new();
+    if args.execute {
+        outcomes = client
+            .delete_offsets(group, &Vec::from_iter(offsets.keys().cloned()))
+            .await?;
+    }
+    let (mut rows, mut values) = (Vec::new(), Vec::new());
+    for (key, CommittedOffset { offset, .. }) in &offsets {
+        let outcome = match outcomes.get(key) {
+            None => "would be deleted".to_owned(),
+            Some(Ok(())) => "deleted".to_owned(),
+            Some(Err(error)) => format!("kept: {}", error.code.name()),
+        };
+        let (topic, partition) = (&*key.topic, key.partition);
+        values.push(json!({ "topic": topic, "partition": partition, "offset": offset, "outcome": outcome }));
+        rows.push(vec![
+            topic.to_owned(),
+            partition.to_string(),
+            offset.to_string(),
+            outcome,
+        ]);
+    }
+    output::found(
+        args.cluster.output,
+        &["TOPIC", "PARTITION", "OFFSET", "OUTCOME"],
+        rows,
+        &values.into(),
+    )?;
+    if !args.execute {
+        say_not_executed();
+    }
+    let all: Result<(), _> = outcomes.into_values().collect();
+    all.context("some offsets were kept")
 }
 
 async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     let target = Target::parse(&args.to).map_err(Usage)?;
     let client = args.cluster.connect.client().await?;
-    let partitions = reset::scope(&client, &args.topic).await?;
     let committed = client.committed_offsets(&args.group).await?;
+    let partitions = match args.topic.is_empty() {
+        true => committed.keys().cloned().collect(),
+        false => reset::scope(&client, &args.topic).await?,
+    };
+    if partitions.is_empty() {
+        anyhow::bail!(
+            "group {} has no offsets; --topic says where it is to get some",
+            args.group
+        );
+    }
     let plan = reset::plan(&client, &partitions, &committed, &target).await?;
     if let Target::Time(time) = &target {
         eprintln!("to {}", time.shown());
@@ -201,7 +299,7 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     for note in plan.notes.iter().chain(&plan.doubt) {
         eprintln!("note: {note}");
     }
-    if !args.dry_run {
+    if args.execute {
         if !args.yes && (plan.doubt.is_some() || plan.is_adjusted) {
             confirm(&args.group)?;
         }
@@ -226,9 +324,13 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
         "TOPIC",
         "PARTITION",
         "BEFORE",
-        if args.dry_run { "WOULD BE" } else { "NOW" },
+        if args.execute { "NOW" } else { "WOULD BE" },
     ];
-    output::found(args.cluster.output, &columns, rows.collect(), &values.collect())
+    output::found(args.cluster.output, &columns, rows.collect(), &values.collect())?;
+    if !args.execute {
+        say_not_executed();
+    }
+    Ok(())
 }
 
 /// Asks whether a group is to be moved to where it can hardly be meant to go.
@@ -307,27 +409,44 @@ pub(crate) async fn partition_states(
     Ok(states)
 }
 
+/// How many partitions a member has, and what is to become of that.
+fn share(member: &GroupMember) -> String {
+    /// The epoch of a static member that has closed.
+    const AWAY: i32 = -2;
+    let held = &member.assignment.partitions;
+    match member.target.as_ref().map(|target| &target.partitions) {
+        _ if member.assignment.epoch == Some(AWAY) => {
+            format!("{} (away; kept until its session ends)", held.len())
+        }
+        Some(target) if target != held => format!("{} (moving to {})", held.len(), target.len()),
+        _ => held.len().to_string(),
+    }
+}
+
 fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
     let lag: i64 = states.iter().filter_map(PartitionState::lag).sum();
     let assignor = if group.assignor.is_empty() {
         "none yet"
     } else {
-        &group.assignor
+        &output::harmless(&group.assignor)
     };
     let mut page = format!(
         "group {}: {}, {} members, assignor {assignor}, coordinator {} ({}), lag {lag}\n",
-        group.id,
+        output::harmless(&group.id),
         group.state,
         group.members.len(),
         group.coordinator.id,
         group.coordinator.address(),
     );
+    if let Some((epoch, assigned)) = group.epochs {
+        page += &format!("consumer protocol, epoch {epoch}, assigned for epoch {assigned}\n");
+    }
     let members = group.members.iter().map(|member| {
         vec![
             member.id.clone(),
             member.client_id.clone(),
             member.host.clone(),
-            member.assignment.partitions.len().to_string(),
+            share(member),
         ]
     });
     if !group.members.is_empty() {

@@ -1,6 +1,7 @@
 //! `gracchus produce`: write records, one for each line of the input.
 
 use std::collections::VecDeque;
+use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Seek as _, SeekFrom};
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
@@ -35,6 +36,9 @@ const SAVE_EVERY: Duration = Duration::from_secs(1);
 pub(crate) struct ProduceArgs {
     /// The topic to write to
     topic: String,
+    /// The file to read [default: the standard input, as with -]
+    #[arg(conflicts_with = "value")]
+    file: Option<PathBuf>,
     /// The key of every record that has none of its own
     #[arg(short, long, conflicts_with = "key_separator")]
     key: Option<String>,
@@ -47,7 +51,7 @@ pub(crate) struct ProduceArgs {
     /// What stands between key and value in a line; \t is a tab
     #[arg(short = 'K', long, value_name = "TEXT")]
     key_separator: Option<String>,
-    /// A header of every record; may be given several times
+    /// A header of every record; may be given several times. With --input json each record has its own
     #[arg(short = 'H', long, value_name = "KEY=VALUE", value_parser = key_value)]
     header: Vec<(String, String)>,
     /// The partition of every record [default: that of the input, or by key, or else for even load]
@@ -86,6 +90,8 @@ enum Input {
 }
 
 pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
+    let input = args.open()?;
+    let is_typed = input.is_terminal();
     let mut config = ProducerConfig::default();
     for (key, value) in [("acks", &args.acks), ("compression.type", &args.compression)] {
         if let Some(value) = value {
@@ -110,7 +116,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
         None => (None, Progress::default()),
     };
     if args.value.is_none() {
-        check_file(&format, args.skip_lines, file.as_ref(), progress.clone())?;
+        check_file(&input, &format, args.skip_lines, file.as_ref(), progress.clone())?;
     }
     let mut stop = StopSignals::listen()?;
     let producer = Producer::new(client, config);
@@ -118,10 +124,10 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let lines = match &args.value {
         Some(value) => one_line(value.clone().into_bytes()),
         None => {
-            if io::stdin().is_terminal() {
+            if is_typed {
                 eprintln!("each line is a record; Ctrl-D ends");
             }
-            stdin_lines()
+            lines_of(input)
         }
     };
     let all = async {
@@ -138,10 +144,22 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
         }
     };
     let settled = writing.settle();
-    args.report(&writing, ended.and(settled))
+    args.report(&writing, ended.and(settled), is_typed)
 }
 
 impl ProduceArgs {
+    fn open(&self) -> anyhow::Result<File> {
+        match self.file.as_ref().filter(|path| path.as_os_str() != "-") {
+            Some(path) => File::open(path).with_context(|| {
+                format!(
+                    "{} cannot be read (to write that text itself, say --value)",
+                    path.display()
+                )
+            }),
+            None => Ok(io::stdin().as_fd().try_clone_to_owned()?.into()),
+        }
+    }
+
     fn format(&self, partitions: i32) -> LineFormat {
         let header = |(key, value): &(String, String)| RecordHeader {
             key: Bytes::copy_from_slice(key.as_bytes()),
@@ -175,7 +193,12 @@ impl ProduceArgs {
     }
 
     /// Says what was written, and after a failure how to go on.
-    fn report(&self, writing: &Writing<'_>, outcome: anyhow::Result<()>) -> anyhow::Result<()> {
+    fn report(
+        &self,
+        writing: &Writing<'_>,
+        outcome: anyhow::Result<()>,
+        is_typed: bool,
+    ) -> anyhow::Result<()> {
         let (records, unknown) = (writing.records, writing.unknown);
         let plural = if records == 1 { "" } else { "s" };
         let mut sentence = format!("wrote {records} record{plural} to {}", self.topic);
@@ -186,7 +209,7 @@ impl ProduceArgs {
         if unknown > 0 {
             sentence += &format!("; nobody knows whether {unknown} more arrived");
         }
-        if outcome.is_err() && self.value.is_none() && !io::stdin().is_terminal() {
+        if outcome.is_err() && self.value.is_none() && !is_typed {
             sentence += &self.way_on(writing);
         }
         match self.cluster.output {
@@ -241,17 +264,17 @@ pub(crate) async fn topic_to_write(client: &Client, name: &str) -> anyhow::Resul
 
 /// Where the input is a file, nothing is written unless every line of it can be.
 fn check_file(
+    mut file: &File,
     format: &LineFormat,
     skip: u64,
     kept: Option<&ProgressFile>,
     mut progress: Progress,
 ) -> anyhow::Result<()> {
-    let mut file = std::fs::File::from(io::stdin().as_fd().try_clone_to_owned()?);
     if !file.metadata()?.is_file() {
         return Ok(());
     }
     let start = file.stream_position()?;
-    let mut reader = BufReader::new(&file);
+    let mut reader = BufReader::new(file);
     let (mut number, mut buffer) = (0, Vec::new());
     while reader.read_until(b'\n', &mut buffer)? > 0 {
         number += 1;
@@ -292,11 +315,11 @@ fn one_line(line: Vec<u8>) -> mpsc::Receiver<io::Result<Vec<u8>>> {
     reader
 }
 
-/// The lines of the standard input without their ends, read on a thread of their own: a terminal may take its time.
-pub(crate) fn stdin_lines() -> mpsc::Receiver<io::Result<Vec<u8>>> {
+/// The lines of an input without their ends, read on a thread of their own: a terminal may take its time.
+pub(crate) fn lines_of(input: impl io::Read + Send + 'static) -> mpsc::Receiver<io::Result<Vec<u8>>> {
     let (lines, reader) = mpsc::channel(WINDOW);
     std::thread::spawn(move || {
-        let mut input = io::stdin().lock();
+        let mut input = BufReader::new(input);
         loop {
             let mut line = Vec::new();
             let read = match input.read_until(b'\n', &mut line) {

@@ -6,6 +6,11 @@ use bytes::Bytes;
 use client::ConsumerRecord;
 use serde_json::{Value, json};
 
+use crate::times::Moment;
+
+/// Longer keys are cut in tables.
+const KEY_WIDTH: usize = 22;
+
 /// A template: text with places for the parts of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Template {
@@ -110,6 +115,28 @@ impl Template {
             }
         }
     }
+}
+
+/// The head of a table of records.
+pub(crate) const TABLE_HEAD: &str =
+    "TIME                      PARTITION   OFFSET       KEY                    VALUE\n";
+
+/// A record as a line of that table: times of this machine's zone, and a short key.
+pub(crate) fn row(record: &ConsumerRecord) -> String {
+    let text = |bytes: &Option<Bytes>| match bytes {
+        Some(bytes) => String::from_utf8_lossy(bytes).replace(['\n', '\r', '\t'], " "),
+        None => "-".to_owned(),
+    };
+    let mut key = text(&record.key);
+    if key.chars().count() > KEY_WIDTH {
+        key = key.chars().take(KEY_WIDTH - 1).chain(['\u{2026}']).collect();
+    }
+    let time = Moment(record.timestamp).clock();
+    let (partition, offset) = (record.partition.partition, record.offset);
+    format!(
+        "{time:<25} {partition:<11} {offset:<12} {key:<KEY_WIDTH$} {}\n",
+        text(&record.value)
+    )
 }
 
 /// A record as JSON, which [`super::record_input`] reads. Bytes that are no text stand in base64 under `{"base64": ..}`.

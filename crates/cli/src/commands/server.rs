@@ -6,12 +6,16 @@ use std::path::{Path, PathBuf};
 use broker::config::{Given, NodeConfig, Origin, Review, UnknownKey};
 use broker::{Exit, StartError};
 use clap::Args;
-use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{EnvFilter, fmt, reload};
 
 use crate::args::key_value;
 use crate::exit;
 use crate::failure::{self, Usage};
+use crate::log_json::{self, JsonLines};
+use crate::log_levels::{PARTS, Printer};
 
 #[derive(Debug, Args)]
 pub(crate) struct ServerArgs {
@@ -60,6 +64,9 @@ pub(crate) fn node_config(path: &Path, overrides: &[(String, String)]) -> anyhow
         .log_dirs
         .iter()
         .any(|dir| dir.join("__consumer_offsets-0").exists());
+    for doubtful in &review.doubtful {
+        tracing::warn!("{doubtful}");
+    }
     for lonely in &review.lonely {
         // It says how many copies the topic of the groups is made with, and nothing of one that is there.
         if !(has_groups && lonely.name == "offsets.topic.replication.factor") {
@@ -102,11 +109,8 @@ pub(crate) fn ended(exit: Result<Exit, StartError>) -> anyhow::Result<()> {
     }
 }
 
-/// The parts of this program that log, by which `GRACCHUS_LOG` chooses.
-const LOGGING: &str = "broker, client, controller, coordinator, gracchus, metadata, model, quorum, replication, storage, transport, wire";
-
 /// What `GRACCHUS_LOG` chooses, else what is at `level`. Of what it cannot mean the error output speaks.
-pub(crate) fn log_filter(level: &str) -> EnvFilter {
+pub(crate) fn log_filter(level: &str) -> String {
     let chosen = std::env::var("GRACCHUS_LOG").unwrap_or_default();
     let (meant, strange): (Vec<&str>, Vec<&str>) = chosen
         .split(',')
@@ -115,12 +119,13 @@ pub(crate) fn log_filter(level: &str) -> EnvFilter {
         .partition(|choice| is_choice(choice));
     for choice in strange {
         eprintln!(
-            "ignoring `{choice}` in GRACCHUS_LOG: it is neither a level (error, warn, info, debug, trace, off) nor of a part that logs ({LOGGING})"
+            "ignoring `{choice}` in GRACCHUS_LOG: it is neither a level (error, warn, info, debug, trace, off) nor of a part that logs ({})",
+            PARTS.join(", ")
         );
     }
     match meant.is_empty() {
-        true => EnvFilter::new(level),
-        false => EnvFilter::new(meant.join(",")),
+        true => level.to_owned(),
+        false => meant.join(","),
     }
 }
 
@@ -128,19 +133,26 @@ pub(crate) fn log_filter(level: &str) -> EnvFilter {
 /// that none at all.
 fn is_choice(choice: &str) -> bool {
     let name = choice.split(['=', '[', ':']).next().unwrap_or_default();
-    LOGGING.split(", ").any(|part| part == name)
+    PARTS.contains(&name)
         || choice.starts_with('[')
         || !choice.contains('=') && choice.parse::<LevelFilter>().is_ok()
 }
 
 /// What a server does goes to the standard output, as with Kafka; `GRACCHUS_LOG` chooses what instead of `level`
-/// (`debug`, `broker=trace`).
+/// (`debug`, `broker=trace`), and clients change that while it runs.
 pub(crate) fn log_to_stdout(level: &str) {
-    tracing_subscriber::fmt()
-        .with_env_filter(log_filter(level))
-        .with_ansi(std::io::stdout().is_terminal())
-        .with_target(false)
-        .init();
+    let filter = log_filter(level);
+    let (levels, handle) = reload::Layer::new(EnvFilter::new(&filter));
+    let log = tracing_subscriber::registry().with(levels);
+    if log_json::is_chosen() {
+        log.with(fmt::layer().event_format(JsonLines)).init();
+    } else {
+        let text = fmt::layer().with_ansi(std::io::stdout().is_terminal());
+        log.with(text.with_target(false)).init();
+    }
+    // It fails only where nothing is printed any more.
+    let reload = move |filter| drop(handle.reload(filter));
+    broker::install_log_levels(Box::new(Printer::new(&filter, Box::new(reload))));
 }
 
 #[cfg(test)]

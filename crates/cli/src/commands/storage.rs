@@ -258,6 +258,7 @@ mod tests {
             cut_bytes: 0,
             replayed_bytes: 0,
             left: Vec::new(),
+            lacking: Vec::new(),
         };
         assert_eq!(
             report(&repairs),

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use client::{
-    BrokerError, Client, ClientError, ConfigEntry, ConfigResource, CreateMode, NewTopic, TopicDescription,
+    BrokerError, Client, ClientError, ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, CreateMode,
+    NewTopic, PartitionDescription, TopicDescription,
 };
 use model::config::validate_topic_configs;
 use model::{ErrorCode, TopicPartition};
 use serde_json::json;
 
 use super::partitions::{Content, contents, shown};
-use crate::args::{Connect, Format, key_value};
+use super::settings::change;
+use crate::args::{Connect, Format, PATIENCE, key_value};
 use crate::output;
 
 /// Partitions per answer when topics are described: the broker's own default.
@@ -25,7 +27,7 @@ pub(crate) enum TopicCommand {
     List(ListArgs),
     /// Show topics, their settings and their partitions
     Describe(DescribeArgs),
-    /// Give a topic more partitions
+    /// Change the settings of a topic, or give it more partitions
     Alter(AlterArgs),
     /// Delete topics and all their records
     Delete(DeleteArgs),
@@ -79,8 +81,14 @@ pub(crate) struct AlterArgs {
     /// The topic's name
     name: String,
     /// How many partitions it shall have in all
-    #[arg(short, long)]
-    partitions: i32,
+    #[arg(short, long, required_unless_present_any = ["config", "unset"])]
+    partitions: Option<i32>,
+    /// A setting of the topic; `KEY+=ITEM` adds to a list, `KEY-=ITEM` takes out of it; may be given several times
+    #[arg(short, long, value_name = "KEY=VALUE", value_parser = change)]
+    config: Vec<(String, ConfigChange)>,
+    /// A setting that shall be as the brokers have it; may be given several times
+    #[arg(short, long, value_name = "KEY")]
+    unset: Vec<String>,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -160,13 +168,35 @@ fn every_mistake(topic: &NewTopic, error: ClientError) -> anyhow::Error {
 }
 
 async fn list_command(args: ListArgs) -> anyhow::Result<()> {
-    let metadata = args.cluster.connect.client().await?.refresh_all().await?;
-    let shown = metadata
+    let client = args.cluster.connect.client().await?;
+    let metadata = client.refresh_all().await?;
+    let listed = metadata
         .topics()
         .filter(|topic| args.internal || !topic.is_internal);
+    let names: Vec<String> = listed.map(|topic| topic.name.to_string()).collect();
+    // One that was deleted meanwhile is left out, and no names at all would mean every topic.
+    let described = match names.is_empty() {
+        true => Vec::new(),
+        false => client.describe_topics(&names, PAGE).await?,
+    };
+    let described: Vec<_> = described
+        .into_iter()
+        .filter_map(|(_, topic)| topic.ok())
+        .collect();
+    // A leader that does not answer costs the figures, not the list.
+    let contents = tokio::time::timeout(PATIENCE, contents(&client, &described)).await;
+    let contents = contents.ok().and_then(Result::ok).unwrap_or_default();
     let mut rows = Vec::new();
     let mut topics = Vec::new();
-    for topic in shown {
+    for topic in &described {
+        let sum = |figure: fn(&Content) -> Option<i64>| -> Option<i64> {
+            let keys = topic
+                .partitions
+                .iter()
+                .map(|it| TopicPartition::new(topic.name.as_str(), it.index));
+            keys.map(|key| figure(contents.get(&key)?)).sum()
+        };
+        let (records, bytes) = (sum(Content::records), sum(|content| content.bytes));
         let copies = topic
             .partitions
             .first()
@@ -175,11 +205,15 @@ async fn list_command(args: ListArgs) -> anyhow::Result<()> {
             topic.name.to_string(),
             topic.partitions.len().to_string(),
             copies.to_string(),
+            shown(records),
+            shown(bytes),
         ]);
         topics.push(json!({
             "topic": &*topic.name,
             "partitions": topic.partitions.len(),
             "replication_factor": copies,
+            "records": records,
+            "bytes": bytes,
             "internal": topic.is_internal,
         }));
     }
@@ -188,7 +222,7 @@ async fn list_command(args: ListArgs) -> anyhow::Result<()> {
     }
     output::found(
         args.cluster.output,
-        &["TOPIC", "PARTITIONS", "REPLICATION"],
+        &["TOPIC", "PARTITIONS", "REPLICATION", "RECORDS", "BYTES"],
         rows,
         &json!(topics),
     )
@@ -231,10 +265,30 @@ async fn describe_command(args: DescribeArgs) -> anyhow::Result<()> {
 
 async fn alter_command(args: AlterArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
-    let outcomes = client.create_partitions(&args.name, args.partitions, &[]).await?;
-    refusal(outcomes)?;
-    let sentence = format!("topic {} has {} partitions now", args.name, args.partitions);
-    let json = json!({ "topic": args.name, "partitions": args.partitions });
+    let unset = args.unset.into_iter().map(|name| (name, ConfigChange::Delete));
+    let changes: Vec<_> = args.config.into_iter().chain(unset).collect();
+    let names: Vec<&str> = changes.iter().map(|(name, _)| name.as_str()).collect();
+    let mut done = Vec::new();
+    // Neither is done where the other is refused.
+    let topic = ConfigResource::Topic(args.name.clone());
+    if let Some(partitions) = args.partitions {
+        if !changes.is_empty() {
+            client
+                .alter_configs(&topic, &changes, CreateMode::ValidateOnly)
+                .await?;
+        }
+        refusal(client.create_partitions(&args.name, partitions, &[]).await?)?;
+    }
+    if !changes.is_empty() {
+        client.alter_configs(&topic, &changes, CreateMode::Create).await?;
+        done.push(format!("has other settings now: {}", names.join(", ")));
+    }
+    done.extend(
+        args.partitions
+            .map(|partitions| format!("has {partitions} partitions now")),
+    );
+    let sentence = format!("topic {} {}", args.name, done.join(", and "));
+    let json = json!({ "topic": args.name, "partitions": args.partitions, "settings": names });
     output::done(args.cluster.output, &sentence, &json)
 }
 
@@ -289,7 +343,7 @@ pub(crate) async fn configs_of(
         .iter()
         .map(|topic| ConfigResource::Topic(topic.name.clone()))
         .collect();
-    let described = client.describe_configs(&resources).await?;
+    let described = client.describe_configs(&resources, ConfigDetail::Values).await?;
     Ok(described
         .into_iter()
         .filter_map(|(name, outcome)| Some((name, outcome.ok()?)))
@@ -332,32 +386,54 @@ fn topic_page(
     if !overrides.is_empty() {
         page += &format!("settings: {}\n", overrides.join(" "));
     }
-    let rows = topic.partitions.iter().map(|partition| {
+    page + &output::table(&columns(topic), rows(topic, contents))
+}
+
+/// The columns of a topic's partitions. Those of eligible leaders come where there are any (KIP-966).
+fn columns(topic: &TopicDescription) -> Vec<&'static str> {
+    let mut columns = vec!["PARTITION", "LEADER", "REPLICAS", "IN SYNC"];
+    if has_eligible_leaders(topic) {
+        columns.extend(["ELIGIBLE", "LAST KNOWN"]);
+    }
+    columns.extend(["START", "END", "RECORDS", "BYTES"]);
+    columns
+}
+
+fn has_eligible_leaders(topic: &TopicDescription) -> bool {
+    let is_any = |ids: &Option<Vec<i32>>| ids.as_ref().is_some_and(|ids| !ids.is_empty());
+    topic.partitions.iter().any(|partition| {
+        is_any(&partition.eligible_leaders) || is_any(&partition.last_known_eligible_leaders)
+    })
+}
+
+fn rows(topic: &TopicDescription, contents: &Contents) -> Vec<Vec<String>> {
+    let has_eligible_leaders = has_eligible_leaders(topic);
+    let none_or = |ids: String| if ids.is_empty() { "-".to_owned() } else { ids };
+    let row = |partition: &PartitionDescription| {
         let content = content_of(contents, topic, partition.index);
-        vec![
+        let leader = partition.leader.map(|leader| leader.to_string());
+        let mut row = vec![
             partition.index.to_string(),
-            partition
-                .leader
-                .map_or("none".to_owned(), |leader| leader.to_string()),
+            leader.unwrap_or_else(|| "none".to_owned()),
             ids(&partition.replicas),
-            ids(&partition.isr),
+            none_or(ids(&partition.isr)),
+        ];
+        if has_eligible_leaders {
+            let known = [
+                &partition.eligible_leaders,
+                &partition.last_known_eligible_leaders,
+            ];
+            row.extend(known.map(|known| none_or(known.as_deref().map(ids).unwrap_or_default())));
+        }
+        row.extend([
             shown(content.start),
             shown(content.end),
             shown(content.records()),
             shown(content.bytes),
-        ]
-    });
-    let columns = [
-        "PARTITION",
-        "LEADER",
-        "REPLICAS",
-        "IN SYNC",
-        "START",
-        "END",
-        "RECORDS",
-        "BYTES",
-    ];
-    page + &output::table(&columns, rows.collect())
+        ]);
+        row
+    };
+    topic.partitions.iter().map(row).collect()
 }
 
 /// What partitions hold.
@@ -388,6 +464,8 @@ fn topic_json(
                 "replicas": partition.replicas,
                 "isr": partition.isr,
                 "eligible_leader_replicas": partition.eligible_leaders,
+                "last_known_eligible_leader_replicas": partition.last_known_eligible_leaders,
+                "offline_replicas": partition.offline_replicas,
             })
         })
         .collect();

@@ -1,25 +1,40 @@
 //! The page of the configuration, from the table of keys.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use model::config::{
-    ConfigKey, Synonyms, Update, Valid, broker_chapters, client_metrics_keys, group_keys, topic_keys,
+    ConfigKey, Effect, Synonyms, Update, Valid, broker_chapters, client_metrics_keys, group_keys,
+    hidden_broker_keys, topic_keys,
 };
 
 use super::{cell, heading};
 
-/// Every key that DescribeConfigs shows.
+/// Every key, and what setting it comes to.
 pub(super) fn page() -> String {
     let mut page = heading("Configuration");
     page.push_str(
         "Keys, types, defaults and ranges are those of Apache Kafka 4.4.0; a few keys are Gracchus's own and say so. \
          In `server.properties` a key stands as it is here; as an environment variable it is `KAFKA_` and the key in \
          capitals, with `_` for a dot, `__` for an underscore and `___` for a dash. A value that is wrong stops the \
-         start, also where the key has no effect yet; an unknown key is reported and ignored.\n",
+         start, also where the key has no effect yet; an unknown key is reported and ignored.\n\n\
+         The column *change* says how a key changes: by a `restart`, or while nodes run, and then at once. `cluster` is \
+         set for all brokers or for one, `per broker` for one, `any time` for the topic or group it belongs to; with \
+         `gracchus config set`, `kafka-configs` or any admin client. One listener can have its own \
+         `max.connections`, `max.connection.creation.rate` and `num.network.threads`, as `listener.name.NAME.KEY`; any \
+         other key under that prefix, and the keys of plug-ins, are accepted without effect.\n\n\
+         A key in a table is **honoured**. Below each table stand those that are **accepted without effect** (checked, \
+         kept and shown) or **refused**, with the reason. Topics, groups and subscriptions refuse every key that is not on \
+         this page, Apache Kafka's internal keys of groups included.\n",
     );
     for chapter in broker_chapters() {
         chapter_of(&mut page, chapter.title, chapter.keys);
     }
+    chapter_of(
+        &mut page,
+        "Keys of brokers that DescribeConfigs does not show",
+        hidden_broker_keys(),
+    );
     chapter_of(&mut page, "Topics", topic_keys());
     chapter_of(&mut page, "Groups", group_keys());
     chapter_of(
@@ -30,16 +45,15 @@ pub(super) fn page() -> String {
     page
 }
 
-/// The keys that do something, each with its doc; then the others by name.
+/// The keys that do something, each with its doc; then the others, by the reason.
 fn chapter_of(page: &mut String, title: &str, keys: &[ConfigKey]) {
-    let shown = || keys.iter().filter(|key| !key.name.starts_with("internal."));
     let _ = write!(page, "\n## {title}\n");
-    if shown().any(ConfigKey::is_honoured) {
+    if keys.iter().any(ConfigKey::is_honoured) {
         page.push_str(
             "\n| key | type | default | change | what it does |\n| --- | --- | --- | --- | --- |\n",
         );
     }
-    for key in shown().filter(|key| key.is_honoured()) {
+    for key in keys.iter().filter(|key| key.is_honoured()) {
         let _ = writeln!(
             page,
             "| `{}` | {} | {} | {} | {} |",
@@ -50,16 +64,15 @@ fn chapter_of(page: &mut String, title: &str, keys: &[ConfigKey]) {
             cell(&what_it_does(key))
         );
     }
-    let later: Vec<_> = shown()
-        .filter(|key| !key.is_honoured())
-        .map(|key| format!("`{}`", key.name))
-        .collect();
-    if !later.is_empty() {
-        let _ = write!(
-            page,
-            "\nKnown, checked and shown, without effect yet: {}.\n",
-            later.join(", ")
-        );
+    let mut others = BTreeMap::<Effect, Vec<String>>::new();
+    for key in keys.iter().filter(|key| !key.is_honoured()) {
+        others
+            .entry(key.effect())
+            .or_default()
+            .push(format!("`{}`", key.name));
+    }
+    for (effect, names) in others {
+        let _ = write!(page, "\n{effect}: {}.\n", names.join(", "));
     }
 }
 
@@ -79,6 +92,7 @@ fn default(key: &ConfigKey) -> String {
 fn change(key: &ConfigKey) -> &'static str {
     match key.update {
         Update::ReadOnly => "restart",
+        Update::PerListener => "per listener",
         Update::PerBroker => "per broker",
         Update::ClusterWide => "cluster",
         Update::PerResource => "any time",
@@ -94,17 +108,28 @@ fn what_it_does(key: &ConfigKey) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
     #[test]
-    fn every_key_that_is_shown_is_on_the_page() {
-        let page = super::page();
-        for key in model::config::broker_keys().chain(model::config::topic_keys()) {
-            let expected = usize::from(!key.name.starts_with("internal."));
+    fn every_key_is_on_the_page_with_what_it_comes_to() {
+        let page = page();
+        let others = [
+            hidden_broker_keys(),
+            topic_keys(),
+            group_keys(),
+            client_metrics_keys(),
+        ];
+        for key in model::config::broker_keys().chain(others.into_iter().flatten()) {
+            let name = format!("`{}`", key.name);
+            let start = match key.effect() {
+                Effect::Honoured => format!("| {name}"),
+                effect => effect.to_string(),
+            };
             assert!(
-                page.matches(&format!("`{}`", key.name)).count() >= expected,
-                "{}",
-                key.name
+                page.lines()
+                    .any(|line| line.starts_with(&start) && line.contains(&name)),
+                "{name}"
             );
         }
-        assert!(!page.contains("internal."));
     }
 }

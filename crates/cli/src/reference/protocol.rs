@@ -16,14 +16,22 @@ pub(super) fn page() -> String {
          API that is not served, closes the connection, as there.\n\n\
          | key | API | versions | on the listeners of |\n| ---: | --- | --- | --- |\n",
     );
-    for api in APIS {
+    for (place, api) in APIS.iter().enumerate() {
+        // Fetch is two: that of records and that of the metadata log.
+        if APIS[..place].iter().any(|other| other.spec.key == api.spec.key) {
+            continue;
+        }
         let (least, most) = api.spec.advertised();
+        let condition = match api.spec.needs_collector {
+            true => "; shown only with `otlp.metrics.endpoint`",
+            false => "",
+        };
         let _ = writeln!(
             page,
-            "| {} | {} | {least} to {most} | {} |",
+            "| {} | {} | {least} to {most} | {}{condition} |",
             api.spec.key.key(),
             api.spec.key.name(),
-            listeners(&api.spec)
+            listeners(api.spec.key)
         );
     }
     let is_served = |key: &&ApiKey| APIS.iter().any(|api| api.spec.key == **key);
@@ -40,11 +48,12 @@ pub(super) fn page() -> String {
     page
 }
 
-fn listeners(spec: &broker::dispatch::ApiSpec) -> &'static str {
-    match (
-        spec.is_on(ListenerUse::Broker),
-        spec.is_on(ListenerUse::Controller),
-    ) {
+fn listeners(key: ApiKey) -> &'static str {
+    let is_on = |used_by| {
+        let mut all = APIS.iter().filter(|api| api.spec.key == key);
+        all.any(|api| api.spec.is_on(used_by))
+    };
+    match (is_on(ListenerUse::Broker), is_on(ListenerUse::Controller)) {
         (true, true) => "brokers and controllers",
         (true, false) => "brokers",
         (false, _) => "controllers",

@@ -270,7 +270,8 @@ async fn consume(
         (None, include, _) => consumer.subscribe_pattern(include.unwrap_or_default())?,
     }
     let outcome = read(&mut consumer, limits, StopSignals::listen()?, |record, out| {
-        formatter.write(record, out)
+        formatter.write(record, out);
+        true
     })
     .await;
     // Who reads the output may be gone; the group is left in order all the same.

@@ -9,7 +9,7 @@ use wire::records::RecordHeader;
 use super::java;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
 use crate::args::with_runtime;
-use crate::commands::produce::stdin_lines;
+use crate::commands::produce::lines_of;
 use crate::commands::record_input::find;
 use crate::failure::Exit;
 use crate::signals::{GRACE, StopSignals};
@@ -213,7 +213,7 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
 /// Sends a record for each line. What cannot be delivered is reported and left out, as the script does; a line that
 /// cannot be read ends it.
 async fn send(producer: &Producer, reader: &LineReader, topic: &str, is_sync: bool) -> anyhow::Result<()> {
-    let mut lines = stdin_lines();
+    let mut lines = lines_of(io::stdin());
     let prompts = io::stdin().is_terminal();
     let mut number = 0;
     let mut reports = tokio::task::JoinSet::new();

@@ -98,7 +98,7 @@ const FLAGS: [Flag; 30] = [
     option(
         "validate-regex",
         "String: regex",
-        "Not supported here: regular expressions belong to the next protocol.",
+        "Say whether a regular expression for topics is valid.",
     ),
     flag("verbose", "With --describe: more columns."),
     option(
@@ -108,7 +108,14 @@ const FLAGS: [Flag; 30] = [
     ),
 ];
 
-const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];
+const ACTIONS: [&str; 6] = [
+    "list",
+    "describe",
+    "delete",
+    "reset-offsets",
+    "delete-offsets",
+    "validate-regex",
+];
 
 pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
@@ -117,6 +124,12 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
              --validate-regex",
         )
     })?;
+    if let Some(pattern) = parsed.get("validate-regex") {
+        return output::line(&format!(
+            "The regular expression `{pattern}` is {}.",
+            validity(pattern)
+        ));
+    }
     check(parsed, action)?;
     let outcome = with_runtime(async {
         let client = connect(parsed)?;
@@ -141,6 +154,14 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
         }
         Err(error) => Err(error),
     })
+}
+
+fn validity(pattern: &str) -> String {
+    match regex::Regex::new(pattern).map_err(|error| error.to_string()) {
+        Ok(_) => "valid".to_owned(),
+        // The reason stands below a drawing of the place.
+        Err(text) => format!("invalid: {}", text.rsplit("error: ").next().unwrap_or_default()),
+    }
 }
 
 fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {

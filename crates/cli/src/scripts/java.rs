@@ -5,7 +5,7 @@ use client::{BrokerError, ClientError};
 use model::ErrorCode;
 
 /// The class of the exception for a code.
-fn class(code: ErrorCode) -> String {
+pub(super) fn class(code: ErrorCode) -> String {
     let irregular = match code {
         ErrorCode::TopicAlreadyExists => Some("TopicExists"),
         ErrorCode::NonEmptyGroup => Some("GroupNotEmpty"),
@@ -15,6 +15,7 @@ fn class(code: ErrorCode) -> String {
         ErrorCode::MessageTooLarge => Some("RecordTooLarge"),
         ErrorCode::RecordListTooLarge => Some("RecordBatchTooLarge"),
         ErrorCode::UnknownServerError => Some("UnknownServer"),
+        ErrorCode::KafkaStorageError => Some("KafkaStorage"),
         ErrorCode::NetworkException => Some("Network"),
         ErrorCode::CoordinatorLoadInProgress => Some("CoordinatorLoadInProgress"),
         ErrorCode::GroupSubscribedToTopic => Some("GroupSubscribedToTopic"),

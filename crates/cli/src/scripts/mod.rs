@@ -4,15 +4,26 @@
 
 use std::process::ExitCode;
 
+mod admin;
+mod api_versions;
+mod client_metrics;
+mod cluster;
 mod columns;
+mod configs;
 mod console_consumer;
 mod console_producer;
 mod consumer_groups;
 mod consumer_perf;
+mod delete_records;
 mod dump_log;
 mod e2e_latency;
+mod features;
 mod formatter;
+mod get_offsets;
 mod java;
+mod leader_election;
+mod log_dirs;
+mod metadata_quorum;
 mod node;
 mod options;
 mod perf_output;
@@ -34,33 +45,52 @@ enum Name {
     ConsoleProducer,
     ConsoleConsumer,
     ConsumerGroups,
+    DeleteRecords,
     DumpLog,
     ProducerPerf,
     ConsumerPerf,
     EndToEndLatency,
     ServerStart,
     Storage,
+    Cluster,
+    Configs,
+    Features,
+    LeaderElection,
+    MetadataQuorum,
+    ApiVersions,
+    ClientMetrics,
+    GetOffsets,
+    LogDirs,
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 10] = [
+const NAMES: [(&str, Name); 20] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
     ("kafka-consumer-groups", Name::ConsumerGroups),
+    ("kafka-delete-records", Name::DeleteRecords),
     ("kafka-dump-log", Name::DumpLog),
     ("kafka-producer-perf-test", Name::ProducerPerf),
     ("kafka-consumer-perf-test", Name::ConsumerPerf),
     ("kafka-e2e-latency", Name::EndToEndLatency),
     ("kafka-server-start", Name::ServerStart),
     ("kafka-storage", Name::Storage),
+    ("kafka-cluster", Name::Cluster),
+    ("kafka-configs", Name::Configs),
+    ("kafka-features", Name::Features),
+    ("kafka-leader-election", Name::LeaderElection),
+    ("kafka-metadata-quorum", Name::MetadataQuorum),
+    ("kafka-broker-api-versions", Name::ApiVersions),
+    ("kafka-client-metrics", Name::ClientMetrics),
+    ("kafka-get-offsets", Name::GetOffsets),
+    ("kafka-log-dirs", Name::LogDirs),
 ];
 
 /// The other scripts of Apache Kafka 4.4.0.
 const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-acls \
-    kafka-broker-api-versions kafka-client-metrics kafka-cluster kafka-configs kafka-console-share-consumer \
-    kafka-delegation-tokens kafka-delete-records kafka-features kafka-get-offsets kafka-groups kafka-jmx \
-    kafka-leader-election kafka-log-dirs kafka-metadata-quorum kafka-metadata-shell kafka-reassign-partitions \
+    kafka-console-share-consumer kafka-delegation-tokens kafka-groups kafka-jmx \
+    kafka-metadata-shell kafka-reassign-partitions \
     kafka-replica-verification kafka-run-class kafka-server-stop kafka-share-consumer-perf-test kafka-share-groups \
     kafka-streams-application-reset kafka-streams-groups kafka-transactions kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
@@ -102,6 +132,7 @@ impl Invocation {
             Name::ConsoleProducer => run(&console_producer::SCRIPT, &self.arguments, console_producer::run),
             Name::ConsoleConsumer => run(&console_consumer::SCRIPT, &self.arguments, console_consumer::run),
             Name::ConsumerGroups => run(&consumer_groups::SCRIPT, &self.arguments, consumer_groups::run),
+            Name::DeleteRecords => run(&delete_records::SCRIPT, &self.arguments, delete_records::run),
             Name::DumpLog => run(&dump_log::SCRIPT, &self.arguments, dump_log::run),
             Name::ProducerPerf => run(&producer_perf::SCRIPT, &self.arguments, producer_perf::run),
             Name::ConsumerPerf => run(&consumer_perf::SCRIPT, &self.arguments, consumer_perf::run),
@@ -111,6 +142,15 @@ impl Invocation {
             },
             Name::ServerStart => node::server_start(&self.arguments),
             Name::Storage => node::storage(&self.arguments),
+            Name::Cluster => node::run("kafka-cluster", &self.arguments, cluster::run),
+            Name::Configs => run(&configs::SCRIPT, &self.arguments, configs::run),
+            Name::Features => node::run("kafka-features", &self.arguments, features::run),
+            Name::LeaderElection => run(&leader_election::SCRIPT, &self.arguments, leader_election::run),
+            Name::MetadataQuorum => node::run("kafka-metadata-quorum", &self.arguments, metadata_quorum::run),
+            Name::ApiVersions => run(&api_versions::SCRIPT, &self.arguments, api_versions::run),
+            Name::ClientMetrics => run(&client_metrics::SCRIPT, &self.arguments, client_metrics::run),
+            Name::GetOffsets => run(&get_offsets::SCRIPT, &self.arguments, get_offsets::run),
+            Name::LogDirs => run(&log_dirs::SCRIPT, &self.arguments, log_dirs::run),
             Name::NotServed(script) => crate::failure::exit_code_of_script(Err(not_served(script))),
         }
     }

@@ -6,6 +6,7 @@ use std::process::{Command, ExitCode, Stdio};
 use anyhow::Context as _;
 use clap::Parser;
 
+use super::features::LookUp;
 use crate::commands::server::{self, ServerArgs};
 use crate::commands::storage::{self, StorageCommand};
 use crate::failure;
@@ -21,9 +22,11 @@ struct ServerStart {
 /// Formats data directories as Kafka's script does.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-storage")]
-struct Storage {
-    #[command(subcommand)]
-    command: StorageCommand,
+enum Storage {
+    #[command(flatten)]
+    Own(StorageCommand),
+    #[command(flatten)]
+    LookUp(LookUp),
 }
 
 /// Parses arguments; mistakes are reported, with the exit code of a script.
@@ -43,11 +46,23 @@ fn parse<P: Parser>(name: &str, arguments: &[String]) -> Result<P, ExitCode> {
     })
 }
 
-pub(super) fn storage(arguments: &[String]) -> ExitCode {
-    match parse::<Storage>("kafka-storage", arguments) {
-        Ok(script) => failure::exit_code_of_script(storage::run(script.command)),
+/// Parses arguments and runs a script.
+pub(super) fn run<P: Parser>(
+    name: &str,
+    arguments: &[String],
+    work: impl FnOnce(P) -> anyhow::Result<()>,
+) -> ExitCode {
+    match parse(name, arguments) {
+        Ok(script) => failure::exit_code_of_script(work(script)),
         Err(code) => code,
     }
+}
+
+pub(super) fn storage(arguments: &[String]) -> ExitCode {
+    run("kafka-storage", arguments, |script: Storage| match script {
+        Storage::Own(command) => storage::run(command),
+        Storage::LookUp(look_up) => look_up.run(),
+    })
 }
 
 pub(super) fn server_start(arguments: &[String]) -> ExitCode {

@@ -12,6 +12,18 @@ const COMMON: [Flag; 2] = [
     flag("version", "Show the version of Kafka that is spoken."),
 ];
 
+/// Flags of scripts that ask a cluster.
+pub(crate) const BOOTSTRAP_SERVER: Flag = option(
+    "bootstrap-server",
+    "String: server to connect to",
+    "REQUIRED: brokers to ask first, host:port,..",
+);
+pub(crate) const COMMAND_CONFIG: Flag = option(
+    "command-config",
+    "String: file",
+    "A file with settings of the client.",
+);
+
 /// A script: its flags, and what it is for.
 #[derive(Debug)]
 pub(crate) struct Script {

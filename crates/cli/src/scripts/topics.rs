@@ -134,14 +134,16 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
 
 /// The client that `--bootstrap-server` and `--command-config` describe.
 pub(super) fn connect(parsed: &Parsed) -> anyhow::Result<Client> {
+    connect_to(parsed, parsed.get("bootstrap-server").unwrap_or_default())
+}
+
+/// The same where another flag may name the servers.
+pub(super) fn connect_to(parsed: &Parsed, servers: &str) -> anyhow::Result<Client> {
     let mut config = client::ClientConfig::default();
     let settings = parsed.settings(&["command-config"], &["command-property"])?;
     let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     client::apply_settings(&mut [&mut config], pairs)?;
-    config.set(
-        "bootstrap.servers",
-        parsed.get("bootstrap-server").unwrap_or_default(),
-    )?;
+    config.set("bootstrap.servers", servers)?;
     Ok(Client::new(config)?)
 }
 
@@ -437,6 +439,8 @@ fn passes(filter: &str, partition: &PartitionDescription, min_isr: usize) -> boo
 mod tests {
     use model::Uuid;
 
+    use client::ConfigSource;
+
     use super::*;
 
     fn parsed(line: &str) -> Parsed {
@@ -452,6 +456,7 @@ mod tests {
             isr: isr.to_vec(),
             eligible_leaders: Some(vec![]),
             last_known_eligible_leaders: None,
+            offline_replicas: None,
         }
     }
 
@@ -468,8 +473,14 @@ mod tests {
             value: Some(value.to_owned()),
             source,
             is_sensitive: false,
+            is_read_only: false,
+            synonyms: Vec::new(),
+            documentation: None,
         };
-        let entries = vec![entry("min.insync.replicas", "2", 1), entry("segment.ms", "7", 5)];
+        let entries = vec![
+            entry("min.insync.replicas", "2", ConfigSource::Topic),
+            entry("segment.ms", "7", ConfigSource::Default),
+        ];
         let configs = BTreeMap::from([("t".to_owned(), entries)]);
         let expected = "\
 Topic: t\tTopicId: AQEBAQEBAQEBAQEBAQEBAQ\tPartitionCount: 2\tReplicationFactor: 2\tConfigs: min.insync.replicas=2

@@ -90,6 +90,13 @@ impl Dev {
         Dev::start_as(Command::new(BINARY), tempfile::tempdir().unwrap(), arguments)
     }
 
+    /// The same with a variable in its environment.
+    pub(crate) fn start_with_variable(name: &str, value: &str, arguments: &[&str]) -> Dev {
+        let mut command = Command::new(BINARY);
+        command.env(name, value);
+        Dev::start_as(command, tempfile::tempdir().unwrap(), arguments)
+    }
+
     fn start_as(mut command: Command, folder: TempDir, arguments: &[&str]) -> Dev {
         let data_dir = folder.path().join("data");
         let mut child = command
@@ -320,8 +327,18 @@ impl TwoDisks {
     }
 }
 
-/// A port that nobody listens on just now.
-fn free_port() -> u16 {
-    let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    socket.local_addr().unwrap().port()
+/// A port that is free, as are those of a cluster of three from there. It lies below those that the system gives to connections,
+/// which would take it while a node is restarted.
+pub(crate) fn free_port() -> u16 {
+    static ASKED: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
+    loop {
+        let number =
+            (std::process::id() * 61 + ASKED.fetch_add(1, std::sync::atomic::Ordering::Relaxed)) % 2_500;
+        let first = u16::try_from(10_000 + number / 25 * 200 + number % 25 * 4).unwrap();
+        // Asked by connecting: a socket that is bound here may live on in a child that another test is just starting.
+        let mut ports = (0..3).flat_map(|id| [first + id, first + 100 + id]);
+        if ports.all(|port| std::net::TcpStream::connect(("127.0.0.1", port)).is_err()) {
+            return first;
+        }
+    }
 }

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod cluster;
 mod descriptors;
 mod exit_codes;
 mod full_disk;
@@ -10,6 +11,7 @@ mod memory;
 mod perf;
 mod records;
 mod scripts;
+mod settings;
 mod start;
 mod waiting;
 mod walk;

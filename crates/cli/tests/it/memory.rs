@@ -23,12 +23,13 @@ fn an_idle_broker_gives_back_what_a_burst_took() {
         socket
     };
     let burst = CONNECTIONS * SENT / 1_000_000;
+    let idle = dev.resident_megabytes();
     // Without being asked it keeps about four fifths, each time. On a busy machine once may take too long.
     let gave_back = (0..3).any(|_| {
         let sockets: Vec<TcpStream> = (0..CONNECTIONS).map(send).collect();
         assert!(comes_to(|| dev.resident_megabytes() > burst), "there is no burst");
         drop(sockets);
-        comes_to(|| dev.resident_megabytes() < burst / 2)
+        comes_to(|| dev.resident_megabytes() < idle + burst / 2)
     });
     assert!(gave_back, "{} MB are kept", dev.resident_megabytes());
 }

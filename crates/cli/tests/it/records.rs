@@ -159,7 +159,7 @@ fn a_group_is_moved_to_a_time_as_people_write_it_and_not_without_a_word_to_where
     dev.run_with(&["produce", "a", "--input", "json"], records).ok();
     dev.run(&["consume", "a", "-f", "-g", "g", "-n", "2"]).ok();
     let reset = |to: &str, more: &[&str]| {
-        let done = dev.run(&[&["group", "reset", "g", "-t", "a", "--to", to], more].concat());
+        let done = dev.run(&[&["group", "reset", "g", "-t", "a", "--to", to, "--execute"], more].concat());
         (done.code, done.err, describe(&dev, "g")[0]["offset"].as_i64())
     };
     for time in ["2024-01-01T12:00Z", "@1704110400", "@1704110400000"] {
@@ -258,4 +258,86 @@ fn a_record_of_millions_of_headers_is_dumped_in_the_memory_that_it_has() {
     assert!(dumped.status.success(), "{told}");
     let commas = dumped.stdout.iter().filter(|byte| **byte == b',').count();
     assert_eq!(commas, HEADERS - 1, "{told}");
+}
+
+#[test]
+fn records_are_deleted_before_an_offset_or_all_of_them() {
+    let dev = Dev::start();
+    dev.run_with(&["produce", "t"], "1\n2\n3\n4\n").ok();
+    let delete = |which: &[&str]| dev.run(&[&["records", "delete", "t:0"], which].concat());
+    assert_eq!(delete(&["--before", "2"]).ok(), "t-0 begins at offset 2\n");
+    assert_eq!(dev.run(&["consume", "t", "-f", "-e"]).ok(), "3\n4\n");
+    let beyond = delete(&["--before", "5"]);
+    assert_eq!(beyond.code, 1, "{beyond:?}");
+    assert!(
+        beyond.out.starts_with("t-0: no records were deleted: "),
+        "{beyond:?}"
+    );
+    assert_eq!(delete(&["--all"]).ok(), "t-0 begins at offset 4\n");
+    assert_eq!(dev.run(&["consume", "t", "-f", "-e"]).ok(), "");
+}
+
+#[test]
+fn a_group_is_changed_only_once_its_plan_is_executed() {
+    let dev = Dev::start();
+    let run = |line: &str| dev.run(&line.split(' ').collect::<Vec<_>>());
+    for line in ["produce a -v x", "produce b -v x", "consume a b -f -g g -n 2"] {
+        run(line).ok();
+    }
+    for (line, plan) in [
+        (
+            "group reset-offsets g --to earliest",
+            "b       0           1        0\n",
+        ),
+        (
+            "group delete-offsets g -t a",
+            "a       0           0        would be deleted\n",
+        ),
+        ("group delete g", "would delete group g with 1 offset\n"),
+    ] {
+        let before = describe(&dev, "g");
+        let shown = run(line);
+        assert!(
+            shown.out.ends_with(plan) && shown.err.contains("--execute"),
+            "{shown:?}"
+        );
+        assert_eq!(describe(&dev, "g"), before, "{line}");
+        run(&format!("{line} --execute")).ok();
+    }
+    assert!(run("group list").ok().starts_with("there are no such groups"));
+}
+
+#[test]
+fn a_file_is_written_with_the_headers_of_each_record_and_counted_in_the_list() {
+    let dev = Dev::start();
+    let path = dev.folder.path().join("records.jsonl");
+    let produce = || dev.run(&["produce", "a", path.to_str().unwrap(), "-i", "json"]);
+    assert!(produce().err.contains("records.jsonl cannot be read"));
+    let records = r#"{"value": "one", "headers": [{"key": "h", "value": "1"}]}
+{"value": "two", "headers": [{"key": "h", "value": "2"}]}"#;
+    std::fs::write(&path, records).unwrap();
+    produce().ok();
+    assert_eq!(
+        dev.run(&["consume", "a", "-f", "-e", "--header", "h=2"]).ok(),
+        "two\n"
+    );
+    // A busy broker may leave the figures out.
+    let mut lists = (0..20).map(|_| dev.run(&["topic", "list", "-o", "json"]).ok());
+    assert!(lists.any(|list| list.contains(r#""records":2,"#)));
+}
+
+#[test]
+fn a_search_with_an_end_begins_with_the_first_record() {
+    let dev = Dev::start();
+    dev.run(&["produce", "a", "-v", "one"]).ok();
+    assert_eq!(dev.run(&["consume", "a", "--grep", "on", "-e"]).ok(), "one\n");
+}
+
+#[test]
+fn a_topic_keeps_its_retention_where_the_rest_of_a_change_is_refused() {
+    let dev = Dev::start();
+    dev.run(&["topic", "create", "a", "-p", "3"]).ok();
+    let refused = dev.run(&["topic", "alter", "a", "-p", "2", "-c", "retention.ms=77777"]);
+    assert!(refused.err.contains("INVALID_PARTITIONS"), "{}", refused.err);
+    assert!(!dev.run(&["config", "describe", "-t", "a"]).ok().contains("77777"));
 }

@@ -136,6 +136,29 @@ fn a_group_is_moved_and_unknown_ones_are_told_with_exit_code_0() {
 }
 
 #[test]
+fn records_are_deleted_up_to_the_offsets_of_a_file() {
+    let dev = Dev::start();
+    dev.run_with(&["produce", "t"], "1\n2\n3\n").ok();
+    let file = dev.folder.path().join("offsets.json");
+    let partition = |index: i32| format!(r#"{{"topic": "t", "partition": {index}, "offset": 1}}"#);
+    let offsets = format!(
+        r#"{{"partitions": [{}, {}], "version": 1}}"#,
+        partition(0),
+        partition(9)
+    );
+    std::fs::write(&file, offsets).unwrap();
+    let delete = [
+        "kafka-delete-records.sh",
+        "--offset-json-file",
+        file.to_str().unwrap(),
+    ];
+    let deleted = dev.script(&delete, "").ok();
+    let expected = "Executing records delete operation\nRecords delete operation completed:\npartition: t-0\tlow_watermark: \
+                    1\npartition: t-9\terror: org.apache.kafka.common.errors.UnknownTopicOrPartitionException: ";
+    assert!(deleted.starts_with(expected), "{deleted}");
+}
+
+#[test]
 fn storage_and_dump_work_on_the_same_folder() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
@@ -257,4 +280,117 @@ fn mistakes_show_the_flags_and_end_with_1() {
     assert!(not_served.err.contains(words), "{not_served:?}");
     let version = run(&["kafka-topics", "--version"], "").ok();
     assert!(version.starts_with("4.4.0"), "{version}");
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+#[test]
+fn offsets_directories_and_versions_have_the_scripts_lines() {
+    let dev = Dev::start();
+    let script = |line: &str| dev.script(&words(line), "");
+    dev.run(&words("topic create many -p 11")).ok();
+    dev.run(&words("produce one -v x")).ok();
+    for (flags, expected) in [
+        ("--topic o.*", "one:0:1\n"),
+        ("--topic one --time -2", "one:0:0\n"),
+        ("--topic one --time 99999999999999", ""),
+        ("--partitions 2,10", "many:10:0\nmany:2:0\n"),
+        (
+            "--topic-partitions many:3-4,:10-,one",
+            "many:10:0\nmany:3:0\none:0:1\n",
+        ),
+    ] {
+        assert_eq!(
+            script(&format!("kafka-get-offsets {flags}")).ok(),
+            expected,
+            "{flags}"
+        );
+    }
+    for (line, expected) in [
+        (
+            "kafka-get-offsets --topic none",
+            "Error occurred: Could not match",
+        ),
+        (
+            "kafka-get-offsets --topic-partitions a:b",
+            "Invalid rule specification: a:b",
+        ),
+        (
+            "kafka-log-dirs --describe --broker-list 1,7",
+            ": 7. Current existent brokers: 1",
+        ),
+    ] {
+        let done = script(line);
+        assert!(done.code == 1 && done.err.contains(expected), "{done:?}");
+    }
+    let dirs = script("kafka-log-dirs --describe --topic-list one").ok();
+    let dirs: serde_json::Value = serde_json::from_str(dirs.lines().nth(2).unwrap()).unwrap();
+    let expected = serde_json::json!([{"partition": "one-0", "size": 69, "offsetLag": 0, "isFuture": false}]);
+    assert_eq!(dirs["brokers"][0]["logDirs"][0]["partitions"], expected);
+    let versions = script("kafka-broker-api-versions").ok();
+    let first = " (id: 1 rack: null isFenced: false) -> (\n\tProduce(0): 0 to 13 [usable: 13],\n";
+    assert!(
+        versions.contains(first) && versions.contains("\tPushTelemetry(72): UNSUPPORTED,\n"),
+        "{versions}"
+    );
+    assert_eq!(script("kafka-cluster api-versions").ok(), versions);
+}
+
+#[test]
+fn a_subscription_is_made_shown_and_deleted() {
+    let dev = Dev::start();
+    let script = |flags: &str| dev.script(&words(&format!("kafka-client-metrics {flags}")), "");
+    for (flags, expected) in [
+        ("--describe", ""),
+        (
+            "--alter --name s --metrics a --metrics b --interval 500",
+            "Altered client metrics config for s.\n",
+        ),
+        (
+            "--alter --name s --interval=",
+            "Altered client metrics config for s.\n",
+        ),
+        ("--list", "s\n"),
+        (
+            "--describe",
+            "Client metrics configs for s are:\n  interval.ms=300000\n  match=\n  metrics=a,b\n",
+        ),
+        ("--delete --name s", "Deleted client metrics config for s.\n"),
+        ("--list", "\n"),
+    ] {
+        assert_eq!(script(flags).ok(), expected, "{flags}");
+    }
+    let refused = script("--alter --generate-name --interval 1");
+    assert!(
+        refused.code == 1 && refused.out.starts_with("Error while executing"),
+        "{refused:?}"
+    );
+}
+
+#[test]
+fn look_ups_need_no_cluster() {
+    for (line, expected) in [
+        (
+            "kafka-storage version-mapping -r 3.9",
+            "metadata.version=21 (3.9)\n",
+        ),
+        (
+            "kafka-storage feature-dependencies -f group.version=1",
+            "group.version=1 has no dependencies.\n",
+        ),
+        (
+            "kafka-features feature-dependencies --feature eligible.leader.replicas.version=1",
+            "=1 requires:\n    metadata.version=23 (4.0-IV1)\n",
+        ),
+        ("kafka-consumer-groups --validate-regex a.*", "`a.*` is valid.\n"),
+        (
+            "kafka-consumer-groups --validate-regex (",
+            "`(` is invalid: unclosed group.\n",
+        ),
+    ] {
+        let out = run(&words(line), "").ok();
+        assert!(out.contains(expected), "{line}: {out}");
+    }
 }

@@ -64,8 +64,9 @@ fn results_are_tables_for_people_and_json_for_programs() {
     );
     dev.run(&["topic", "create", "a", "-p", "3", "-c", "retention.ms=1000"])
         .ok();
-    let expected = "TOPIC   PARTITIONS   REPLICATION\na       3            1\n";
-    assert_eq!(dev.run(&["topic", "list"]).ok(), expected);
+    let listed = dev.run(&["topic", "list"]).ok();
+    let expected = "TOPIC   PARTITIONS   REPLICATION   RECORDS   BYTES\na       3            1 ";
+    assert!(listed.starts_with(expected), "{listed}");
     let json = dev.run(&["topic", "describe", "a", "--output", "json"]).ok();
     let json: Value = serde_json::from_str(&json).unwrap();
     assert_eq!(json[0]["settings"]["retention.ms"], "1000");
@@ -100,7 +101,7 @@ fn what_cannot_be_done_is_one_line_a_hint_and_an_exit_code() {
         (&["topic", "describe", "nope"], 1, "gracchus topic list"),
         (&["consume", "nope"], 1, "gracchus topic list"),
         (&["group", "describe", "nope"], 1, "GROUP_ID_NOT_FOUND"),
-        (&["group", "delete", "nope"], 1, "Gracchus does not serve it yet"),
+        (&["group", "delete", "nope"], 1, "GROUP_ID_NOT_FOUND"),
         (&["consume", "a", "-p", "9"], 1, "has no partition 9"),
         (&["produce", "a", "-p", "9", "-v", "v"], 1, "has no partition 9"),
         (&["consume", "a", "--offset", "7"], 1, "there is no offset 7 yet"),
@@ -158,48 +159,21 @@ fn a_second_broker_on_the_same_folder_is_refused() {
 fn what_a_client_asks_for_in_vain_is_in_the_log() {
     // One node that a folder of `dev` is served by, without what `dev` chooses.
     let (_, folder) = Dev::start().stop();
-    let mut node = Server::start(&folder, &["auto.leader.rebalance.enable=true"]);
+    let mut node = Server::start(&folder, &["metrics.num.samples=3"]);
     for words in [
-        "set, but without effect in this version: auto.leader.rebalance.enable",
+        "set, but without effect in this version: metrics.num.samples",
         "offsets.topic.replication.factor is 3, and this is one node",
     ] {
         assert!(node.log.iter().any(|line| line.contains(words)), "{:?}", node.log);
     }
-    let mut dev = Dev::start();
-    // FindCoordinator version 1: a transactional id, and a group.
-    for (server, correlation, key_type) in [(&dev.server, 1, 1), (&node.server, 2, 0)] {
-        let frame = [
-            0,
-            0,
-            0,
-            16,
-            0,
-            10,
-            0,
-            1,
-            0,
-            0,
-            0,
-            correlation,
-            0,
-            2,
-            b'm',
-            b'e',
-            0,
-            1,
-            b'x',
-            key_type,
-        ];
-        TcpStream::connect(server).unwrap().write_all(&frame).unwrap();
-    }
-    let transactions = dev.logged();
-    for words in [
-        "WARN transactions are not served",
-        "transactional_id=\"x\"",
-        "client=\"me\"",
-    ] {
-        assert!(transactions.contains(words), "{transactions}");
-    }
+    // FindCoordinator version 1, for a group.
+    let frame = [
+        0, 0, 0, 16, 0, 10, 0, 1, 0, 0, 0, 2, 0, 2, b'm', b'e', 0, 1, b'x', 0,
+    ];
+    TcpStream::connect(&node.server)
+        .unwrap()
+        .write_all(&frame)
+        .unwrap();
     let offsets = node.logged();
     for words in [
         "factor of 3",
@@ -319,4 +293,10 @@ fn topics_show_what_they_hold_and_groups_what_they_have_still_to_read() {
     let expected =
         "GROUP    TYPE      STATE   LAG\nahead    classic   Empty   1\nbehind   classic   Empty   2\n";
     assert_eq!(listed.to_lowercase(), expected.to_lowercase());
+    assert_eq!(
+        dev.run(&["group", "delete", "ahead", "--execute"]).ok(),
+        "deleted group ahead\n"
+    );
+    let listed = dev.run(&["group", "list"]).ok();
+    assert!(!listed.contains("ahead") && listed.contains("behind"), "{listed}");
 }

@@ -1,0 +1,241 @@
+//! The folder of a cluster on this machine: `node-ID` for each node, with its `server.properties`, its data and its log.
+//!
+//! What is there is never written over: settings that somebody changed stay, and so does what is formatted.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use broker::config::{Given, NodeConfig};
+use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id};
+use model::property_line;
+use storage::{Disk, MetaProperties, RealDisk};
+
+use super::node::Node;
+use crate::commands::dev::now_ms;
+use crate::failure::Usage;
+
+const HOST: &str = "localhost";
+
+/// Controllers listen so far above their brokers.
+const CONTROLLERS_ABOVE: u16 = 100;
+
+/// More nodes would share ports with controllers, and no machine serves them.
+pub(super) const NODES_MAX: u16 = 99;
+
+const NODE: &str = "node-";
+
+/// The nodes of the cluster in a folder, by id; none where there is no cluster.
+pub(super) fn nodes(folder: &Path) -> anyhow::Result<Vec<Node>> {
+    let mut nodes = Vec::new();
+    let entries = match std::fs::read_dir(folder) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(nodes),
+        Err(error) => return Err(error).with_context(|| format!("{} cannot be read", folder.display())),
+    };
+    // What is logged and signalled names whole paths.
+    let folder = folder.canonicalize()?;
+    for entry in entries {
+        let name = entry?.file_name();
+        let id = name
+            .to_str()
+            .and_then(|name| name.strip_prefix(NODE)?.parse().ok());
+        if let Some(id) = id {
+            nodes.push(Node::new(id, folder.join(&name)));
+        }
+    }
+    nodes.retain(|node| node.properties().exists());
+    nodes.sort_by_key(|node| node.id);
+    Ok(nodes)
+}
+
+/// Those of the nodes that `ids` names; all of them when it names none.
+pub(super) fn chosen(folder: &Path, ids: &[i32]) -> anyhow::Result<Vec<Node>> {
+    let mut nodes = nodes(folder)?;
+    if nodes.is_empty() {
+        let text = format!(
+            "there is no cluster in {}; `gracchus cluster up` makes one, -d names another folder",
+            folder.display()
+        );
+        return Err(Usage(text).into());
+    }
+    let known: Vec<_> = nodes.iter().map(|node| node.id.to_string()).collect();
+    if let Some(id) = ids.iter().find(|id| nodes.iter().all(|node| node.id != **id)) {
+        let text = format!("there is no node {id}; there are {}", known.join(", "));
+        return Err(Usage(text).into());
+    }
+    nodes.retain(|node| ids.is_empty() || ids.contains(&node.id));
+    Ok(nodes)
+}
+
+/// Whether the ports of a new cluster are free: once it is made, its folder keeps them.
+pub(super) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
+    let steps = (0..count).flat_map(|step| [step, step + CONTROLLERS_ABOVE]);
+    for port in steps.filter_map(|step| port.checked_add(step)) {
+        let bound = std::net::TcpListener::bind((HOST, port));
+        if bound.is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse) {
+            anyhow::bail!("port {port} is in use; stop what has it, or choose others with --port");
+        }
+    }
+    Ok(())
+}
+
+/// Makes the settings of a cluster of `count` nodes, whose brokers listen from `port` on.
+pub(super) fn make(folder: &Path, count: u16, port: u16) -> anyhow::Result<Vec<Node>> {
+    let last = u32::from(port) + u32::from(CONTROLLERS_ABOVE) + u32::from(count);
+    if port == 0 || last > u32::from(u16::MAX) {
+        let text = format!("--port {port}: the cluster needs ports from there to {last}; choose another");
+        return Err(Usage(text).into());
+    }
+    std::fs::create_dir_all(folder).with_context(|| format!("{} cannot be made", folder.display()))?;
+    let folder = folder.canonicalize()?;
+    if folder.to_string_lossy().contains(',') {
+        let text = format!(
+            "{}: a folder with a comma in its name cannot be in log.dirs",
+            folder.display()
+        );
+        return Err(Usage(text).into());
+    }
+    for id in 1..=count {
+        let node = Node::new(id.into(), folder.join(format!("{NODE}{id}")));
+        std::fs::create_dir_all(&node.dir)?;
+        let settings = settings(&node, count, port);
+        std::fs::write(node.properties(), settings)
+            .with_context(|| format!("{} cannot be written", node.properties().display()))?;
+    }
+    nodes(&folder)
+}
+
+/// The `server.properties` of one node: what a cluster needs, and the copies that so many nodes can hold.
+fn settings(node: &Node, count: u16, port: u16) -> String {
+    let broker = |id: u16| port + id - 1;
+    let controller = |id: u16| broker(id) + CONTROLLERS_ABOVE;
+    let id = u16::try_from(node.id).unwrap_or(1);
+    let voters: Vec<_> = (1..=count)
+        .map(|id| format!("{id}@{HOST}:{}", controller(id)))
+        .collect();
+    let copies = count.min(3).to_string();
+    let minimum = if count > 2 { "2" } else { "1" };
+    let mut text = "# Made by `gracchus cluster up`, and never changed by it again.\n".to_owned();
+    for (key, value) in [
+        ("process.roles", "broker,controller"),
+        ("node.id", &node.id.to_string()),
+        (
+            "listeners",
+            &format!(
+                "PLAINTEXT://{HOST}:{},CONTROLLER://{HOST}:{}",
+                broker(id),
+                controller(id)
+            ),
+        ),
+        ("controller.listener.names", "CONTROLLER"),
+        ("controller.quorum.voters", &voters.join(",")),
+        ("log.dirs", &node.dir.join("data").display().to_string()),
+        ("default.replication.factor", &copies),
+        ("min.insync.replicas", minimum),
+        ("offsets.topic.replication.factor", &copies),
+        ("transaction.state.log.replication.factor", &copies),
+        ("transaction.state.log.min.isr", minimum),
+        ("group.initial.rebalance.delay.ms", "0"),
+    ] {
+        let _ = write!(text, "{}", property_line(key, value));
+    }
+    text
+}
+
+/// What a node's file comes to. Variables do not count: they would say the same of each node.
+pub(super) fn config(node: &Node) -> anyhow::Result<NodeConfig> {
+    let path = node.properties();
+    let given = Given::in_file(&path)?;
+    given.review().config.map_err(|mistakes| {
+        let lines: Vec<_> = mistakes.iter().map(|mistake| given.located(mistake)).collect();
+        Usage(lines.join("\n  ")).into()
+    })
+}
+
+/// The same of all of them.
+pub(super) fn configs(nodes: &[Node]) -> anyhow::Result<Vec<NodeConfig>> {
+    nodes.iter().map(config).collect()
+}
+
+/// Formats the nodes that are not formatted yet, for the cluster of those that are.
+pub(super) fn format_new(configs: &[NodeConfig]) -> anyhow::Result<()> {
+    let id_in = |dir: &PathBuf| {
+        let meta = std::fs::read(dir.join("meta.properties")).ok()?;
+        Some(MetaProperties::parse(&meta).ok()?.cluster_id)
+    };
+    let cluster_id = match configs.iter().flat_map(|config| &config.log_dirs).find_map(id_in) {
+        Some(known) => known,
+        None => new_id()?.to_string(),
+    };
+    let options = FormatOptions {
+        if_formatted: IfFormatted::Skip,
+        initial_controllers: InitialControllers::Configured,
+        ..FormatOptions::standalone(cluster_id)
+    };
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    for config in configs {
+        format(&disk, config, &options, now_ms())?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_is_made_once_and_each_node_knows_the_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path().join("cluster");
+        assert!(nodes(&folder).unwrap().is_empty());
+        assert!(
+            chosen(&folder, &[])
+                .unwrap_err()
+                .to_string()
+                .contains("cluster up")
+        );
+        let made = make(&folder, 3, 9092).unwrap();
+        let configs: Vec<_> = made.iter().map(|node| config(node).unwrap()).collect();
+        for (config, port) in configs.iter().zip(9092..) {
+            assert_eq!(config.advertised[0].port, port);
+            assert_eq!(config.quorum.voters.len(), 3);
+            assert_eq!(config.groups.offsets_topic_replication_factor, 3);
+            let own = config
+                .quorum
+                .voters
+                .iter()
+                .find(|voter| voter.id == config.node_id);
+            assert_eq!(own.unwrap().address.port, config.advertised_controllers[0].port);
+        }
+        format_new(&configs).unwrap();
+        let id = |node: &Node| {
+            let meta = std::fs::read(node.dir.join("data/meta.properties")).unwrap();
+            MetaProperties::parse(&meta).unwrap().cluster_id
+        };
+        let ids: Vec<_> = made.iter().map(id).collect();
+        assert!(ids[0] == ids[1] && ids[1] == ids[2], "{ids:?}");
+        // A node with a new disk joins the others again.
+        std::fs::remove_dir_all(made[1].dir.join("data")).unwrap();
+        format_new(&configs).unwrap();
+        assert_eq!(id(&made[1]), ids[0]);
+        assert_eq!(chosen(&folder, &[2]).unwrap().len(), 1);
+        assert!(
+            chosen(&folder, &[4])
+                .unwrap_err()
+                .to_string()
+                .contains("there are 1, 2, 3")
+        );
+    }
+
+    #[test]
+    fn a_cluster_without_room_for_its_ports_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        for port in [0, 65_500] {
+            let error = make(folder.path(), 3, port).unwrap_err().to_string();
+            assert!(error.contains("choose another"), "{error}");
+        }
+        assert!(nodes(folder.path()).unwrap().is_empty());
+    }
+}

@@ -1,0 +1,84 @@
+//! `gracchus cluster`: what a cluster is, whether it is well, and one on this machine to try things out with.
+
+mod folder;
+mod health;
+mod info;
+mod node;
+mod up;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use crate::args::with_runtime;
+
+/// Where a cluster on this machine lies unless said otherwise.
+const FOLDER: &str = "./gracchus-cluster";
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClusterCommand {
+    /// Show the brokers of a cluster
+    Info(info::InfoArgs),
+    /// Say what is wrong with a cluster: brokers and copies that are missing
+    ///
+    /// Ends with 0 when all is well, with 3 when something is to be seen to.
+    Health(health::HealthArgs),
+    /// Run a cluster of several nodes on this machine, until Ctrl-C
+    ///
+    /// The first call makes it, later ones go on with the same data. Another terminal can stop, kill and start its nodes.
+    Up(up::UpArgs),
+    /// Start nodes of a cluster on this machine that were stopped or killed
+    Start(NodesArgs),
+    /// Stop nodes in order: they hand over what they lead, and leave all they have on disk
+    Stop(NodesArgs),
+    /// Kill nodes, as a crash would end them
+    Kill(KillArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct NodesArgs {
+    /// The nodes' ids [default: all]
+    ids: Vec<i32>,
+    #[command(flatten)]
+    folder: FolderArg,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct KillArgs {
+    /// The nodes' ids
+    #[arg(required = true)]
+    ids: Vec<i32>,
+    #[command(flatten)]
+    folder: FolderArg,
+}
+
+#[derive(Debug, Args)]
+struct FolderArg {
+    /// The folder of the cluster
+    #[arg(short, long, value_name = "FOLDER", default_value = FOLDER)]
+    data_dir: PathBuf,
+}
+
+pub(crate) fn run(command: ClusterCommand) -> anyhow::Result<()> {
+    match command {
+        ClusterCommand::Info(args) => with_runtime(info::run(args)),
+        ClusterCommand::Health(args) => with_runtime(health::run(args)),
+        ClusterCommand::Up(args) => up::run(&args),
+        ClusterCommand::Start(args) => {
+            let chosen = folder::chosen(&args.folder.data_dir, &args.ids)?;
+            folder::format_new(&folder::configs(&folder::nodes(&args.folder.data_dir)?)?)?;
+            node::start(&chosen)
+        }
+        ClusterCommand::Stop(args) => node::stop(&folder::chosen(&args.folder.data_dir, &args.ids)?),
+        ClusterCommand::Kill(args) => node::kill(&folder::chosen(&args.folder.data_dir, &args.ids)?),
+    }
+}
+
+/// The addresses of the cluster in the current folder, while it runs.
+pub(crate) fn servers_here() -> Option<String> {
+    let nodes = folder::nodes(std::path::Path::new(FOLDER)).ok()?;
+    nodes.iter().find_map(node::Node::running)?;
+    let configs = folder::configs(&nodes).ok()?;
+    let servers: Vec<String> = configs.iter().filter_map(up::server).collect();
+    Some(servers.join(",")).filter(|servers| !servers.is_empty())
+}

@@ -1,0 +1,127 @@
+//! The process of one node of a cluster on this machine. It goes on without whoever started it; its number is in a file
+//! beside its settings, so that any terminal can find it.
+
+use std::fs::File;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use anyhow::Context as _;
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::output;
+
+/// The pause between looks at a process that is to end.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// A node and where its files are.
+#[derive(Clone, Debug)]
+pub(super) struct Node {
+    pub(super) id: i32,
+    pub(super) dir: PathBuf,
+}
+
+impl Node {
+    pub(super) fn new(id: i32, dir: PathBuf) -> Node {
+        Node { id, dir }
+    }
+
+    pub(super) fn properties(&self) -> PathBuf {
+        self.dir.join("server.properties")
+    }
+
+    /// Where its log goes.
+    pub(super) fn log(&self) -> PathBuf {
+        self.dir.join("node.log")
+    }
+
+    fn pid_file(&self) -> PathBuf {
+        self.dir.join("pid")
+    }
+
+    /// Starts its process, in a group of its own: Ctrl-C is for who started it. Variables of a container would say the same
+    /// of each node, and do not count.
+    pub(super) fn spawn(&self) -> anyhow::Result<Child> {
+        let log = File::options().create(true).append(true).open(self.log());
+        let log = log.with_context(|| format!("{} cannot be written", self.log().display()))?;
+        let mut command = Command::new(std::env::current_exe()?);
+        for (name, _) in std::env::vars_os() {
+            if name.to_string_lossy().starts_with("KAFKA_") {
+                command.env_remove(name);
+            }
+        }
+        let child = command
+            // Warnings are picked from its log as text.
+            .env_remove(crate::log_json::VARIABLE)
+            .arg("server")
+            .arg(self.properties())
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .process_group(0)
+            .spawn()?;
+        std::fs::write(self.pid_file(), child.id().to_string())?;
+        Ok(child)
+    }
+
+    /// The process, while it runs. A number that another program has by now is none.
+    pub(super) fn running(&self) -> Option<Pid> {
+        let text = std::fs::read_to_string(self.pid_file()).ok()?;
+        let pid = text.trim().parse().ok().filter(|pid: &i32| *pid > 0)?;
+        let line = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
+        let properties = self.properties();
+        let mut arguments = line.split(|byte| *byte == 0);
+        arguments
+            .any(|argument| argument == properties.as_os_str().as_encoded_bytes())
+            .then_some(())?;
+        Pid::from_raw(pid)
+    }
+
+    /// Sends a signal; whether there was a process to take it.
+    pub(super) fn signal(&self, signal: Signal) -> bool {
+        self.running()
+            .is_some_and(|pid| kill_process(pid, signal).is_ok())
+    }
+}
+
+/// `cluster start`.
+pub(super) fn start(nodes: &[Node]) -> anyhow::Result<()> {
+    for node in nodes {
+        if node.running().is_some() {
+            output::line(&format!("node {} runs already", node.id))?;
+            continue;
+        }
+        node.spawn()?;
+        output::line(&format!(
+            "started node {}; it logs to {}, and serves in some seconds",
+            node.id,
+            node.log().display()
+        ))?;
+    }
+    Ok(())
+}
+
+/// `cluster stop`: all at one time, and waits for them.
+pub(super) fn stop(nodes: &[Node]) -> anyhow::Result<()> {
+    end(nodes, Signal::TERM, "stopped")
+}
+
+/// `cluster kill`.
+pub(super) fn kill(nodes: &[Node]) -> anyhow::Result<()> {
+    end(nodes, Signal::KILL, "killed")
+}
+
+fn end(nodes: &[Node], signal: Signal, what: &str) -> anyhow::Result<()> {
+    let signalled: Vec<_> = nodes.iter().map(|node| (node, node.signal(signal))).collect();
+    for (node, was_running) in signalled {
+        while node.running().is_some() {
+            std::thread::sleep(PAUSE);
+        }
+        match was_running {
+            true => output::line(&format!("{what} node {}", node.id))?,
+            false => output::line(&format!("node {} was not running", node.id))?,
+        }
+    }
+    Ok(())
+}

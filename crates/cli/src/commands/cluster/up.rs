@@ -1,0 +1,361 @@
+//! `gracchus cluster up`: starts the nodes of a cluster on this machine, watches them, and stops them at Ctrl-C.
+//!
+//! It restarts nothing by itself: who tries out a fail-over wants to see it.
+
+use std::fs::{File, TryLockError};
+use std::io::{Read as _, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ExitStatus};
+use std::time::Duration;
+
+use broker::config::{Endpoint, NodeConfig};
+use clap::Args;
+use client::{Client, ClientConfig};
+use rustix::process::{Pid, Signal};
+use tokio::time::sleep;
+
+use super::FOLDER;
+use super::folder::{self, NODES_MAX};
+use super::node::Node;
+use crate::args::with_runtime;
+use crate::failure::Usage;
+use crate::output;
+use crate::signals::StopSignals;
+
+const NODES: u16 = 3;
+const PORT: u16 = 9092;
+
+/// How often processes and logs are looked at.
+const TICK: Duration = Duration::from_millis(200);
+
+/// How often, and how far apart, a process that is gone is asked how it ended.
+const LAST_LOOKS: usize = 100;
+const LAST_LOOK: Duration = Duration::from_millis(10);
+
+/// Lines of the log that are shown of a node that did not start.
+const LAST_WORDS: usize = 5;
+
+#[derive(Debug, Args)]
+pub(crate) struct UpArgs {
+    /// How many nodes, each broker and controller [default: those that are there, else 3]
+    #[arg(value_name = "NODES", value_parser = clap::value_parser!(u16).range(1..=i64::from(NODES_MAX)))]
+    count: Option<u16>,
+    /// The folder for all nodes, made when it is not there
+    #[arg(short, long, value_name = "FOLDER", default_value = FOLDER)]
+    data_dir: PathBuf,
+    /// The port of the first broker; the others follow, controllers are 100 above [default: 9092]
+    #[arg(short, long)]
+    port: Option<u16>,
+}
+
+pub(crate) fn run(args: &UpArgs) -> anyhow::Result<()> {
+    let nodes = args.nodes()?;
+    let configs = folder::configs(&nodes)?;
+    let _lock = lock(&args.data_dir)?;
+    for (node, config) in nodes.iter().zip(&configs) {
+        if node.running().is_none() {
+            broker::check_listeners(config)?;
+        }
+    }
+    folder::format_new(&configs)?;
+    with_runtime(serve(&nodes, &configs))
+}
+
+impl UpArgs {
+    /// The nodes that are there, or new ones.
+    fn nodes(&self) -> anyhow::Result<Vec<Node>> {
+        let known = folder::nodes(&self.data_dir)?;
+        if known.is_empty() {
+            let (count, port) = (self.count.unwrap_or(NODES), self.port.unwrap_or(PORT));
+            folder::check_ports(count, port)?;
+            return folder::make(&self.data_dir, count, port);
+        }
+        let dir = self.data_dir.display();
+        if self.count.is_some_and(|count| usize::from(count) != known.len()) {
+            let text = format!(
+                "{dir} has a cluster of {} nodes; leave the number out to go on with it, or name another folder with -d",
+                known.len()
+            );
+            return Err(Usage(text).into());
+        }
+        if let Some(port) = self.port {
+            let config = known.first().map(folder::config).transpose()?;
+            let own = config.and_then(|config| Some(config.advertised.first()?.port));
+            if own != Some(port) {
+                let text = format!(
+                    "--port {port}: {dir} has a cluster with its own ports, in each server.properties"
+                );
+                return Err(Usage(text).into());
+            }
+        }
+        Ok(known)
+    }
+}
+
+/// Runs the nodes until a signal comes.
+async fn serve(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<()> {
+    let mut signals = StopSignals::listen()?;
+    let mut watched = Vec::new();
+    for node in nodes {
+        watched.push(Watched::start(node)?);
+    }
+    let servers: Vec<String> = configs.iter().filter_map(server).collect();
+    let client = Client::new(ClientConfig {
+        bootstrap_servers: servers.clone(),
+        client_id: "gracchus-cluster".to_owned(),
+        ..ClientConfig::default()
+    })?;
+    let mut ready = std::pin::pin!(all_serve(&client, nodes.len()));
+    let mut is_ready = false;
+    loop {
+        tokio::select! {
+            biased;
+            _ = signals.stopped() => break,
+            () = &mut ready, if !is_ready => {
+                is_ready = true;
+                output::line(&servers.join(","))?;
+                eprintln!("{} nodes serve; Ctrl-C stops them", nodes.len());
+            }
+            () = sleep(TICK) => {
+                let ended = look(&mut watched);
+                if let Some(failed) = ended.filter(|_| !is_ready) {
+                    let last_words = failed.last_words();
+                    stop(&mut watched).await;
+                    anyhow::bail!("{last_words}");
+                }
+            }
+        }
+    }
+    stop(&mut watched).await;
+    Ok(())
+}
+
+/// Who has it runs the cluster: another one would end its nodes.
+fn lock(folder: &Path) -> anyhow::Result<File> {
+    let lock = File::create(folder.join("up.lock"))?;
+    match lock.try_lock() {
+        Ok(()) => Ok(lock),
+        Err(TryLockError::WouldBlock) => {
+            let text = format!(
+                "{} is run by another `gracchus cluster up`; Ctrl-C there ends it",
+                folder.display()
+            );
+            Err(Usage(text).into())
+        }
+        Err(TryLockError::Error(error)) => Err(error.into()),
+    }
+}
+
+/// Where clients reach a broker.
+pub(super) fn server(config: &NodeConfig) -> Option<String> {
+    let Endpoint { host, port, .. } = config.advertised.first()?;
+    Some(match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
+    })
+}
+
+/// Waits until so many brokers serve.
+async fn all_serve(client: &Client, count: usize) {
+    loop {
+        if let Ok(cluster) = client.describe_cluster().await {
+            let serving = cluster.nodes.iter().filter(|node| !node.is_fenced);
+            if serving.count() >= count {
+                return;
+            }
+        }
+        sleep(TICK).await;
+    }
+}
+
+/// Tells what happened to each node since the last look; one that ended, if any did.
+fn look<'a>(watched: &mut [Watched<'a>]) -> Option<Ended<'a>> {
+    let mut ended = None;
+    for node in watched {
+        ended = node.look().or(ended);
+    }
+    ended
+}
+
+/// Has all nodes stop in order and waits for them; what they say meanwhile is still told.
+async fn stop(watched: &mut [Watched<'_>]) {
+    // What happened before is no stop.
+    look(watched);
+    for node in watched.iter_mut() {
+        node.is_stopping = node.node.signal(Signal::TERM);
+    }
+    while watched.iter().any(|node| node.pid.is_some()) {
+        look(watched);
+        sleep(TICK).await;
+    }
+}
+
+/// A node that is looked at now and then.
+struct Watched<'a> {
+    node: &'a Node,
+    /// Its process as far as it was started here: it has to be asked how it ended.
+    child: Option<Child>,
+    /// Its process at the last look.
+    pid: Option<Pid>,
+    /// How far its log was read.
+    read_to: u64,
+    is_stopping: bool,
+}
+
+/// A node whose process is gone.
+struct Ended<'a> {
+    node: &'a Node,
+    how: String,
+}
+
+impl Ended<'_> {
+    fn last_words(&self) -> String {
+        let log = std::fs::read(self.node.log()).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log);
+        let lines: Vec<&str> = log.lines().rev().take(LAST_WORDS).collect();
+        let lines: String = lines.iter().rev().map(|line| format!("\n  {line}")).collect();
+        format!(
+            "node {} {}, and the cluster did not start:{lines}",
+            self.node.id, self.how
+        )
+    }
+}
+
+impl<'a> Watched<'a> {
+    /// Starts the node, unless it runs already.
+    fn start(node: &'a Node) -> anyhow::Result<Watched<'a>> {
+        let read_to = std::fs::metadata(node.log()).map_or(0, |log| log.len());
+        let child = match node.running() {
+            Some(_) => None,
+            None => Some(node.spawn()?),
+        };
+        // What is started here is not taken for another process until it has its name.
+        let started = child
+            .as_ref()
+            .and_then(|child| Pid::from_raw(child.id().cast_signed()));
+        Ok(Watched {
+            node,
+            pid: started.or_else(|| node.running()),
+            child,
+            read_to,
+            is_stopping: false,
+        })
+    }
+
+    fn look(&mut self) -> Option<Ended<'a>> {
+        self.show_warnings();
+        let id = self.node.id;
+        let pid = self.node.running();
+        let before = std::mem::replace(&mut self.pid, pid);
+        let status = match before == pid {
+            true => None,
+            false => self.last_status(),
+        };
+        // Between two looks it may have ended and been started again.
+        let ended = before.filter(|_| before != pid).map(|_| {
+            let how = how_it_ended(status);
+            match self.is_stopping {
+                true => eprintln!("node {id} {how}"),
+                false => eprintln!("node {id} {how}; `gracchus cluster start {id}` starts it again"),
+            }
+            Ended { node: self.node, how }
+        });
+        if pid.is_some() && before != pid {
+            eprintln!("node {id} was started again");
+            return None;
+        }
+        ended
+    }
+
+    /// How the process ended that was started here. Its files are let go of a little before it can be asked.
+    fn last_status(&mut self) -> Option<ExitStatus> {
+        let child = self.child.as_mut()?;
+        let mut asked = (0..LAST_LOOKS).map(|_| {
+            let status = child.try_wait().ok().flatten();
+            if status.is_none() {
+                std::thread::sleep(LAST_LOOK);
+            }
+            status
+        });
+        let status = asked.find_map(|status| status);
+        if status.is_some() {
+            self.child = None;
+        }
+        status
+    }
+
+    /// Shows the warnings and errors among the new whole lines of its log.
+    fn show_warnings(&mut self) {
+        let Ok(mut log) = std::fs::File::open(self.node.log()) else {
+            return;
+        };
+        let mut new = Vec::new();
+        if log.seek(SeekFrom::Start(self.read_to)).is_err() || log.read_to_end(&mut new).is_err() {
+            return;
+        }
+        let whole = new
+            .iter()
+            .rposition(|byte| *byte == b'\n')
+            .map_or(0, |end| end + 1);
+        self.read_to += whole as u64;
+        let text = String::from_utf8_lossy(new.get(..whole).unwrap_or_default());
+        for line in text.lines().filter(|line| is_warning(line)) {
+            eprintln!("node {} | {line}", self.node.id);
+        }
+    }
+}
+
+/// Whether a line of a node's log is for a person: a time, the level, what happened. A line without a time is not the
+/// log's, but the last word of a process.
+fn is_warning(line: &str) -> bool {
+    let mut words = line.split_whitespace();
+    let has_time = words
+        .next()
+        .is_some_and(|word| word.starts_with(|first: char| first.is_ascii_digit()));
+    match has_time {
+        true => matches!(words.next(), Some("WARN" | "ERROR")),
+        false => !line.trim().is_empty(),
+    }
+}
+
+fn how_it_ended(status: Option<ExitStatus>) -> String {
+    use std::os::unix::process::ExitStatusExt as _;
+    match status.map(|status| (status.code(), status.signal())) {
+        Some((Some(0), _)) => "stopped in order".to_owned(),
+        Some((Some(code), _)) => format!("ended with exit code {code}"),
+        Some((None, Some(signal))) => format!("was ended by signal {signal}"),
+        _ => "ended".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_a_nodes_log_warnings_are_shown_and_what_is_no_log() {
+        assert!(is_warning("2026-12-17T21:30:00.000000Z  WARN something"));
+        assert!(is_warning("2026-12-17T21:30:00.000000Z ERROR something"));
+        assert!(is_warning("error: port 9092 is in use"));
+        assert!(!is_warning(
+            "2026-12-17T21:30:00.000000Z  INFO a WARN in the text"
+        ));
+        assert!(!is_warning(""));
+    }
+
+    #[test]
+    fn a_cluster_that_is_there_keeps_its_size_and_its_ports() {
+        let folder = tempfile::tempdir().unwrap();
+        let args = |count, port| UpArgs {
+            count,
+            data_dir: folder.path().join("c"),
+            port,
+        };
+        assert_eq!(args(Some(2), Some(9500)).nodes().unwrap().len(), 2);
+        assert_eq!(args(None, None).nodes().unwrap().len(), 2);
+        assert_eq!(args(Some(2), Some(9500)).nodes().unwrap().len(), 2);
+        let refused = |count, port| args(count, port).nodes().unwrap_err().to_string();
+        assert!(refused(Some(3), None).contains("has a cluster of 2 nodes"));
+        assert!(refused(None, Some(9501)).contains("its own ports"));
+    }
+}

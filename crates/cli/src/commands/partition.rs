@@ -1,0 +1,178 @@
+//! `gracchus partition`: who leads partitions.
+
+use std::str::FromStr;
+
+use clap::{Args, Subcommand};
+use client::{ElectionKind, ElectionOutcomes};
+use model::{ErrorCode, TopicPartition};
+use serde_json::json;
+
+use super::topic::ClusterArgs;
+use crate::failure::Exit;
+use crate::{exit, output};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum PartitionCommand {
+    /// Give partitions back to their preferred leaders, or any leader to those without one
+    Elect(ElectArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ElectArgs {
+    /// The partitions, as TOPIC:0,1, or TOPIC:0 [default: all that need a leader]
+    partitions: Vec<Chosen>,
+    /// Let a copy that is out of sync lead where no other is left: records that only others have are lost
+    #[arg(long)]
+    unclean: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Partitions of one topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Chosen(pub(super) Vec<TopicPartition>);
+
+impl FromStr for Chosen {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Chosen, String> {
+        let expected = || "expected TOPIC:PARTITION, such as orders:0 or orders:0,2".to_owned();
+        let (topic, partitions) = text.rsplit_once(':').ok_or_else(expected)?;
+        let partition = |index: &str| {
+            let index = index.trim().parse().ok().filter(|index: &i32| *index >= 0);
+            index
+                .map(|index| TopicPartition::new(topic, index))
+                .ok_or_else(expected)
+        };
+        partitions
+            .split(',')
+            .map(partition)
+            .collect::<Result<_, _>>()
+            .map(Chosen)
+    }
+}
+
+pub(crate) async fn run(command: PartitionCommand) -> anyhow::Result<()> {
+    let PartitionCommand::Elect(args) = command;
+    let kind = match args.unclean {
+        true => ElectionKind::Unclean,
+        false => ElectionKind::Preferred,
+    };
+    let client = args.cluster.connect.client().await?;
+    let chosen: Vec<_> = args
+        .partitions
+        .iter()
+        .flat_map(|chosen| chosen.0.clone())
+        .collect();
+    let wanted = (!chosen.is_empty()).then_some(chosen.as_slice());
+    let outcomes = client.elect_leaders(kind, wanted).await?;
+    let elections = Elections::of(outcomes);
+    output::done(args.cluster.output, &elections.sentence(), &elections.json())?;
+    match elections.failed.is_empty() {
+        true => Ok(()),
+        false => Err(Exit(exit::FAILED).into()),
+    }
+}
+
+/// What an election came to, by partition.
+#[derive(Debug, Default)]
+struct Elections {
+    elected: Vec<String>,
+    not_needed: Vec<String>,
+    failed: Vec<(String, String)>,
+}
+
+impl Elections {
+    fn of(outcomes: ElectionOutcomes) -> Elections {
+        let mut elections = Elections::default();
+        for (partition, outcome) in outcomes {
+            let name = format!("{}-{}", partition.topic, partition.partition);
+            match outcome {
+                Ok(()) => elections.elected.push(name),
+                Err(error) if error.code == ErrorCode::ElectionNotNeeded => elections.not_needed.push(name),
+                Err(error) => elections.failed.push((name, error.to_string())),
+            }
+        }
+        elections
+    }
+
+    fn sentence(&self) -> String {
+        let mut lines = Vec::new();
+        if !self.elected.is_empty() {
+            lines.push(format!("new leaders: {}", self.elected.join(", ")));
+        }
+        if !self.not_needed.is_empty() {
+            lines.push(format!(
+                "led by the right one already: {}",
+                self.not_needed.join(", ")
+            ));
+        }
+        lines.extend(
+            self.failed
+                .iter()
+                .map(|(name, why)| format!("{name} has no new leader: {why}")),
+        );
+        match lines.is_empty() {
+            true => "no partition needs another leader".to_owned(),
+            false => lines.join("\n"),
+        }
+    }
+
+    fn json(&self) -> serde_json::Value {
+        let failed = self
+            .failed
+            .iter()
+            .map(|(name, why)| json!({ "partition": name, "error": why }));
+        json!({
+            "elected": self.elected,
+            "not_needed": self.not_needed,
+            "failed": failed.collect::<Vec<_>>(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partitions_are_named_with_their_topic() {
+        let chosen: Chosen = "a:b:0,2".parse().unwrap();
+        assert_eq!(
+            chosen.0,
+            [TopicPartition::new("a:b", 0), TopicPartition::new("a:b", 2)]
+        );
+        for wrong in ["orders", "orders:", "orders:-1", "orders:0,x"] {
+            assert!(
+                wrong.parse::<Chosen>().unwrap_err().contains("orders:0"),
+                "{wrong}"
+            );
+        }
+    }
+
+    #[test]
+    fn each_outcome_is_told_once() {
+        let outcome = |index, code: Option<ErrorCode>| {
+            (
+                TopicPartition::new("t", index),
+                code.map_or(Ok(()), |code| Err(code.into())),
+            )
+        };
+        let elections = Elections::of(ElectionOutcomes::from([
+            outcome(0, None),
+            outcome(1, Some(ErrorCode::ElectionNotNeeded)),
+            outcome(2, Some(ErrorCode::PreferredLeaderNotAvailable)),
+        ]));
+        let sentence = elections.sentence();
+        let lines: Vec<_> = sentence.lines().collect();
+        assert_eq!(
+            lines[..2],
+            ["new leaders: t-0", "led by the right one already: t-1"]
+        );
+        assert!(lines[2].starts_with("t-2 has no new leader: "), "{sentence}");
+        assert_eq!(
+            Elections::of(ElectionOutcomes::new()).sentence(),
+            "no partition needs another leader"
+        );
+    }
+}

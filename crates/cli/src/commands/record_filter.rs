@@ -1,0 +1,248 @@
+//! Which records `gracchus consume` prints: by key, value, headers, and fields of JSON values.
+
+use clap::Args;
+use client::ConsumerRecord;
+use regex::bytes::{Regex, RegexBuilder};
+use serde_json::Value;
+
+#[derive(Debug, Default, Args)]
+pub(crate) struct FilterArgs {
+    /// Only records with a match of this regular expression in the key, the value or a header
+    #[arg(short = 'G', long, value_name = "REGEX")]
+    grep: Option<String>,
+    /// Only records whose key matches
+    #[arg(long, value_name = "REGEX")]
+    key: Option<String>,
+    /// Only records with this header, and a match in its value; may be given several times
+    #[arg(long, value_name = "NAME[=REGEX]")]
+    header: Vec<String>,
+    /// Only records whose value is JSON with such a field, as in `user.id=7`, `items[0].name~^a` or `error`; may be given
+    /// several times
+    #[arg(long = "where", value_name = "PATH[=TEXT|~REGEX]")]
+    fields: Vec<String>,
+    /// Take capitals and small letters for the same
+    #[arg(short, long)]
+    ignore_case: bool,
+}
+
+/// What records have to have.
+#[derive(Debug, Default)]
+pub(crate) struct Filter {
+    anywhere: Option<Regex>,
+    key: Option<Regex>,
+    headers: Vec<(String, Option<Regex>)>,
+    fields: Vec<Field>,
+}
+
+/// A field of a JSON value.
+#[derive(Debug)]
+struct Field {
+    path: Vec<Step>,
+    wanted: Wanted,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Step {
+    Name(String),
+    Index(usize),
+}
+
+#[derive(Debug)]
+enum Wanted {
+    Anything,
+    Text(String),
+    Match(Regex),
+}
+
+impl FilterArgs {
+    /// Whether nothing is asked for.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.grep.is_none() && self.key.is_none() && self.header.is_empty() && self.fields.is_empty()
+    }
+
+    pub(crate) fn filter(&self) -> Result<Filter, String> {
+        let regex = |text: &str| {
+            let built = RegexBuilder::new(text).case_insensitive(self.ignore_case).build();
+            built.map_err(|error| format!("`{text}` is no regular expression: {error}"))
+        };
+        let header = |text: &String| {
+            let (name, wanted) = match text.split_once('=') {
+                Some((name, wanted)) => (name, Some(regex(wanted)?)),
+                None => (text.as_str(), None),
+            };
+            Ok::<_, String>((name.to_owned(), wanted))
+        };
+        let field = |text: &String| {
+            let end = text.find(['=', '~']).unwrap_or(text.len());
+            let (path, rest) = text.split_at(end);
+            let wanted = match rest.split_at_checked(1) {
+                Some(("=", text)) => Wanted::Text(text.to_owned()),
+                Some((_, text)) => Wanted::Match(regex(text)?),
+                None => Wanted::Anything,
+            };
+            let path = steps(path)?;
+            Ok::<_, String>(Field { path, wanted })
+        };
+        Ok(Filter {
+            anywhere: self.grep.as_deref().map(regex).transpose()?,
+            key: self.key.as_deref().map(regex).transpose()?,
+            headers: self.header.iter().map(header).collect::<Result<_, _>>()?,
+            fields: self.fields.iter().map(field).collect::<Result<_, _>>()?,
+        })
+    }
+}
+
+/// Reads `a.b[0].c`.
+fn steps(path: &str) -> Result<Vec<Step>, String> {
+    let wrong = || format!("`{path}` is no path to a field, such as user.id or items[0].name");
+    let mut steps = Vec::new();
+    for part in path.split('.') {
+        let (name, mut rest) = part.split_at(part.find('[').unwrap_or(part.len()));
+        if name.is_empty() && rest.is_empty() {
+            return Err(wrong());
+        }
+        if !name.is_empty() {
+            steps.push(Step::Name(name.to_owned()));
+        }
+        while let Some((index, left)) = rest.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+            steps.push(Step::Index(index.parse().map_err(|_| wrong())?));
+            rest = left;
+        }
+        if !rest.is_empty() {
+            return Err(wrong());
+        }
+    }
+    Ok(steps)
+}
+
+impl Field {
+    fn fits(&self, value: &Value) -> bool {
+        let step = |value, step: &Step| match step {
+            Step::Name(name) => Value::get(value, name),
+            Step::Index(index) => value.get(index),
+        };
+        let Some(found) = self.path.iter().try_fold(value, step) else {
+            return false;
+        };
+        let text = match found {
+            Value::String(text) => text.clone(),
+            other => other.to_string(),
+        };
+        match &self.wanted {
+            Wanted::Anything => true,
+            Wanted::Text(wanted) => text == *wanted,
+            Wanted::Match(regex) => regex.is_match(text.as_bytes()),
+        }
+    }
+}
+
+impl Filter {
+    /// Whether a record has all that is asked for.
+    pub(crate) fn fits(&self, record: &ConsumerRecord) -> bool {
+        let matches = |regex: &Regex, bytes: Option<&[u8]>| regex.is_match(bytes.unwrap_or_default());
+        let is_somewhere = |regex: &Regex| {
+            let has = |header: wire::records::RecordHeader| {
+                regex.is_match(&header.key) || matches(regex, header.value.as_deref())
+            };
+            matches(regex, record.key.as_deref())
+                || matches(regex, record.value.as_deref())
+                || record.headers.iter().any(has)
+        };
+        let has_header = |(name, wanted): &(String, Option<Regex>)| {
+            record.headers.iter().any(|header| {
+                let fits = |regex: &Regex| matches(regex, header.value.as_deref());
+                *header.key == *name.as_bytes() && wanted.as_ref().is_none_or(fits)
+            })
+        };
+        let has_fields = || {
+            let value = record.value.as_deref().unwrap_or_default();
+            let value: Option<Value> = serde_json::from_slice(value).ok();
+            value.is_some_and(|value| self.fields.iter().all(|field| field.fits(&value)))
+        };
+        self.key
+            .as_ref()
+            .is_none_or(|regex| matches(regex, record.key.as_deref()))
+            && self.anywhere.as_ref().is_none_or(is_somewhere)
+            && self.headers.iter().all(has_header)
+            && (self.fields.is_empty() || has_fields())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use clap::Parser;
+    use model::TopicPartition;
+    use wire::records::{RecordHeader, RecordHeaders};
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        args: FilterArgs,
+    }
+
+    fn filter(line: &[&str]) -> Result<Filter, String> {
+        Line::parse_from([&["consume"], line].concat()).args.filter()
+    }
+
+    fn record() -> ConsumerRecord {
+        let value = br#"{"user":{"id":7,"name":"Ann"},"items":[{"name":"axe"}],"paid":true}"#;
+        ConsumerRecord {
+            partition: TopicPartition::new("t", 0),
+            offset: 0,
+            timestamp: 0,
+            timestamp_type: None,
+            leader_epoch: 0,
+            key: Some(Bytes::from_static(b"order-12")),
+            value: Some(Bytes::from_static(value)),
+            headers: RecordHeaders::from_iter([RecordHeader {
+                key: Bytes::from_static(b"trace"),
+                value: Some(Bytes::from_static(b"abc")),
+            }]),
+        }
+    }
+
+    #[test]
+    fn a_record_has_to_have_all_that_is_asked_for() {
+        let fits = |line: &[&str]| filter(line).unwrap().fits(&record());
+        for line in [
+            &[][..],
+            &["--key", "^order-1"],
+            &["-G", "axe"],
+            &["-G", "ANN", "-i"],
+            &["-G", "^abc$"],
+            &["--header", "trace"],
+            &["--header", "trace=^a"],
+            &["--where", "user.id=7"],
+            &["--where", "items[0].name~^a", "--where", "paid=true"],
+            &["--where", "user"],
+        ] {
+            assert!(fits(line), "{line:?}");
+        }
+        for line in [
+            &["--key", "^12"][..],
+            &["-G", "ANN"],
+            &["--header", "span"],
+            &["--header", "trace=x"],
+            &["--where", "user.id=8"],
+            &["--where", "items[1]"],
+            &["--where", "user.id=7", "--key", "x"],
+        ] {
+            assert!(!fits(line), "{line:?}");
+        }
+    }
+
+    #[test]
+    fn what_can_fit_nothing_is_refused() {
+        for (line, words) in [
+            (["--key", "("], "no regular expression"),
+            (["--where", "a..b=1"], "no path"),
+            (["--where", "a[x]"], "no path"),
+        ] {
+            let error = filter(&line).unwrap_err();
+            assert!(error.contains(words), "{error}");
+        }
+    }
+}

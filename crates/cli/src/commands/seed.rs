@@ -1,0 +1,199 @@
+//! `gracchus dev --seed`: topics with settings and sample records, there as soon as the broker is.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use anyhow::Context as _;
+use client::{Client, ClientConfig, CreateMode, NewTopic, Producer, ProducerConfig};
+use model::ErrorCode;
+use serde_json::{Map, Value};
+
+use super::record_input::LineFormat;
+use crate::failure::Usage;
+
+/// What a file says.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Seed {
+    topics: Vec<NewTopic>,
+    /// Records as they stand in the file, by topic.
+    records: BTreeMap<String, Vec<(u64, String)>>,
+}
+
+impl Seed {
+    /// Reads a file of JSON lines; a mistake in it is told before anything starts.
+    pub(crate) fn read(path: &Path) -> anyhow::Result<Seed> {
+        let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
+        let seed = Seed::parse(&text).map_err(|mistake| Usage(format!("{}: {mistake}", path.display())))?;
+        Ok(seed)
+    }
+
+    fn parse(text: &str) -> Result<Seed, String> {
+        let mut seed = Seed::default();
+        for (number, line) in (1..).zip(text.lines()) {
+            if line.trim().is_empty() {
+                continue;
+            }
+            let wrong = |mistake: String| format!("line {number}: {mistake}");
+            let fields: Map<String, Value> =
+                serde_json::from_str(line).map_err(|error| wrong(format!("not a JSON object: {error}")))?;
+            let topic = fields.get("topic").and_then(Value::as_str);
+            let topic = topic.ok_or_else(|| wrong("a `topic` is missing".to_owned()))?;
+            if fields.contains_key("value") {
+                format_of(topic).read(line.as_bytes(), number).map_err(wrong)?;
+                let records = seed.records.entry(topic.to_owned()).or_default();
+                records.push((number, line.to_owned()));
+            } else {
+                seed.topics.push(new_topic(topic, &fields).map_err(wrong)?);
+            }
+        }
+        for topic in seed.records.keys() {
+            if !seed.topics.iter().any(|known| known.name == *topic) {
+                seed.topics.push(NewTopic {
+                    name: topic.clone(),
+                    ..NewTopic::default()
+                });
+            }
+        }
+        Ok(seed)
+    }
+
+    /// Does what the file says, on a thread of its own: the broker serves meanwhile.
+    pub(crate) fn sow(self, server: String) {
+        std::thread::spawn(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let sown = runtime
+                .map_err(anyhow::Error::from)
+                .and_then(|runtime| runtime.block_on(self.write(&server)));
+            match sown {
+                Ok(told) => println!("{told}"),
+                Err(error) => eprintln!("error: --seed: {error:#}"),
+            }
+        });
+    }
+
+    async fn write(self, server: &str) -> anyhow::Result<String> {
+        let mut config = ClientConfig {
+            client_id: "gracchus-seed".to_owned(),
+            ..ClientConfig::default()
+        };
+        config.set("bootstrap.servers", server)?;
+        let client = Client::new(config)?;
+        let (mut made, mut records, mut kept) = (0, 0, 0);
+        let producer = Producer::new(client.clone(), ProducerConfig::default());
+        for topic in &self.topics {
+            let outcomes = client
+                .create_topics(std::slice::from_ref(topic), CreateMode::Create)
+                .await?;
+            match outcomes.into_iter().next() {
+                // Its records are from an earlier start.
+                Some((_, Err(error))) if error.code == ErrorCode::TopicAlreadyExists => {
+                    kept += 1;
+                    continue;
+                }
+                Some((name, Err(error))) => return Err(anyhow::Error::from(error).context(name)),
+                _ => made += 1,
+            }
+            let format = format_of(&topic.name);
+            let mut sent = Vec::new();
+            for (number, line) in self.records.get(&topic.name).into_iter().flatten() {
+                let line = format.read(line.as_bytes(), *number).map_err(Usage)?;
+                sent.push(producer.send(line.record).await?);
+            }
+            records += sent.len();
+            producer.flush().await;
+            for delivery in sent {
+                delivery.await?;
+            }
+        }
+        let kept = match kept {
+            0 => String::new(),
+            kept => format!("; {kept} were there already"),
+        };
+        Ok(format!("made {made} topics with {records} records{kept}"))
+    }
+}
+
+fn format_of(topic: &str) -> LineFormat {
+    LineFormat {
+        topic: topic.to_owned(),
+        is_json: true,
+        ..LineFormat::default()
+    }
+}
+
+fn new_topic(name: &str, fields: &Map<String, Value>) -> Result<NewTopic, String> {
+    let known = ["topic", "partitions", "configs"];
+    if let Some(stranger) = fields.keys().find(|field| !known.contains(&field.as_str())) {
+        return Err(format!(
+            "`{stranger}` is no part of a topic; there are topic, partitions and configs, and a record has a `value`"
+        ));
+    }
+    let partitions = match fields.get("partitions") {
+        None => None,
+        Some(count) => {
+            let count = count.as_i64().and_then(|count| i32::try_from(count).ok());
+            Some(
+                count
+                    .filter(|count| *count > 0)
+                    .ok_or("`partitions` is no number from 1 on")?,
+            )
+        }
+    };
+    let configs = match fields.get("configs") {
+        None => Vec::new(),
+        Some(Value::Object(configs)) => configs
+            .iter()
+            .map(|(key, value)| match value {
+                Value::String(text) => (key.clone(), text.clone()),
+                other => (key.clone(), other.to_string()),
+            })
+            .collect(),
+        Some(_) => return Err("`configs` is no object of settings".to_owned()),
+    };
+    Ok(NewTopic {
+        name: name.to_owned(),
+        partitions,
+        configs,
+        ..NewTopic::default()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_has_topics_and_records() {
+        let text = "{\"topic\": \"a\", \"partitions\": 3, \"configs\": {\"retention.ms\": 1000}}\n\n\
+                    {\"topic\": \"b\", \"key\": \"k\", \"value\": \"v\"}\n";
+        let seed = Seed::parse(text).unwrap();
+        let topics: Vec<_> = seed
+            .topics
+            .iter()
+            .map(|topic| (&*topic.name, topic.partitions))
+            .collect();
+        assert_eq!(topics, [("a", Some(3)), ("b", None)]);
+        assert_eq!(
+            seed.topics[0].configs,
+            [("retention.ms".to_owned(), "1000".to_owned())]
+        );
+        assert_eq!(seed.records["b"][0].0, 3);
+    }
+
+    #[test]
+    fn a_mistake_is_told_with_its_line() {
+        for (text, words) in [
+            ("{\"topic\": \"a\"}\nnothing", "line 2: not a JSON object"),
+            ("{\"value\": \"v\"}", "line 1: a `topic` is missing"),
+            ("{\"topic\": \"a\", \"partitions\": 0}", "no number from 1 on"),
+            (
+                "{\"topic\": \"a\", \"replicas\": 1}",
+                "`replicas` is no part of a topic",
+            ),
+            ("{\"topic\": \"a\", \"value\": 1}", "must be a text"),
+        ] {
+            let error = Seed::parse(text).unwrap_err();
+            assert!(error.contains(words), "{error}");
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! `kafka-cluster`: its flags and its columns.
+
+use clap::{Args, Parser, Subcommand};
+use client::ClusterDescription;
+
+use super::admin::{self, Servers};
+use crate::output;
+
+/// Shows a cluster's id and addresses.
+#[derive(Debug, Parser)]
+#[command(name = "kafka-cluster")]
+pub(super) struct Cluster {
+    #[command(flatten)]
+    servers: Servers,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Get information about the ID of a cluster
+    ClusterId,
+    /// Unregister a broker
+    Unregister(Unregister),
+    /// List endpoints
+    ListEndpoints(ListEndpoints),
+    /// Show which versions of which APIs each node serves
+    ApiVersions,
+}
+
+#[derive(Debug, Args)]
+struct Unregister {
+    /// The ID of the broker to unregister
+    #[arg(short, long)]
+    id: i32,
+}
+
+#[derive(Debug, Args)]
+struct ListEndpoints {
+    /// Brokers too that are registered and not there
+    #[arg(long)]
+    include_fenced_brokers: bool,
+}
+
+pub(super) fn run(script: Cluster) -> anyhow::Result<()> {
+    let asks_controllers = script.servers.asks_controllers();
+    admin::run(&script.servers, async |client| match script.command {
+        Command::ApiVersions => super::api_versions::print(client).await,
+        Command::ClusterId => {
+            let cluster = client.describe_cluster().await?;
+            output::line(&format!("Cluster ID: {}", cluster.id))
+        }
+        Command::Unregister(Unregister { id }) => {
+            client.unregister_broker(id).await?;
+            output::line(&format!("Broker {id} is no longer registered."))
+        }
+        Command::ListEndpoints(flags) => {
+            let mut cluster = client.describe_cluster().await?;
+            cluster
+                .nodes
+                .retain(|node| flags.include_fenced_brokers || !node.is_fenced);
+            output::text(&endpoints(&cluster, asks_controllers))
+        }
+    })
+}
+
+/// The table of endpoints; controllers have no state.
+fn endpoints(cluster: &ClusterDescription, are_controllers: bool) -> String {
+    let hosts = cluster.nodes.iter().map(|node| node.broker.host.len());
+    let host_width = hosts.max().unwrap_or_default();
+    let line = |[id, host, port, rack, state, kind]: [&str; 6]| {
+        let state = match are_controllers {
+            true => String::new(),
+            false => format!("{state:<10} "),
+        };
+        format!("{id:<10} {host:<host_width$} {port:<10} {rack:<10} {state}{kind:<15}\n")
+    };
+    let mut text = line(["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"]);
+    for node in &cluster.nodes {
+        let broker = &node.broker;
+        text += &line([
+            &broker.id.to_string(),
+            &broker.host,
+            &broker.port.to_string(),
+            broker.rack.as_deref().unwrap_or("null"),
+            if node.is_fenced { "fenced" } else { "unfenced" },
+            if are_controllers { "controller" } else { "broker" },
+        ]);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use client::{Broker, ClusterNode};
+
+    use super::*;
+
+    #[test]
+    fn endpoints_have_the_scripts_columns() {
+        let node = |id, is_fenced| ClusterNode {
+            broker: Broker {
+                id,
+                host: "127.0.0.1".to_owned(),
+                port: 21091 + id,
+                rack: None,
+            },
+            is_fenced,
+        };
+        let cluster = ClusterDescription {
+            id: "c".to_owned(),
+            controller: None,
+            nodes: vec![node(1, false), node(3, true)],
+        };
+        let expected = [
+            "ID         HOST      PORT       RACK       STATE      ENDPOINT_TYPE  \n",
+            "1          127.0.0.1 21092      null       unfenced   broker         \n",
+            "3          127.0.0.1 21094      null       fenced     broker         \n",
+        ];
+        assert_eq!(endpoints(&cluster, false), expected.concat());
+        let of_controllers = endpoints(&cluster, true);
+        assert!(of_controllers.starts_with("ID         HOST      PORT       RACK       ENDPOINT_TYPE  \n"));
+        assert!(of_controllers.contains("null       controller     \n"));
+    }
+}

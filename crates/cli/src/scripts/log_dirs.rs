@@ -1,0 +1,101 @@
+//! `kafka-log-dirs`: its flags and its JSON, with members in the script's order, for people cut it with text tools.
+
+use std::collections::BTreeSet;
+
+use client::{LogDirDescription, ReplicaOnDisk};
+use serde_json::json;
+
+use super::java;
+use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
+use super::topics::connect;
+use crate::args::with_runtime;
+use crate::output;
+
+pub(super) const SCRIPT: Script = Script {
+    about: "This script shows what partitions take in the log directories of brokers.",
+    flags: &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        option(
+            "broker-list",
+            "String: Broker list",
+            "Only these brokers, as 1,2,3.",
+        ),
+        flag("describe", "REQUIRED: show the directories."),
+        option("topic-list", "String: Topic list", "Only these topics, as a,b,c."),
+    ],
+    program: None,
+};
+
+pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+    parsed.require("bootstrap-server")?;
+    if !parsed.has("describe") {
+        parsed.require("describe")?;
+    }
+    let items = |name| {
+        parsed
+            .get(name)
+            .unwrap_or_default()
+            .split(',')
+            .filter(|item| !item.is_empty())
+    };
+    let topics: BTreeSet<&str> = items("topic-list").collect();
+    let named: Result<BTreeSet<i32>, _> = items("broker-list").map(str::parse).collect();
+    let named = named.map_err(|_| Misuse::plain("--broker-list takes ids of brokers, as 1,2,3"))?;
+    with_runtime(async {
+        let client = connect(parsed)?;
+        let nodes = client.describe_cluster().await?.nodes;
+        let all: BTreeSet<i32> = nodes
+            .iter()
+            .filter(|it| !it.is_fenced)
+            .map(|it| it.broker.id)
+            .collect();
+        if !named.is_subset(&all) {
+            anyhow::bail!(Misuse::plain(format!(
+                "ERROR: The given brokers do not exist from --broker-list: {}. Current existent brokers: {}",
+                joined(named.difference(&all)),
+                joined(&all)
+            )));
+        }
+        let ids = if named.is_empty() { all } else { named };
+        output::line("Querying brokers for log directories information")?;
+        let mut brokers = Vec::new();
+        for id in &ids {
+            let dirs = client.describe_log_dirs(*id).await?;
+            let dirs = joined(dirs.iter().map(|dir| dir_json(dir, &topics)));
+            brokers.push(format!(r#"{{"broker":{id},"logDirs":[{dirs}]}}"#));
+        }
+        output::line(&format!(
+            "Received log directory information from brokers {}",
+            joined(ids)
+        ))?;
+        output::line(&format!(r#"{{"brokers":[{}],"version":1}}"#, joined(brokers)))
+    })
+}
+
+fn dir_json(dir: &LogDirDescription, topics: &BTreeSet<&str>) -> String {
+    let replica_json = |replica: &ReplicaOnDisk| {
+        format!(
+            r#"{{"partition":{},"size":{},"offsetLag":{},"isFuture":{}}}"#,
+            json!(replica.partition.to_string()),
+            replica.bytes,
+            replica.offset_lag,
+            replica.is_future
+        )
+    };
+    let shown = dir
+        .replicas
+        .iter()
+        .filter(|it| topics.is_empty() || topics.contains(&*it.partition.topic));
+    format!(
+        r#"{{"partitions":[{}],"error":{},"logDir":{}}}"#,
+        joined(shown.map(replica_json)),
+        json!(dir.error.as_ref().map(|error| java::class(error.code))),
+        json!(dir.path)
+    )
+}
+
+fn joined(items: impl IntoIterator<Item: ToString>) -> String {
+    let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    texts.join(",")
+}

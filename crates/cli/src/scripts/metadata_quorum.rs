@@ -1,0 +1,222 @@
+//! `kafka-metadata-quorum`: its flags and its columns.
+
+use clap::{Args, Parser, Subcommand};
+use client::{QuorumDescription, QuorumReplica};
+use model::Uuid;
+
+use super::admin::{self, Servers};
+use crate::commands::dev::now_ms;
+use crate::failure::Usage;
+use crate::output;
+
+/// Shows the quorum of controllers.
+#[derive(Debug, Parser)]
+#[command(name = "kafka-metadata-quorum")]
+pub(super) struct MetadataQuorum {
+    #[command(flatten)]
+    servers: Servers,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Describe the metadata quorum info
+    Describe(Describe),
+}
+
+#[derive(Debug, Args)]
+struct Describe {
+    /// A short summary of the quorum
+    #[arg(long)]
+    status: bool,
+    /// How far each node is
+    #[arg(long)]
+    replication: bool,
+    /// Times as distances
+    #[arg(long)]
+    human_readable: bool,
+}
+
+pub(super) fn run(script: MetadataQuorum) -> anyhow::Result<()> {
+    let Command::Describe(flags) = script.command;
+    if flags.human_readable && !flags.replication {
+        let text = "The option --human-readable is only supported along with --replication";
+        return Err(Usage(text.to_owned()).into());
+    }
+    if flags.status == flags.replication {
+        let text = match flags.status {
+            true => "Only one of --status or --replication should be specified with describe sub-command",
+            false => "One of --status or --replication must be specified with describe sub-command",
+        };
+        return Err(Usage(text.to_owned()).into());
+    }
+    admin::run(&script.servers, async |client| {
+        let quorum = client.describe_quorum().await?;
+        if flags.replication {
+            return output::text(&replication(&quorum, flags.human_readable.then(now_ms)));
+        }
+        let cluster = client.describe_cluster().await?;
+        output::text(&status(&cluster.id, &quorum))
+    })
+}
+
+fn status(cluster_id: &str, quorum: &QuorumDescription) -> String {
+    let lag = |voter| quorum.lag_of(voter);
+    let most = quorum.voters.iter().map(lag).max().unwrap_or_default();
+    let rows = [
+        ("ClusterId:", cluster_id.to_owned()),
+        ("LeaderId:", quorum.leader.to_string()),
+        ("LeaderEpoch:", quorum.leader_epoch.to_string()),
+        ("HighWatermark:", quorum.high_watermark.to_string()),
+        ("MaxFollowerLag:", most.to_string()),
+        ("MaxFollowerLagTimeMs:", lag_time_ms(quorum).to_string()),
+        ("CurrentVoters:", nodes(&quorum.voters)),
+        ("CurrentObservers:", nodes(&quorum.observers)),
+    ];
+    rows.map(|(name, value)| format!("{name:<24}{value}\n")).concat()
+}
+
+/// How long ago the last of the voters had all that the leader has; -1 where one never told.
+fn lag_time_ms(quorum: &QuorumDescription) -> i64 {
+    let leader = quorum
+        .leader_replica()
+        .and_then(|leader| leader.last_caught_up_ms);
+    let followers = quorum.voters.iter().filter(|voter| voter.id != quorum.leader);
+    let oldest = followers.map(|voter| voter.last_caught_up_ms).min();
+    match (leader, oldest) {
+        (_, None) => 0,
+        // Nothing is lacking, whatever the clock says.
+        _ if quorum.voters.iter().all(|voter| quorum.lag_of(voter) == 0) => 0,
+        (Some(leader), Some(Some(oldest))) => leader - oldest,
+        _ => -1,
+    }
+}
+
+/// Nodes in JSON, in the order and with the blanks of the script.
+fn nodes(replicas: &[QuorumReplica]) -> String {
+    let node = |replica: &QuorumReplica| {
+        let mut fields = vec![format!("\"id\": {}", replica.id)];
+        if replica.directory_id != Uuid::default() {
+            fields.push(format!("\"directoryId\": \"{}\"", replica.directory_id));
+        }
+        if !replica.endpoints.is_empty() {
+            let quoted = replica.endpoints.iter().map(|endpoint| format!("\"{endpoint}\""));
+            fields.push(format!(
+                "\"endpoints\": [{}]",
+                quoted.collect::<Vec<_>>().join(", ")
+            ));
+        }
+        format!("{{{}}}", fields.join(", "))
+    };
+    let nodes: Vec<_> = replicas.iter().map(node).collect();
+    format!("[{}]", nodes.join(", "))
+}
+
+const COLUMNS: [&str; 7] = [
+    "NodeId",
+    "DirectoryId",
+    "LogEndOffset",
+    "Lag",
+    "LastFetchTimestamp",
+    "LastCaughtUpTimestamp",
+    "Status",
+];
+
+/// The table of `--replication`: each column as wide as its longest cell, a tab behind each. Times are distances from
+/// `now_ms` where it is given.
+fn replication(quorum: &QuorumDescription, now_ms: Option<i64>) -> String {
+    let time = |time: Option<i64>| match (time, now_ms) {
+        (Some(time), Some(now)) => format!("{} ms ago", now - time),
+        (time, _) => time.unwrap_or(-1).to_string(),
+    };
+    let row = |status: &str, replica: &QuorumReplica| {
+        [
+            replica.id.to_string(),
+            replica.directory_id.to_string(),
+            replica.log_end_offset.to_string(),
+            quorum.lag_of(replica).to_string(),
+            time(replica.last_fetch_ms),
+            time(replica.last_caught_up_ms),
+            status.to_owned(),
+        ]
+    };
+    let followers = quorum.voters.iter().filter(|voter| voter.id != quorum.leader);
+    let mut rows = vec![COLUMNS.map(str::to_owned)];
+    rows.extend(quorum.leader_replica().map(|leader| row("Leader", leader)));
+    rows.extend(followers.map(|follower| row("Follower", follower)));
+    rows.extend(quorum.observers.iter().map(|observer| row("Observer", observer)));
+    let widths: Vec<usize> = (0..COLUMNS.len())
+        .map(|place| {
+            rows.iter()
+                .filter_map(|row| row.get(place))
+                .map(String::len)
+                .max()
+                .unwrap_or(0)
+        })
+        .collect();
+    let line = |row: &[String; 7]| {
+        let cells = row
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| format!("{cell:<width$}\t"));
+        cells.collect::<String>() + "\n"
+    };
+    rows.iter().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn quorum(ends: [i64; 3]) -> QuorumDescription {
+        let replica = |(id, log_end_offset)| QuorumReplica {
+            id,
+            directory_id: Uuid::default(),
+            log_end_offset,
+            last_fetch_ms: Some(1_797_542_923_700 + i64::from(id)),
+            last_caught_up_ms: Some(1_797_542_923_700 - i64::from(id)),
+            endpoints: vec![format!("CONTROLLER://127.0.0.1:{}", 21192 + id)],
+        };
+        QuorumDescription {
+            leader: 2,
+            leader_epoch: 1,
+            high_watermark: 54,
+            voters: (1..).zip(ends).map(replica).collect(),
+            observers: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn the_status_has_the_scripts_lines() {
+        let expected = "\
+ClusterId:              wfh6mJRiTomXICqhAFpZ5g
+LeaderId:               2
+LeaderEpoch:            1
+HighWatermark:          54
+MaxFollowerLag:         14
+MaxFollowerLagTimeMs:   1
+CurrentVoters:          [{\"id\": 1, \"endpoints\": [\"CONTROLLER://127.0.0.1:21193\"]}, {\"id\": 2, \"endpoints\": \
+[\"CONTROLLER://127.0.0.1:21194\"]}, {\"id\": 3, \"endpoints\": [\"CONTROLLER://127.0.0.1:21195\"]}]
+CurrentObservers:       []
+";
+        assert_eq!(status("wfh6mJRiTomXICqhAFpZ5g", &quorum([54, 54, 40])), expected);
+        assert!(status("c", &quorum([54; 3])).contains("MaxFollowerLagTimeMs:   0\n"));
+    }
+
+    #[test]
+    fn the_leader_comes_first_in_the_scripts_table() {
+        let expected = "\
+NodeId\tDirectoryId           \tLogEndOffset\tLag\tLastFetchTimestamp\tLastCaughtUpTimestamp\tStatus  \t
+2     \tAAAAAAAAAAAAAAAAAAAAAA\t57          \t0  \t1797542923702     \t1797542923698        \tLeader  \t
+1     \tAAAAAAAAAAAAAAAAAAAAAA\t57          \t0  \t1797542923701     \t1797542923699        \tFollower\t
+3     \tAAAAAAAAAAAAAAAAAAAAAA\t50          \t7  \t1797542923703     \t1797542923697        \tFollower\t
+";
+        assert_eq!(replication(&quorum([57, 57, 50]), None), expected);
+        let human = replication(&quorum([57, 57, 50]), Some(1_797_542_923_750));
+        assert!(
+            human.contains("\t48 ms ago         \t52 ms ago            \tLeader  \t\n"),
+            "{human}"
+        );
+    }
+}

@@ -1,0 +1,184 @@
+//! `gracchus cluster up`, and what another terminal does to its nodes.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::Child;
+
+use tempfile::TempDir;
+
+use crate::gracchus::{begin, free_port, run, terminate};
+
+/// A cluster, until it is dropped.
+struct Cluster {
+    up: Child,
+    folder: TempDir,
+    servers: String,
+}
+
+impl Cluster {
+    fn start(folder: TempDir, arguments: &[&str]) -> Cluster {
+        let dir = folder.path().to_str().unwrap();
+        let mut up = begin(&[&["cluster", "up", "-d", dir][..], arguments].concat());
+        let mut servers = String::new();
+        let mut out = BufReader::new(up.stdout.take().unwrap());
+        out.read_line(&mut servers).unwrap();
+        Cluster {
+            up,
+            folder,
+            servers: servers.trim().to_owned(),
+        }
+    }
+
+    fn tell(&self, arguments: &[&str]) -> String {
+        let dir = self.folder.path().to_str().unwrap();
+        run(&[&["cluster"][..], arguments, &["-d", dir]].concat(), "").ok()
+    }
+
+    /// Ctrl-C; the exit code, what it said, and the folder.
+    fn stop(mut self) -> (Option<i32>, String, TempDir) {
+        terminate(&self.up);
+        let status = self.up.wait().unwrap();
+        let mut said = String::new();
+        std::io::Read::read_to_string(&mut self.up.stderr.take().unwrap(), &mut said).unwrap();
+        let folder = std::mem::replace(&mut self.folder, tempfile::tempdir().unwrap());
+        (status.code(), said, folder)
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        // Its nodes live without it.
+        let dir = self.folder.path().to_str().unwrap();
+        for id in ["1", "2", "3"] {
+            run(&["cluster", "kill", id, "-d", dir], "");
+        }
+        let _ = self.up.kill();
+        let _ = self.up.wait();
+    }
+}
+
+#[test]
+fn a_cluster_goes_on_with_its_data_whatever_was_done_to_its_nodes() {
+    let port = free_port().to_string();
+    let cluster = Cluster::start(tempfile::tempdir().unwrap(), &["1", "--port", &port]);
+    assert_eq!(cluster.servers, format!("localhost:{port}"));
+    let servers = cluster.servers.clone();
+    let on = |arguments: &[&str]| run(&[arguments, &["-b", &servers]].concat(), "");
+    on(&["topic", "create", "kept"]).ok();
+    assert_eq!(on(&["cluster", "health"]).ok(), "well: 1 brokers, 1 partitions\n");
+    assert!(on(&["cluster", "info"]).ok().contains(&servers));
+
+    assert_eq!(cluster.tell(&["kill", "1"]), "killed node 1\n");
+    assert_eq!(cluster.tell(&["stop"]), "node 1 was not running\n");
+    assert!(
+        cluster
+            .tell(&["start", "1"])
+            .starts_with("started node 1; it logs to ")
+    );
+    // On a busy machine a start takes longer than a tool waits.
+    assert!((0..20).any(|_| on(&["topic", "list"]).out.contains("kept")));
+
+    let (code, said, folder) = cluster.stop();
+    assert_eq!(code, Some(0), "{said}");
+    for words in [
+        "node 1 was ended by signal 9; `gracchus cluster start 1` starts it again",
+        "node 1 was started again",
+    ] {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+    // Nothing but the folder has to be said again.
+    let again = Cluster::start(folder, &[]);
+    assert_eq!(again.servers, servers);
+    assert!(on(&["topic", "list"]).ok().contains("kept"));
+}
+
+#[test]
+fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
+    let port = free_port();
+    let made = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port.to_string()]);
+    // Whichever controller is asked, the one that leads is found.
+    for controller in port + 100..port + 103 {
+        let controller = format!("localhost:{controller}");
+        let describe = ["kafka-metadata-quorum", "-C", &controller, "describe", "--status"];
+        assert!(run(&describe, "").ok().contains("LeaderId"));
+    }
+    let (_, _, folder) = made.stop();
+    // Nobody waits long for a dead node here.
+    for id in 1..=3 {
+        let path = folder.path().join(format!("node-{id}/server.properties"));
+        let settings = std::fs::read_to_string(&path).unwrap();
+        let hurry = "broker.session.timeout.ms=1500\nbroker.heartbeat.interval.ms=200\n";
+        std::fs::write(&path, settings + hurry).unwrap();
+    }
+    let cluster = Cluster::start(folder, &[]);
+    let servers = cluster.servers.clone();
+    let on = |arguments: &[&str], input: &str| run(&[arguments, &["-b", &servers]].concat(), input).ok();
+    on(&["topic", "create", "kept", "--partitions", "3"], "");
+    let mut written = Vec::new();
+    for id in ["1", "2", "3"] {
+        on(&["produce", "kept"], &format!("with {id}\n"));
+        cluster.tell(&["kill", id]);
+        // The two others elect whom they need, and take more.
+        on(&["produce", "kept"], &format!("without {id}\n"));
+        written.extend([format!("with {id}"), format!("without {id}")]);
+        let read = on(&["consume", "kept", "--from-beginning", "--until-end"], "");
+        let mut read: Vec<&str> = read.lines().collect();
+        read.sort_unstable();
+        written.sort_unstable();
+        assert_eq!(read, written);
+        if id == "2" {
+            // Its disk was exchanged: it copies everything again.
+            std::fs::remove_dir_all(cluster.folder.path().join("node-2/data")).unwrap();
+        }
+        cluster.tell(&["start", id]);
+        while run(&["cluster", "health", "-b", &servers], "").code != 0 {
+            std::thread::sleep(std::time::Duration::from_millis(100));
+        }
+    }
+    // Answered when the log of each replica begins behind them.
+    let deleted = on(&["records", "delete", "kept:0,1,2", "--all"], "");
+    assert_eq!(deleted.lines().count(), 3, "{deleted}");
+    assert_eq!(
+        on(&["consume", "kept", "--from-beginning", "--until-end"], ""),
+        ""
+    );
+    a_setting_reaches_whoever_leads(&on, &servers);
+}
+
+/// Whichever node is asked, and whichever node has to go by it.
+fn a_setting_reaches_whoever_leads(on: &dyn Fn(&[&str], &str) -> String, servers: &str) {
+    on(&["topic", "create", "small", "--partitions", "3"], "");
+    on(&["config", "set", "--all-brokers", "message.max.bytes=100"], "");
+    let large = "x".repeat(200);
+    for partition in ["0", "1", "2"] {
+        let produce = ["produce", "small", "-v", &large, "-p", partition, "-b", servers];
+        // A node hears of it as soon as it has fetched the metadata.
+        while run(&produce, "").code == 0 {}
+    }
+    for id in ["1", "2", "3"] {
+        on(&["config", "set", "--broker", id, "message.max.bytes=1000"], "");
+        let described = on(&["config", "describe", "--broker", id], "");
+        assert!(described.contains("broker, set while it ran"), "{described}");
+    }
+    for partition in ["0", "1", "2"] {
+        let produce = ["produce", "small", "-v", &large, "-p", partition, "-b", servers];
+        while run(&produce, "").code != 0 {}
+    }
+}
+
+#[test]
+fn the_files_for_three_nodes_are_in_order_and_name_each_other() {
+    let deploy = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy");
+    for id in 1..=3 {
+        let path = deploy.join(format!("node-{id}.properties"));
+        run(&["config", "check", path.to_str().unwrap()], "").ok();
+        let settings = std::fs::read_to_string(path).unwrap();
+        assert!(
+            settings.contains(&format!("CONTROLLER://localhost:919{}", id + 1)),
+            "{settings}"
+        );
+        assert!(
+            settings.contains(&format!("{id}@localhost:919{}", id + 1)),
+            "{settings}"
+        );
+    }
+}
