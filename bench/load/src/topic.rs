@@ -18,6 +18,9 @@ pub(crate) struct Options {
     /// `--set` gives settings of the topic.
     #[command(flatten)]
     target: Target,
+    /// How many copies it has.
+    #[arg(long, default_value_t = 1)]
+    replication: i32,
     /// Delete it.
     #[arg(long)]
     delete: bool,
@@ -38,7 +41,7 @@ pub(crate) fn run(options: &Options) -> Result<Value> {
         let mut topic = NewTopic::new(
             &target.topic,
             target.partitions as i32,
-            TopicReplication::Fixed(1),
+            TopicReplication::Fixed(options.replication),
         );
         for (key, value) in &target.settings {
             topic = topic.set(key, value);

@@ -2,7 +2,10 @@
 //!
 //! The golden directories (`tests/golden`) were written by two releases of Apache Kafka. Each goes to us, to Kafka's newest,
 //! and to us once more; every time all records and committed offsets have to be there. Then Kafka's own `kafka-dump-log`
-//! reads every file of a directory that is all ours.
+//! reads every file of a directory that is all ours. Compaction by both, and a cluster of both, have modules of their own.
+
+mod compaction;
+mod mixed;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,10 +13,11 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use clap::{Args, ValueEnum};
 
 use crate::node::{Node, fresh_dir, output_file};
+use crate::three::KAFKA;
 
-const KAFKA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/kafka");
 const COMMITTED_OFFSET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/committed.py");
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden");
 /// The releases that have written a directory there.
@@ -50,12 +54,43 @@ const COMPLAINTS: [&str; 7] = [
     "invalid",
 ];
 
-/// Runs both directions; an error is the first thing that was wrong.
-pub(crate) fn run(binary: &Path, work: &Path) -> Result<bool> {
-    for release in RELEASES {
-        round_trip(binary, &fresh_dir(&work.join("interop"))?, release)?;
+/// What is tried.
+#[derive(Args)]
+pub(crate) struct Options {
+    /// Only these parts, separated by commas.
+    #[arg(long, value_delimiter = ',', value_name = "LIST")]
+    only: Vec<Part>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Part {
+    /// Directories that releases of Apache Kafka wrote go to us, to it, and to us.
+    Golden,
+    /// kafka-dump-log reads our files.
+    Dump,
+    /// A directory goes from Apache Kafka to us and back, and each compacts and deletes in it.
+    Thinned,
+    /// Apache Kafka's LogCompactionTester runs against us.
+    Tester,
+    /// One node of Apache Kafka and two of ours are a cluster, and die by turns.
+    Mixed,
+}
+
+/// Runs the parts; an error is the first thing that was wrong.
+pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
+    let home = || fresh_dir(&work.join("interop"));
+    let is_chosen = |part: &&Part| options.only.is_empty() || options.only.contains(part);
+    for part in Part::value_variants().iter().filter(is_chosen) {
+        match part {
+            Part::Golden => RELEASES
+                .iter()
+                .try_for_each(|release| round_trip(binary, &home()?, release))?,
+            Part::Dump => dump(binary, &home()?)?,
+            Part::Thinned => compaction::there_and_back(binary, &home()?)?,
+            Part::Tester => compaction::tester(binary, &home()?)?,
+            Part::Mixed => mixed::run(binary, &home()?)?,
+        }
     }
-    dump(binary, &fresh_dir(&work.join("interop"))?)?;
     Ok(true)
 }
 
@@ -126,7 +161,7 @@ fn write_record(node: &Node) -> Result<()> {
 }
 
 /// Apache Kafka on the same configuration file.
-fn start_kafka(node: &Node, home: &Path) -> Result<Child> {
+pub(crate) fn start_kafka(node: &Node, home: &Path) -> Result<Child> {
     let log = home.join("kafka.log");
     let output = output_file(&log)?;
     let child = Command::new(KAFKA)
@@ -150,7 +185,7 @@ fn start_kafka(node: &Node, home: &Path) -> Result<Child> {
 }
 
 /// The runner has replaced itself by Java, so the child is the broker.
-fn stop_kafka(kafka: &mut Child) -> Result<()> {
+pub(crate) fn stop_kafka(kafka: &mut Child) -> Result<()> {
     call("kill", &["-TERM", &kafka.id().to_string()])?;
     kafka.wait()?;
     Ok(())
@@ -215,7 +250,7 @@ fn dump(binary: &Path, home: &Path) -> Result<()> {
             files += dump_folder(&folder)?;
         }
     }
-    println!("kafka-dump-log read {files} files of ours without complaint");
+    println!("\tkafka-dump-log read {files} files of ours without complaint");
     Ok(())
 }
 

@@ -5,11 +5,19 @@
 //! `cargo xtask crash` build the binary and call this program.
 
 mod bench;
+mod chaos;
 mod counts;
 mod crash;
+mod dashboard;
+mod differ;
 mod interop;
 mod node;
+mod rolling;
+mod script;
+mod scrub;
 mod suites;
+mod thinned;
+mod three;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -40,8 +48,18 @@ enum Command {
     Suites(suites::Options),
     /// Kill the broker and cut its power under load, and check that nothing acknowledged is lost.
     Crash(crash::Options),
-    /// Pass a data directory between us and Apache Kafka, and let Kafka's kafka-dump-log read ours.
-    Interop,
+    /// The same for a cluster of three nodes, whose members and links fail under load.
+    Chaos(chaos::Options),
+    /// Damage sealed segments of running nodes, and check that they are repaired from a peer, or reported.
+    Scrub(scrub::Options),
+    /// Send the same requests to Apache Kafka and to us, and compare the answers.
+    Differ(differ::Options),
+    /// Look at a broker through Prometheus with the dashboard of `deploy/grafana`.
+    Dashboard,
+    /// Restart the nodes of a cluster in order under other people's clients, and check that none of them notices.
+    Rolling(rolling::Options),
+    /// Pass a data directory between us and Apache Kafka, let its tools judge ours, and run one cluster with it.
+    Interop(interop::Options),
     /// Measure brokers under the same workloads in one run, and render what came of it.
     Bench(bench::Options),
     /// Count what requests cost under callgrind, and compare with the committed counts.
@@ -53,7 +71,12 @@ fn main() -> ExitCode {
     let outcome = match &arguments.command {
         Command::Suites(options) => suites::run(&arguments.binary, &arguments.work, options),
         Command::Crash(options) => crash::run(&arguments.binary, &arguments.work, options),
-        Command::Interop => interop::run(&arguments.binary, &arguments.work),
+        Command::Chaos(options) => chaos::run(&arguments.binary, &arguments.work, options),
+        Command::Scrub(options) => scrub::run(&arguments.binary, &arguments.work, options),
+        Command::Dashboard => dashboard::run(&arguments.binary, &arguments.work),
+        Command::Differ(options) => differ::run(&arguments.binary, &arguments.work, options),
+        Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),
+        Command::Interop(options) => interop::run(&arguments.binary, &arguments.work, options),
         Command::Bench(options) => bench::run(&arguments.binary, &arguments.work, options),
         Command::Counts(options) => counts::run(&arguments.binary, &arguments.work, options),
     };

@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
+/// In place of a binary of ours: Apache Kafka.
+pub(crate) const KAFKA_NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/kafka-node");
 /// The line that harnesses wait for.
 const READY: &str = "Kafka Server started";
 /// The longest start that counts as a start.
@@ -25,6 +27,8 @@ pub(crate) struct Node {
     /// The words that the broker's command line stands behind, such as a profiler's.
     under: Vec<OsString>,
     child: Option<Child>,
+    /// Where the log of the present process begins.
+    log_start: u64,
 }
 
 impl Node {
@@ -68,6 +72,7 @@ impl Node {
             bootstrap: format!("127.0.0.1:{port}"),
             under: Vec::new(),
             child: None,
+            log_start: 0,
         })
     }
 
@@ -75,6 +80,11 @@ impl Node {
     pub(crate) fn under(mut self, words: Vec<OsString>) -> Node {
         self.under = words;
         self
+    }
+
+    /// From its next start on another program runs the node.
+    pub(crate) fn hand_to(&mut self, binary: &Path) {
+        binary.clone_into(&mut self.binary);
     }
 
     /// The address clients start with.
@@ -122,6 +132,7 @@ impl Node {
     /// Starts the process without waiting for it to serve.
     pub(crate) fn launch(&mut self) -> Result<()> {
         let log = OpenOptions::new().create(true).append(true).open(self.log())?;
+        self.log_start = log.metadata()?.len();
         let binary = self.binary.clone().into_os_string();
         let mut words = self.under.iter().chain([&binary]);
         let child = Command::new(words.next().unwrap_or(&binary))
@@ -138,12 +149,18 @@ impl Node {
 
     /// Starts the process and waits until it says that it serves.
     pub(crate) fn start(&mut self) -> Result<()> {
-        let before = self.log().metadata().map_or(0, |m| m.len());
         self.launch()?;
-        let deadline = Instant::now() + START_MAX;
+        self.wait_until_serving()
+    }
+
+    /// Waits until a process that was launched says that it serves.
+    pub(crate) fn wait_until_serving(&mut self) -> Result<()> {
+        // A virtual machine on busy processors is not what is judged.
+        let most = START_MAX * if self.binary.ends_with("kafka-node") { 5 } else { 1 };
+        let deadline = Instant::now() + most;
         loop {
             let log = fs::read(self.log())?;
-            let fresh = log.get(usize::try_from(before)?..).unwrap_or_default();
+            let fresh = log.get(usize::try_from(self.log_start)?..).unwrap_or_default();
             if String::from_utf8_lossy(fresh).contains(READY) {
                 return Ok(());
             }
@@ -153,9 +170,9 @@ impl Node {
                 bail!("the broker ended while starting ({status}): {}", tail(fresh));
             }
             if Instant::now() > deadline {
-                bail!("the broker does not serve after {START_MAX:?}: {}", tail(fresh));
+                bail!("the broker does not serve after {most:?}: {}", tail(fresh));
             }
-            std::thread::sleep(Duration::from_millis(10));
+            std::thread::sleep(Duration::from_millis(20));
         }
     }
 
@@ -168,11 +185,17 @@ impl Node {
         Ok(())
     }
 
+    /// Sends the process a signal.
+    pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
+        let pid = self.pid().context("the broker is not running")?;
+        let pid = Pid::from_raw(i32::try_from(pid)?).context("a process has an id")?;
+        Ok(kill_process(pid, signal)?)
+    }
+
     /// Asks the process to stop (SIGTERM) and waits for it.
     pub(crate) fn stop(&mut self) -> Result<ExitStatus> {
+        self.signal(Signal::TERM)?;
         let mut child = self.child.take().context("the broker is not running")?;
-        let pid = Pid::from_raw(i32::try_from(child.id())?).context("a process has an id")?;
-        kill_process(pid, Signal::TERM)?;
         let deadline = Instant::now() + STOP_MAX;
         while Instant::now() < deadline {
             if let Some(status) = child.try_wait()? {

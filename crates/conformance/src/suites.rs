@@ -4,13 +4,15 @@
 //! asks for something not served yet is a named skip in `peers/skips.tsv`; everything else must score as on Kafka.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 
 use crate::node::{Node, fresh_dir, output_file};
+use crate::three::Three;
 
 /// Where the suites lie: beside this crate's sources.
 const PEERS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers");
@@ -23,20 +25,44 @@ pub(crate) struct Options {
     /// Judge the broker at this address instead of starting one.
     #[arg(long, value_name = "HOST:PORT")]
     bootstrap: Option<String>,
-    /// Run only tests whose name starts with this.
-    #[arg(long, value_name = "PREFIX")]
-    only: Option<String>,
+    /// Run only tests whose name starts with one of these.
+    #[arg(long, num_args = 1.., value_name = "PREFIX")]
+    only: Vec<String>,
 }
 
 struct Suite {
     name: &'static str,
     /// A program without which the suite cannot run.
     needs: &'static str,
-    /// Only tests that start with one of these; all when empty.
-    prefixes: &'static [&'static str],
     settings: &'static [&'static str],
+    /// Where its tests run: each on the first stage that takes it.
+    stages: &'static [Stage],
+    /// Variables for the suite's program, unless they are set already.
+    environment: &'static [(&'static str, &'static str)],
     /// How a selection is handed to the suite.
     selection: Selection,
+}
+
+/// Fresh brokers for the tests of a suite that start with a prefix, and end with a suffix.
+struct Stage {
+    prefix: &'static str,
+    suffix: &'static str,
+    nodes: Nodes,
+    /// Beyond those of the suite.
+    settings: &'static [&'static str],
+    /// What the suite's program is told of it.
+    flags: &'static [&'static str],
+}
+
+impl Stage {
+    fn takes(&self, test: &str) -> bool {
+        test.starts_with(self.prefix) && test.ends_with(self.suffix)
+    }
+}
+
+enum Nodes {
+    One { id: u32 },
+    Three,
 }
 
 enum Selection {
@@ -44,52 +70,103 @@ enum Selection {
     Names,
     /// Words for pytest: the part behind `::`, without parameters.
     Words,
+    /// The number in front of each name.
+    Numbers,
     /// One regular expression over the top-level names.
     Pattern,
 }
 
+const ONE_NODE: Stage = Stage {
+    prefix: "",
+    suffix: "",
+    nodes: Nodes::One { id: 0 },
+    settings: &[],
+    flags: &[],
+};
+
+/// The scenario that librdkafka calls `noautocreate`.
+const NO_AUTO_CREATE: Stage = Stage {
+    prefix: "",
+    suffix: "",
+    nodes: Nodes::Three,
+    settings: &["auto.create.topics.enable=false"],
+    flags: &["--noautocreate"],
+};
+
 const SUITES: &[Suite] = &[
     Suite {
-        name: "kcat",
-        needs: "python3",
-        prefixes: &[],
         settings: &["num.partitions=4"],
-        selection: Selection::Names,
+        ..Suite::new("kcat", "python3")
     },
+    Suite::new("confluent-python", "python3"),
     Suite {
-        name: "confluent-python",
-        needs: "python3",
-        prefixes: &[],
-        settings: &[],
-        selection: Selection::Names,
-    },
-    Suite {
-        name: "kafka-python",
-        needs: "python3",
-        prefixes: &[],
         settings: &["num.partitions=4", "group.min.session.timeout.ms=3000"],
         selection: Selection::Words,
+        ..Suite::new("kafka-python", "python3")
     },
+    Suite::new("aiokafka-script", "python3"),
+    Suite::new("kafkajs-script", "node"),
+    Suite::new("platformatic", "node"),
+    Suite::new("java-tools", "java"),
     Suite {
-        name: "kafkajs-script",
-        needs: "node",
-        prefixes: &[],
-        settings: &[],
-        selection: Selection::Names,
-    },
-    Suite {
-        name: "java-tools",
-        needs: "java",
-        prefixes: &["topic.", "produce.", "consume.", "group."],
-        settings: &[],
-        selection: Selection::Names,
-    },
-    Suite {
-        name: "go-franz",
-        needs: "go",
-        prefixes: &["TestGroupETL"],
-        settings: &[],
         selection: Selection::Pattern,
+        ..Suite::new("go-franz", "go")
+    },
+    Suite::new("go-kadm", "go"),
+    Suite {
+        settings: &["message.max.bytes=200000000"],
+        stages: &[Stage {
+            nodes: Nodes::One { id: 1 },
+            ..ONE_NODE
+        }],
+        selection: Selection::Pattern,
+        ..Suite::new("go-kafka-go", "go")
+    },
+    Suite {
+        settings: &["num.partitions=4"],
+        stages: &[
+            Stage {
+                suffix: "/consumer",
+                flags: &["--consumer-protocol"],
+                ..ONE_NODE
+            },
+            Stage {
+                prefix: "0045_subscribe_update_",
+                ..NO_AUTO_CREATE
+            },
+            Stage {
+                prefix: "0101",
+                nodes: Nodes::Three,
+                ..ONE_NODE
+            },
+            Stage {
+                prefix: "0102",
+                settings: &["group.initial.rebalance.delay.ms=3000"],
+                ..ONE_NODE
+            },
+            Stage {
+                prefix: "0111",
+                ..NO_AUTO_CREATE
+            },
+            // It measures latencies, so nothing runs beside it.
+            Stage {
+                prefix: "0055",
+                ..ONE_NODE
+            },
+            ONE_NODE,
+        ],
+        // Most of its tests wait.
+        environment: &[("JOBS", "8"), ("SLOW", "3")],
+        selection: Selection::Numbers,
+        ..Suite::new("librdkafka", "make")
+    },
+    Suite {
+        settings: &["num.partitions=3"],
+        ..Suite::new("rust-rdkafka", "make")
+    },
+    Suite {
+        settings: &["auto.create.topics.enable=false"],
+        ..Suite::new("rskafka", "make")
     },
 ];
 
@@ -97,8 +174,20 @@ const SUITES: &[Suite] = &[
 #[derive(Default)]
 struct Score {
     as_kafka: usize,
+    /// Of those as on Kafka.
+    at_second_try: usize,
     worse: usize,
     skipped: usize,
+}
+
+impl fmt::Display for Score {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}/{}", self.as_kafka, self.worse, self.skipped)?;
+        match self.at_second_try {
+            0 => Ok(()),
+            count => write!(f, " ({count} at the second try)"),
+        }
+    }
 }
 
 /// Runs the chosen suites and prints their table; `true` when no test is worse than on Apache Kafka.
@@ -133,7 +222,7 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     }
     let figures: Vec<String> = table
         .iter()
-        .map(|(name, score)| format!("{name} {}/{}/{}", score.as_kafka, score.worse, score.skipped))
+        .map(|(name, score)| format!("{name} {score}"))
         .collect();
     println!("\nas on Kafka/worse/skipped: {}", figures.join(", "));
     Ok(good && !table.is_empty())
@@ -149,13 +238,8 @@ fn judge(suite: &Suite, binary: &Path, work: &Path, options: &Options, skips: &[
     let mut score = Score::default();
     let mut wanted = BTreeMap::new();
     for (test, result) in expected {
-        let chosen =
-            suite.prefixes.is_empty() || suite.prefixes.iter().any(|prefix| test.starts_with(prefix));
-        let named = options
-            .only
-            .as_ref()
-            .is_none_or(|prefix| test.starts_with(prefix.as_str()));
-        if !chosen || !named {
+        let named = options.only.is_empty() || options.only.iter().any(|prefix| test.starts_with(prefix));
+        if !named {
             continue;
         }
         if let Some(skip) = skips.iter().find(|skip| skip.matches(suite.name, &test)) {
@@ -174,34 +258,46 @@ fn judge(suite: &Suite, binary: &Path, work: &Path, options: &Options, skips: &[
     if wanted.is_empty() {
         return Ok(score);
     }
-    let home = work.join("suites").join(suite.name);
+    let home = fresh_dir(&work.join("suites").join(suite.name))?;
     let tests = wanted.keys().map(String::as_str).collect();
-    let mut got = play(suite, binary, &fresh_dir(&home)?, options, tests)?;
+    let got = play(suite, binary, &home.join("first"), options, tests)?;
     let worse: Vec<&str> = wanted
         .iter()
         .filter(|(test, want)| !is_as_wanted(&got, test, want))
         .map(|(test, _)| test.as_str())
         .collect();
-    if !worse.is_empty() {
-        // Some checks time each other out on a busy machine; what is worse by itself, on a broker of its own, is worse.
-        println!("{}\tonce more by themselves: {}", suite.name, worse.join(" "));
-        got.extend(play(suite, binary, &fresh_dir(&home)?, options, worse)?);
-    }
+    // Some checks time each other out on a busy machine, so they get a second try on a broker of their own. A race in
+    // the broker may pass that one too: the first failure is shown and counted.
+    let again = match worse.is_empty() {
+        true => BTreeMap::new(),
+        false => play(suite, binary, &home.join("again"), options, worse)?,
+    };
     for (test, want) in &wanted {
         if is_as_wanted(&got, test, want) {
             score.as_kafka += 1;
+        } else if is_as_wanted(&again, test, want) {
+            score.as_kafka += 1;
+            score.at_second_try += 1;
+            println!(
+                "{}\t{test}\tUNSTEADY\t{}",
+                suite.name,
+                difference(got.get(test), want)
+            );
         } else {
             score.worse += 1;
-            let (outcome, detail) = got.get(test).map_or(("missing", ""), |found| {
-                (found.outcome.as_str(), found.detail.as_str())
-            });
             println!(
-                "{}\t{test}\tWORSE\t{} on Apache Kafka, {outcome} here\t{detail}",
-                suite.name, want.outcome
+                "{}\t{test}\tWORSE\t{}",
+                suite.name,
+                difference(again.get(test), want)
             );
         }
     }
     Ok(score)
+}
+
+fn difference(got: Option<&TestResult>, want: &TestResult) -> String {
+    let (outcome, detail) = got.map_or(("missing", ""), |got| (&*got.outcome, &*got.detail));
+    format!("{} on Apache Kafka, {outcome} here\t{detail}", want.outcome)
 }
 
 /// Whether a test came out as on Apache Kafka, or better.
@@ -210,63 +306,101 @@ fn is_as_wanted(got: &BTreeMap<String, TestResult>, test: &str, want: &TestResul
         .is_some_and(|found| found.outcome == want.outcome || found.outcome == "pass")
 }
 
-/// Starts the broker the suite asks for and runs the suite's program; its output stays in the suite's folder.
+/// Runs tests on the brokers they ask for; the output of each stage stays in a folder under `home`.
 fn play(
     suite: &Suite,
     binary: &Path,
     home: &Path,
     options: &Options,
-    tests: Vec<&str>,
+    mut tests: Vec<&str>,
 ) -> Result<BTreeMap<String, TestResult>> {
-    let mut node = None;
-    let bootstrap = match &options.bootstrap {
-        Some(address) => address.clone(),
-        None => {
-            let mut fresh = Node::new(binary, home, &home.join("data"), suite.settings)?;
-            fresh.format()?;
-            fresh.start()?;
-            node.insert(fresh).bootstrap().to_owned()
+    if let Some(address) = &options.bootstrap {
+        return suite.call(address, &fresh_dir(home)?, &[], &tests);
+    }
+    let mut results = BTreeMap::new();
+    for (number, stage) in suite.stages.iter().enumerate() {
+        let here: Vec<&str> = tests.extract_if(.., |test| stage.takes(test)).collect();
+        if here.is_empty() {
+            continue;
         }
-    };
-    let output = home.join("results.tsv");
-    let mut command = Command::new(Path::new(PEERS).join("suites").join(suite.name));
-    command.arg(&bootstrap).args(suite.select(&tests));
-    command
-        .stdin(Stdio::null())
-        .stdout(output_file(&output)?)
-        .stderr(output_file(&home.join("suite.log"))?);
-    command
-        .status()
-        .with_context(|| format!("cannot run the suite {}", suite.name))?;
-    if let Some(node) = &mut node {
-        if node.is_running() {
-            node.stop()?;
-        } else {
-            println!(
-                "{}\tbroker\tWORSE\tthe broker died; see {}",
-                suite.name,
-                node.log().display()
-            );
-            return Ok(BTreeMap::new());
+        let home = fresh_dir(&home.join(number.to_string()))?;
+        let settings = [suite.settings, stage.settings].concat();
+        match stage.nodes {
+            Nodes::Three => {
+                let three = Three::start(binary, &home, &settings)?;
+                results.extend(suite.call(&three.bootstrap(), &home, stage.flags, &here)?);
+            }
+            Nodes::One { id } => {
+                let mut node = Node::with_id(id, binary, &home, &home.join("data"), &settings)?;
+                node.format()?;
+                node.start()?;
+                results.extend(suite.call(node.bootstrap(), &home, stage.flags, &here)?);
+                ensure!(
+                    node.is_running(),
+                    "the broker died under {}; see {}",
+                    suite.name,
+                    node.log().display()
+                );
+                node.stop()?;
+            }
         }
     }
-    read_results(&output)
+    Ok(results)
 }
 
 impl Suite {
+    /// One that takes tests by name, and is content with one node as it comes.
+    const fn new(name: &'static str, needs: &'static str) -> Suite {
+        Suite {
+            name,
+            needs,
+            settings: &[],
+            stages: &[ONE_NODE],
+            environment: &[],
+            selection: Selection::Names,
+        }
+    }
+
+    /// Runs the suite's program.
+    fn call(
+        &self,
+        bootstrap: &str,
+        home: &Path,
+        flags: &[&str],
+        tests: &[&str],
+    ) -> Result<BTreeMap<String, TestResult>> {
+        let output = home.join("results.tsv");
+        let unset = self
+            .environment
+            .iter()
+            .filter(|(name, _)| std::env::var_os(name).is_none());
+        Command::new(Path::new(PEERS).join("suites").join(self.name))
+            .arg(bootstrap)
+            .args(flags)
+            .args(self.select(tests))
+            .envs(unset.copied())
+            .stdin(Stdio::null())
+            .stdout(output_file(&output)?)
+            .stderr(output_file(&home.join("suite.log"))?)
+            .status()
+            .with_context(|| format!("cannot run the suite {}", self.name))?;
+        read_results(&output)
+    }
+
     /// The arguments that make the suite run these tests.
     fn select(&self, tests: &[&str]) -> Vec<String> {
         let mut chosen: Vec<String> = match self.selection {
             Selection::Names => tests.iter().map(|&test| test.to_owned()).collect(),
             Selection::Words => tests.iter().map(|test| word(test).to_owned()).collect(),
+            Selection::Numbers => tests
+                .iter()
+                .filter_map(|test| test.split('_').next())
+                .map(str::to_owned)
+                .collect(),
             Selection::Pattern => {
                 let mut tops: Vec<&str> = tests.iter().filter_map(|test| test.split('/').next()).collect();
                 tops.dedup();
-                // The variants of a test are chosen by name; franz-go's own names have no `/` inside a part.
-                vec![format!(
-                    "^({})$/^(range|cooperative-sticky)$/^(static|)$",
-                    tops.join("|")
-                )]
+                vec![format!("^({})$", tops.join("|"))]
             }
         };
         chosen.dedup();
@@ -291,12 +425,12 @@ fn read_results(path: &Path) -> Result<BTreeMap<String, TestResult>> {
     let mut results = BTreeMap::new();
     for line in text.lines() {
         let fields: Vec<&str> = line.split('\t').collect();
-        if let [name, outcome, .., detail] = fields.as_slice() {
+        if let [name, outcome, rest @ ..] = fields.as_slice() {
             results.insert(
                 (*name).to_owned(),
                 TestResult {
                     outcome: (*outcome).to_owned(),
-                    detail: (*detail).to_owned(),
+                    detail: rest.last().copied().unwrap_or_default().to_owned(),
                 },
             );
         }
@@ -396,5 +530,21 @@ mod tests {
             word("ssl::TestSSLConnection::test_ssl_handshake"),
             "test_ssl_handshake"
         );
+    }
+
+    #[test]
+    fn every_suite_has_a_program_and_a_stage_for_each_of_its_tests() {
+        for suite in SUITES {
+            let name = suite.name;
+            assert!(Path::new(&format!("{PEERS}/suites/{name}")).is_file(), "{name}");
+            let expected = read_results(Path::new(&format!("{PEERS}/expected/{name}.tsv"))).unwrap();
+            assert!(!expected.is_empty(), "{name}");
+            for test in expected.keys() {
+                assert!(
+                    suite.stages.iter().any(|stage| stage.takes(test)),
+                    "{name} {test}"
+                );
+            }
+        }
     }
 }

@@ -7,7 +7,7 @@ synchronously. Appends to DIR/acks.tsv (partition, offset, value) what was ackno
 over; each value begins with the number of its incarnation. Appends to DIR/remade.tsv `made N`, `acknowledged PARTITION
 OFFSET VALUE`, `deleting N` (before it asks) and `deleted N`. Goes on through any number of broker crashes until its
 standard input closes. The line `hold` makes the client of REMADE hold still between two steps, which `held` answers;
-`go on` ends that.
+the producers go on slowly. `go on` ends that.
 """
 import itertools, os, sys, threading, time
 
@@ -50,14 +50,14 @@ def produce(name):
     while not stopping.is_set():
         try:
             # Now and then one that the journal leaves to the segment.
-            value = f"{name}.{n} ".encode() + b"x" * (200_000 if n % 1999 == 1998 else n % 400)
+            value = f"{name}.{n} ".encode() + b"x" * (200_000 if n % 499 == 498 else n % 400)
             producer.produce(TOPIC, value, partition=n % PARTITIONS, on_delivery=delivered)
             n += 1
         except BufferError:
             producer.poll(0.05)
         producer.poll(0)
-        if n % 50 == 0:
-            time.sleep(0.005)
+        if n % 8 == 0:
+            time.sleep(0.08 if hold.is_set() else 0.01)
     producer.flush(60)
     acks.close()
 
@@ -140,7 +140,8 @@ def write_remade(incarnation, notes, pause):
             value = f"{incarnation}.{n} ".encode() + b"x" * (n % 400)
             producer.produce(REMADE, value, partition=n % REMADE_PARTITIONS, on_delivery=delivered)
             n += 1
-        producer.poll(0.02)
+        time.sleep(0.02)
+        producer.poll(0)
         if hold.is_set():
             producer.flush()
             pause()

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..
 import suite
 
 suite.in_venv("confluent-python", "confluent-kafka==2.16.2")
-from confluent_kafka import Consumer, KafkaException, TopicPartition
+from confluent_kafka import OFFSET_END, Consumer, KafkaException, TopicPartition
 
 BOOTSTRAP, TOPIC, START = sys.argv[1], sys.argv[2], [int(a) for a in sys.argv[3:]]
 consumer = Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": "crash-" + TOPIC, "enable.auto.commit": False,
@@ -30,11 +30,20 @@ def patiently(call):
             time.sleep(0.2)
 
 
+def ends_of(places):
+    """In one request to each leader."""
+    found = {(tp.topic, tp.partition): tp for tp in consumer.offsets_for_times([TopicPartition(*p, OFFSET_END) for p in places], 10)}
+    for tp in found.values():
+        if tp.error is not None or tp.offset < 0:
+            raise KafkaException(tp.error)
+    return [found[place].offset for place in places]
+
+
 if TOPIC not in patiently(lambda: consumer.list_topics(timeout=10)).topics:
     print("absent", flush=True)
     os._exit(0)
 parts = range(len(START))
-ends = [patiently(lambda p=p: consumer.get_watermark_offsets(TopicPartition(TOPIC, p), timeout=10))[1] for p in parts]
+ends = patiently(lambda: ends_of([(TOPIC, p) for p in parts]))
 open_parts = {p for p in parts if START[p] < ends[p]}
 consumer.assign([TopicPartition(TOPIC, p, START[p]) for p in open_parts])
 out, deadline = [], time.time() + 120

@@ -90,6 +90,7 @@ fn goals() -> Vec<Goal> {
     consuming_and_latency(&mut list);
     mixed_loads(&mut list);
     standing_still(&mut list);
+    large_logs(&mut list);
     list.0
 }
 
@@ -295,6 +296,39 @@ fn standing_still(list: &mut List) {
         Against::Itself,
         at_most(0.0, 0.0),
     );
+}
+
+fn large_logs(list: &mut List) {
+    let cpu = ("compaction", "broker CPU s per GB");
+    list.add("compaction", &BOTH, cpu, Against::Peer(Kafka), at_most(1.0, 1.0));
+    // The map of keys has 128 MB at most.
+    for (figure, most) in [("p99 against before", 2.0), ("peak resident MB", 256.0)] {
+        list.add(
+            "compaction",
+            &BOTH,
+            ("compaction", figure),
+            Against::Itself,
+            at_most(most, most),
+        );
+    }
+    let row = "start-10000";
+    list.add(
+        "start",
+        &[Durable],
+        (row, "clean ms"),
+        Against::Itself,
+        at_most(3000.0, 3000.0),
+    );
+    let small = Against::Own {
+        row,
+        figure: "unclean, small ms",
+    };
+    for figure in [
+        "unclean, large newest segments ms",
+        "unclean, large closed segments ms",
+    ] {
+        list.add("start", &[Durable], (row, figure), small, at_most(1.5, 1.2));
+    }
 }
 
 /// The ceiling that a mode is held to.

@@ -5,9 +5,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, bail};
 
 use super::ledger::Figures;
-
-/// The script that fetches, starts and calls Apache Kafka.
-pub(super) const KAFKA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/kafka");
+pub(super) use crate::three::KAFKA;
 
 /// A run of the tools.
 #[derive(Clone, Copy)]

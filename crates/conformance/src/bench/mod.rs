@@ -4,8 +4,10 @@
 //! own that is deleted before the next. Each measured sample goes at once into a ledger, so that a run may be cut
 //! anywhere and goes on where it stopped. Load and ceiling come from the workspace `bench/`.
 
+mod cluster;
 mod goals;
 mod java;
+mod large;
 mod ledger;
 mod mixed;
 mod plot;
@@ -48,6 +50,9 @@ pub(crate) struct Options {
     /// Samples of each row and broker.
     #[arg(long, default_value_t = 5)]
     repetitions: u32,
+    /// The size of the logs in the rows `compaction` and `start-10000`.
+    #[arg(long, default_value_t = 10.0)]
+    gigabytes: f64,
     /// Begin no turn after so many minutes; the next run goes on.
     #[arg(long)]
     minutes: Option<u64>,
@@ -78,6 +83,8 @@ struct Bench {
     home: PathBuf,
     /// How often a sample is taken at most when strangers disturb it.
     attempts_max: u32,
+    gigabytes: f64,
+    stock: large::Stock,
 }
 
 /// Measures, publishes or reports.
@@ -91,6 +98,8 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         tools: options.tools.clone(),
         home: work.canonicalize()?.join("bench"),
         attempts_max: if options.quick { 1 } else { ATTEMPTS_MAX },
+        gigabytes: options.gigabytes,
+        stock: large::Stock::default(),
     };
     let binaries = [
         binary.to_owned(),

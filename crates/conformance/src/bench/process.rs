@@ -1,9 +1,10 @@
 //! What the operating system says of processes and of the machine.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fs;
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context as _, Result};
 
@@ -27,8 +28,13 @@ pub(super) fn tree_cpu(pid: u32) -> Result<f64> {
 /// Resident memory of a process and all below it, in megabytes of 2^20 bytes.
 pub(super) fn tree_resident_mb(pid: u32) -> Result<f64> {
     let all = all_stats();
-    let kilobytes: f64 = tree(pid, &all).map(resident_kb).sum();
+    let kilobytes: f64 = tree(pid, &all).map(|pid| status_kb(pid, "VmRSS:")).sum();
     Ok(kilobytes / 1024.0)
+}
+
+/// The most that a process has had resident, in the same unit.
+pub(super) fn peak_resident_mb(pid: u32) -> f64 {
+    status_kb(pid, "VmHWM:") / 1024.0
 }
 
 /// User and system time of the children that this program has waited for, in seconds.
@@ -73,7 +79,7 @@ impl Machine {
         };
         let all = all_stats();
         let ours: f64 = tree(std::process::id(), &all)
-            .chain([STRAY.load(Ordering::Relaxed)])
+            .chain(strays().iter().copied())
             .filter_map(|pid| all.get(&pid))
             .map(|stat| number(stat, USER) + number(stat, USER_OF_CHILDREN))
             .sum();
@@ -92,8 +98,13 @@ impl Machine {
     }
 }
 
-/// The stray that runs; there is one at most.
-static STRAY: AtomicU32 = AtomicU32::new(0);
+/// The strays that run.
+static STRAYS: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
+
+fn strays() -> MutexGuard<'static, BTreeSet<u32>> {
+    // Whoever panicked with it has left a set all the same.
+    STRAYS.lock().unwrap_or_else(PoisonError::into_inner)
+}
 /// User time, in ticks, of strays that have ended.
 static ENDED_STRAYS: AtomicU64 = AtomicU64::new(0);
 
@@ -104,7 +115,7 @@ impl Stray {
     /// The process that a file names, begun just now.
     pub(super) fn started(pid_file: &Path) -> Result<Stray> {
         let pid = fs::read_to_string(pid_file)?.trim().parse()?;
-        STRAY.store(pid, Ordering::Relaxed);
+        strays().insert(pid);
         Ok(Stray(pid))
     }
 
@@ -114,8 +125,8 @@ impl Stray {
 
     /// It is about to be ended: its time is noted while it can be read.
     pub(super) fn ends(&self) {
-        let is_last = STRAY.compare_exchange(self.0, 0, Ordering::Relaxed, Ordering::Relaxed);
-        if let (Ok(_), Some(stat)) = (is_last, stat_of(&self.0.to_string())) {
+        let has_run = strays().remove(&self.0);
+        if has_run && let Some(stat) = stat_of(&self.0.to_string()) {
             ENDED_STRAYS.fetch_add(number(&stat, USER) as u64, Ordering::Relaxed);
         }
     }
@@ -161,11 +172,11 @@ fn number(stat: &[String], field: usize) -> f64 {
     stat.get(field).and_then(|text| text.parse().ok()).unwrap_or(0.0)
 }
 
-fn resident_kb(pid: u32) -> f64 {
+fn status_kb(pid: u32, field: &str) -> f64 {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     status
         .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))
+        .find_map(|line| line.strip_prefix(field))
         .and_then(|rest| rest.split_whitespace().next()?.parse().ok())
         .unwrap_or(0.0)
 }

@@ -7,7 +7,7 @@ use super::java::{Throughput, Tool};
 use super::ledger::Figures;
 use super::session::Session;
 use super::subject::Subject;
-use super::{mixed, solo};
+use super::{cluster, large, mixed, solo};
 
 /// A workload.
 pub(super) struct Row {
@@ -92,6 +92,13 @@ const ZSTD: Produce = Produce {
 };
 /// Compressed records are not looked into.
 const BY_HEADER: &[&str] = &["compressed.batch.check=header"];
+
+/// What three nodes take.
+pub(super) const CLUSTER_PRODUCE: Produce = Produce {
+    partitions: 6,
+    records: 3_000_000,
+    ..PRODUCE
+};
 
 const EVERYONE: &[Subject] = &[
     Subject::GracchusDurable,
@@ -299,6 +306,18 @@ pub(super) const ROWS: &[Row] = &[
         who: EVERYONE,
     },
     Row {
+        name: "cluster-64k",
+        title: "three nodes: 200 B, acks=all, three copies, batches of 64 KiB, 6 partitions",
+        work: Work::Solo(cluster::produce_64k),
+        who: OURS_AND_KAFKA,
+    },
+    Row {
+        name: "cluster-16k",
+        title: "the same with batches of 16 KiB",
+        work: Work::Solo(cluster::produce_16k),
+        who: OURS_AND_KAFKA,
+    },
+    Row {
         name: "memory",
         title: "resident memory: idle, and after 1 GB was produced and read",
         work: Work::Solo(solo::memory),
@@ -323,6 +342,18 @@ pub(super) const ROWS: &[Row] = &[
         who: OURS_AND_KAFKA,
     },
     Row {
+        name: "compaction",
+        title: "the same files for each broker, records of 1 KiB, each key four times, compacted while 5 MB/s are produced to another topic; its CPU is without what that took before",
+        work: Work::Solo(large::compaction),
+        who: OURS_AND_KAFKA,
+    },
+    Row {
+        name: "start-10000",
+        title: "10,000 partitions, from exec to the first answer: after a clean stop, and after kill -9 with small logs, with large ones in their newest segments, and with those closed",
+        work: Work::Solo(large::start),
+        who: &[Subject::GracchusDurable],
+    },
+    Row {
         name: "kill",
         title: "kill -9 while acks=all is produced flat out: what was acknowledged is there after the restart",
         work: Work::Solo(solo::kill),
@@ -343,7 +374,7 @@ impl Row {
     /// What takes minutes or cannot vary is done once.
     pub(super) fn repetitions_max(&self) -> u32 {
         match self.name {
-            "retention" => 1,
+            "retention" | "compaction" | "start-10000" => 1,
             "idle" | "kill" | "memory" => 3,
             _ => u32::MAX,
         }

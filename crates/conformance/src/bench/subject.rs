@@ -166,7 +166,7 @@ enum Process {
 }
 
 impl Running {
-    /// Starts a node of ours.
+    /// Starts a node that is a child of this program.
     pub(super) fn gracchus(subject: Subject, dir: PathBuf, mut node: Node) -> Result<Running> {
         node.start()?;
         Ok(Running {

@@ -17,6 +17,12 @@ const SHUTDOWN: &str = "import fcntl,os,signal,struct,sys\n\
     if len(sys.argv) > 2: os.kill(int(sys.argv[2]), signal.SIGSTOP)\n\
     fcntl.ioctl(folder, 0x8004587d, struct.pack('I', 2))";
 
+/// Ever smaller files, as many as there is room for, but for one that keeps the place of what is to be left.
+const FILL: &str = "mkdir \"$0\" && cd \"$0\" || exit; [ $1 = 0 ] || fallocate -l $1M left || exit\n\
+    i=0; size=1073741824; while [ $size -ge 4096 ]; do\n\
+    fallocate -l $size $i || size=$((size / 4)); i=$((i + 1)); done; rm -f left";
+const FILLER: &str = "filler";
+
 /// A mounted ext4 file system in a file.
 pub(crate) struct Image {
     file: PathBuf,
@@ -61,6 +67,28 @@ impl Image {
                 .chain(process.as_deref())
                 .collect::<Vec<_>>(),
         )
+    }
+
+    /// Leaves so many MiB of room.
+    pub(crate) fn fill(&self, left: u32) -> Result<()> {
+        run(
+            "sh",
+            &[
+                "-c",
+                FILL,
+                text(&self.mount_point.join(FILLER))?,
+                &left.to_string(),
+            ],
+        )
+    }
+
+    /// Undoes that, if it was done.
+    pub(crate) fn make_room(&self) -> Result<()> {
+        let filler = self.mount_point.join(FILLER);
+        if filler.exists() {
+            std::fs::remove_dir_all(filler)?;
+        }
+        Ok(())
     }
 
     /// The power comes back. Nobody may have files open there.

@@ -1,0 +1,120 @@
+//! The clients of a cluster under faults: `peers/chaos/load.py` and `peers/chaos/read.py` on librdkafka.
+
+use std::fs::File;
+use std::io::{Read as _, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, bail};
+
+use super::history::{Held, Told};
+use crate::script::Script;
+
+/// Topics with their partitions: of one, of a few, and of more than there are cores.
+const TOPICS: [&str; 3] = ["chaos-one:1", "chaos-few:4", "chaos-many:19"];
+/// The partitions of all.
+const KEYS: usize = 24;
+
+/// What the producers do about repetitions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Producers {
+    /// The broker recognises them.
+    Idempotent,
+    /// Nobody does.
+    Plain,
+}
+
+/// A running load, and what its clients were told.
+pub(crate) struct Load {
+    script: Script,
+    bootstrap: String,
+    notes: Notes,
+    pub(crate) told: Told,
+}
+
+/// What clients append to a file, a line for each thing they are told, heard as it comes.
+pub(crate) struct Notes {
+    path: PathBuf,
+    read_to: u64,
+}
+
+impl Notes {
+    pub(crate) fn new(path: PathBuf) -> Notes {
+        Notes { path, read_to: 0 }
+    }
+
+    /// Hears what came since the last time, as far as whole lines go.
+    pub(crate) fn hear(&mut self, told: &mut Told) -> Result<()> {
+        self.lines()?.lines().try_for_each(|line| told.hear(line))
+    }
+
+    /// The whole lines that came since the last time.
+    pub(crate) fn lines(&mut self) -> Result<String> {
+        let mut file = File::open(&self.path)?;
+        file.seek(SeekFrom::Start(self.read_to))?;
+        let mut text = String::new();
+        file.read_to_string(&mut text)?;
+        text.truncate(text.rfind('\n').map_or(0, |at| at + 1));
+        self.read_to += text.len() as u64;
+        Ok(text)
+    }
+}
+
+/// All that a cluster has of some topics, each named as `NAME:PARTITIONS`.
+pub(crate) fn held(bootstrap: &str, topics: &[&str]) -> Result<Held> {
+    let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/peers/chaos/read.py"))
+        .arg(bootstrap)
+        .args(topics)
+        .output()
+        .context("cannot run peers/chaos/read.py")?;
+    if !output.status.success() {
+        bail!("{}", String::from_utf8_lossy(&output.stderr).trim());
+    }
+    Held::parse(&String::from_utf8(output.stdout)?)
+}
+
+impl Load {
+    /// Starts the clients, whose notes land in `dir`.
+    pub(crate) fn start(bootstrap: &str, dir: &Path, producers: Producers) -> Result<Load> {
+        let producers = match producers {
+            Producers::Idempotent => "idempotent",
+            Producers::Plain => "plain",
+        };
+        let mut command = Script::command("chaos/load.py");
+        command.arg(bootstrap).arg(dir).arg(producers).args(TOPICS);
+        Ok(Load {
+            script: Script::start(&mut command, dir.join("load.log"))?,
+            bootstrap: bootstrap.to_owned(),
+            notes: Notes::new(dir.join("events.tsv")),
+            told: Told::new(KEYS),
+        })
+    }
+
+    /// Some 750 records a second, as at the start: for the moments at which something happens.
+    pub(crate) fn busy(&mut self) -> Result<()> {
+        self.script.say("busy")
+    }
+
+    /// Some 90 records a second: for the time in which all wait.
+    pub(crate) fn calm(&mut self) -> Result<()> {
+        self.script.say("calm")
+    }
+
+    /// Hears what the clients were told since the last time.
+    pub(crate) fn hear(&mut self) -> Result<()> {
+        self.script.check()?;
+        self.notes.hear(&mut self.told)
+    }
+
+    /// Reads all that the cluster has.
+    pub(crate) fn held(&self) -> Result<Held> {
+        held(&self.bootstrap, &TOPICS)
+    }
+
+    /// Lets the clients deliver what they still hold and read to the end, and ends them.
+    pub(crate) fn finish(&mut self) -> Result<()> {
+        self.script.say("finish")?;
+        self.script.finish()?;
+        self.hear()
+    }
+}

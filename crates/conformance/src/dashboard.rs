@@ -1,0 +1,166 @@
+//! The dashboard of `deploy/grafana` on a real Prometheus: every curve of it has to have values.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+
+use crate::node::{Node, free_port, fresh_dir, output_file};
+
+const DASHBOARD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/grafana/gracchus.json");
+const TOPIC: &str = "watched";
+/// For how long a curve may be empty: rates need two looks at a broker, and some values are those of its last minute.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A process that ends with the run.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // It may have ended by itself.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Runs a broker with a little traffic, and asks Prometheus for each curve.
+pub(crate) fn run(binary: &Path, work: &Path) -> Result<bool> {
+    let home = fresh_dir(&work.join("dashboard"))?;
+    let metrics = format!("127.0.0.1:{}", free_port()?);
+    let listener = format!("http.listener={metrics}");
+    let mut node = Node::new(binary, &home, &home.join("data"), &[&listener])?;
+    node.format()?;
+    node.start()?;
+    let port = free_port()?;
+    let _prometheus = prometheus(&home, &metrics, port)?;
+    produce(binary, &node)?;
+    let _consumer = consumer(binary, &node)?;
+    let mut curves = curves()?;
+    let all = curves.len();
+    let deadline = Instant::now() + PATIENCE;
+    while !curves.is_empty() {
+        ensure!(
+            Instant::now() < deadline,
+            "nothing to see after {PATIENCE:?}: {}",
+            curves.join("\n")
+        );
+        produce(binary, &node)?;
+        std::thread::sleep(Duration::from_millis(500));
+        let mut empty = Vec::new();
+        for curve in curves {
+            if !has_values(port, &curve)? {
+                empty.push(curve);
+            }
+        }
+        curves = empty;
+    }
+    node.stop()?;
+    println!("dashboard: {all} curves, and each has values");
+    Ok(true)
+}
+
+/// A Prometheus that looks at the broker twice a second.
+fn prometheus(home: &Path, target: &str, port: u16) -> Result<Running> {
+    let config = home.join("prometheus.yml");
+    fs::write(
+        &config,
+        format!(
+            "global: {{ scrape_interval: 500ms }}\nscrape_configs:\n  - job_name: gracchus\n    \
+             static_configs: [{{ targets: [\"{target}\"] }}]\n"
+        ),
+    )?;
+    let output = output_file(&home.join("prometheus.log"))?;
+    let child = Command::new("prometheus")
+        .arg(format!("--config.file={}", config.display()))
+        .arg(format!(
+            "--storage.tsdb.path={}",
+            home.join("prometheus").display()
+        ))
+        .arg(format!("--web.listen-address=127.0.0.1:{port}"))
+        .stdin(Stdio::null())
+        .stdout(output.try_clone()?)
+        .stderr(output)
+        .spawn()
+        .context("prometheus is needed (Debian's package prometheus)")?;
+    let running = Running(child);
+    let deadline = Instant::now() + PATIENCE;
+    while TcpStream::connect(("127.0.0.1", port)).is_err() {
+        ensure!(
+            Instant::now() < deadline,
+            "prometheus does not start; see {}",
+            home.join("prometheus.log").display()
+        );
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    Ok(running)
+}
+
+/// What the panels ask for, with their variables in place.
+fn curves() -> Result<Vec<String>> {
+    let dashboard: Value = serde_json::from_str(&fs::read_to_string(DASHBOARD)?)?;
+    let panels = dashboard["panels"].as_array().context("there are panels")?;
+    let targets = panels
+        .iter()
+        .filter_map(|panel| panel["targets"].as_array())
+        .flatten();
+    let filled = targets.map(|target| {
+        let expression = target["expr"].as_str().context("a target has an expression")?;
+        let filled = expression
+            .replace("$job", "gracchus")
+            .replace("$topic", ".*")
+            .replace("$__rate_interval", "10s");
+        ensure!(!filled.contains('$'), "an unknown variable: {filled}");
+        Ok(filled)
+    });
+    filled.collect()
+}
+
+/// A group of one member, which reads for as long as the run lasts.
+fn consumer(binary: &Path, node: &Node) -> Result<Running> {
+    let child = Command::new(binary)
+        .args([
+            "consume",
+            TOPIC,
+            "--group",
+            "watchers",
+            "--from-beginning",
+            "-b",
+            node.bootstrap(),
+        ])
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .spawn()?;
+    Ok(Running(child))
+}
+
+fn produce(binary: &Path, node: &Node) -> Result<()> {
+    let status = Command::new(binary)
+        .args(["produce", TOPIC, "--value", "seen", "-b", node.bootstrap()])
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .status()?;
+    ensure!(status.success(), "gracchus produce failed");
+    Ok(())
+}
+
+fn has_values(port: u16, expression: &str) -> Result<bool> {
+    let mut socket = TcpStream::connect(("127.0.0.1", port))?;
+    let mut query = String::new();
+    for byte in expression.bytes() {
+        query.push_str(&format!("%{byte:02X}"));
+    }
+    write!(socket, "GET /api/v1/query?query={query} HTTP/1.0\r\n\r\n")?;
+    let mut answer = String::new();
+    socket.read_to_string(&mut answer)?;
+    let body = answer.split("\r\n\r\n").nth(1).unwrap_or_default();
+    let answer: Value = serde_json::from_str(body).with_context(|| answer.clone())?;
+    ensure!(answer["status"] == "success", "{expression}: {}", answer["error"]);
+    let series = answer["data"]["result"].as_array().map_or(0, Vec::len);
+    Ok(series > 0)
+}

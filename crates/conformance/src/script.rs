@@ -1,0 +1,88 @@
+//! A script of `peers` that runs beside a campaign, takes orders by the line, and answers by the line.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdout, Command, Stdio};
+
+use anyhow::{Context as _, Result, bail, ensure};
+
+use crate::node::output_file;
+
+/// A script that runs until it is finished or dropped.
+pub(crate) struct Script {
+    child: Child,
+    answers: BufReader<ChildStdout>,
+    log: PathBuf,
+}
+
+impl Script {
+    /// The command of a script, by its path under `peers`.
+    pub(crate) fn command(name: &str) -> Command {
+        Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("peers").join(name))
+    }
+
+    /// Starts it, with its error output in `log`, and waits until it says `started`.
+    pub(crate) fn start(command: &mut Command, log: PathBuf) -> Result<Script> {
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(output_file(&log)?)
+            .spawn()
+            .with_context(|| format!("cannot start {}", command.get_program().display()))?;
+        let answers = BufReader::new(child.stdout.take().context("the output is a pipe")?);
+        let mut script = Script { child, answers, log };
+        script.hears("started")?;
+        Ok(script)
+    }
+
+    pub(crate) fn say(&mut self, order: &str) -> Result<()> {
+        let stdin = self.child.stdin.as_mut().context("the input is a pipe")?;
+        writeln!(stdin, "{order}")
+            .with_context(|| format!("a script takes no orders; see {}", self.log.display()))
+    }
+
+    /// Its next line.
+    pub(crate) fn answer(&mut self) -> Result<String> {
+        let mut line = String::new();
+        let read = self.answers.read_line(&mut line)?;
+        ensure!(read > 0, "a script has ended; see {}", self.log.display());
+        Ok(line.trim().to_owned())
+    }
+
+    /// Waits for its next line, which has to be this.
+    pub(crate) fn hears(&mut self, word: &str) -> Result<()> {
+        let answer = self.answer()?;
+        ensure!(answer == word, "a script says {answer:?} instead of {word:?}");
+        Ok(())
+    }
+
+    /// An error when it has given up.
+    pub(crate) fn check(&mut self) -> Result<()> {
+        match self.child.try_wait()? {
+            Some(status) if !status.success() => {
+                bail!("a script ended with {status}; see {}", self.log.display())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Closes its input, and waits for its end.
+    pub(crate) fn finish(&mut self) -> Result<()> {
+        self.child.wait()?;
+        self.check()
+    }
+
+    /// Ends it at once.
+    pub(crate) fn abandon(&mut self) -> Result<()> {
+        self.child.kill()?;
+        self.child.wait()?;
+        Ok(())
+    }
+}
+
+impl Drop for Script {
+    fn drop(&mut self) {
+        // One that is already gone is what is wanted.
+        let _ = self.abandon();
+    }
+}

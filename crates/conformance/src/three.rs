@@ -1,0 +1,178 @@
+//! Three nodes on this machine, each broker and controller: ours, or those of Apache Kafka.
+
+use std::fs;
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::node::Node;
+
+/// The script that fetches, starts and calls Apache Kafka.
+pub(crate) const KAFKA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/kafka");
+
+const NODES: u16 = 3;
+/// From the port of a node's clients to that of the other controllers.
+const TO_CONTROLLER: u16 = 101;
+
+/// Nodes that run.
+pub(crate) struct Three {
+    home: PathBuf,
+    port: u16,
+    /// None where a script has started them.
+    nodes: Vec<Node>,
+}
+
+impl Three {
+    /// Formats and starts our nodes under an empty folder; `settings` are lines of server.properties.
+    pub(crate) fn start(binary: &Path, home: &Path, settings: &[&str]) -> Result<Three> {
+        Three::start_each([binary; 3], home, settings)
+    }
+
+    /// The same with a program for each node.
+    pub(crate) fn start_each(binaries: [&Path; 3], home: &Path, settings: &[&str]) -> Result<Three> {
+        let port = free_ports()?;
+        let controller = |id: u16| port + id - 1 + TO_CONTROLLER;
+        let voters = (1..=NODES).map(|id| format!("{id}@127.0.0.1:{}", controller(id)));
+        let quorum = format!(
+            "controller.quorum.voters={}",
+            voters.collect::<Vec<_>>().join(",")
+        );
+        let mut nodes = Vec::new();
+        for (id, binary) in (1..=NODES).zip(binaries) {
+            let own = format!("PLAINTEXT://127.0.0.1:{}", port + id - 1);
+            let listeners = format!(
+                "listeners={own},CONTROLLER://127.0.0.1:{}\nadvertised.listeners={own}",
+                controller(id)
+            );
+            let home = home.join(id.to_string());
+            let all = [&[&*quorum, &*listeners], settings].concat();
+            let mut node = Node::with_id(id.into(), binary, &home, &home.join("data"), &all)?;
+            node.format()?;
+            node.launch()?;
+            nodes.push(node);
+        }
+        nodes.iter_mut().try_for_each(Node::wait_until_serving)?;
+        Ok(Three {
+            home: home.to_owned(),
+            port,
+            nodes,
+        })
+    }
+
+    /// The same with Apache Kafka's nodes.
+    pub(crate) fn start_kafka(home: &Path, settings: &[&str]) -> Result<Three> {
+        let three = Three {
+            home: home.to_owned(),
+            port: free_ports()?,
+            nodes: Vec::new(),
+        };
+        let mut start = Command::new(KAFKA);
+        start.arg("start").arg(home);
+        start
+            .args([NODES.to_string(), three.port.to_string()])
+            .args(settings);
+        let output = start.output()?;
+        ensure!(
+            output.status.success(),
+            "Apache Kafka did not start; see {}",
+            home.display()
+        );
+        Ok(three)
+    }
+
+    /// The addresses clients start with.
+    pub(crate) fn bootstrap(&self) -> String {
+        let ports = self.port..self.port + NODES;
+        let addresses: Vec<_> = ports.map(|port| format!("127.0.0.1:{port}")).collect();
+        addresses.join(",")
+    }
+
+    /// One node, counted from 0, unless a script has started them.
+    pub(crate) fn node(&mut self, number: usize) -> Result<&mut Node> {
+        self.nodes.get_mut(number).context("no such node")
+    }
+
+    /// The processes.
+    pub(crate) fn pids(&self) -> Result<Vec<u32>> {
+        if self.nodes.is_empty() {
+            let pid = |id: u16| {
+                let file = self.home.join(format!("{id}.pid"));
+                fs::read_to_string(&file)?
+                    .trim()
+                    .parse()
+                    .with_context(|| format!("no process in {}", file.display()))
+            };
+            return (1..=NODES).map(pid).collect();
+        }
+        Ok(self.nodes.iter().filter_map(Node::pid).collect())
+    }
+
+    /// Has one node, counted from 0, stop in order, and starts it again.
+    pub(crate) fn restart(&mut self, number: usize) -> Result<()> {
+        if let Some(node) = self.nodes.get_mut(number) {
+            let status = node.stop()?;
+            ensure!(status.success(), "node {} stopped with {status}", number + 1);
+            return node.start();
+        }
+        self.script("stop", number)?;
+        self.script("resume", number)
+    }
+
+    /// The same without a word to anybody.
+    pub(crate) fn kill_and_start(&mut self, number: usize) -> Result<()> {
+        if let Some(node) = self.nodes.get_mut(number) {
+            node.kill()?;
+            return node.start();
+        }
+        self.script("kill", number)?;
+        self.script("resume", number)
+    }
+
+    fn script(&self, word: &str, number: usize) -> Result<()> {
+        let status = Command::new(KAFKA)
+            .arg(word)
+            .arg(&self.home)
+            .arg((number + 1).to_string())
+            .status()?;
+        ensure!(status.success(), "cannot {word} a node of Apache Kafka");
+        Ok(())
+    }
+}
+
+impl Drop for Three {
+    fn drop(&mut self) {
+        // The run is over; what is left is removed with the folder of the next one.
+        for node in &mut self.nodes {
+            let _ = node.kill();
+        }
+        if self.nodes.is_empty() {
+            let _ = Command::new(KAFKA).arg("stop").arg(&self.home).status();
+        }
+    }
+}
+
+/// The first of the ports of three nodes. They lie below those that the system gives to whoever connects: one is still free
+/// when its node comes back.
+fn free_ports() -> Result<u16> {
+    let is_free = |port: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
+    let all_free =
+        |first: &u16| (0..NODES).all(|node| is_free(first + node) && is_free(first + node + TO_CONTROLLER));
+    (25_000..28_000)
+        .step_by(5)
+        .find(all_free)
+        .context("no free ports between 25000 and 28000")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ports_that_are_in_use_are_left_out() {
+        let first = free_ports().unwrap();
+        let _taken = TcpListener::bind((Ipv4Addr::LOCALHOST, first + TO_CONTROLLER)).unwrap();
+        assert!(free_ports().unwrap() > first);
+    }
+}
