@@ -6,11 +6,14 @@ use anyhow::{Context, Result, bail};
 use std::fs;
 use std::process::Command;
 
-/// Foreign clients (`suites`, `interop`) or faults (`crash`) for the release build of the binary.
+/// Foreign clients (`suites`, `interop`, `rolling`) or faults (`crash`, `chaos`) for the release build of the binary.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
-    run(&mut cargo(
-        "build --release --locked --package gracchus-cli --package gracchus-conformance",
-    ))?;
+    let mut build = cargo("build --release --locked --package gracchus-cli --package gracchus-conformance");
+    if campaign == "rolling" {
+        // Ours is one of the clients.
+        build.args(["--package", "gracchus-client", "--bins", "--example", "rolling"]);
+    }
+    run(&mut build)?;
     // Run as built: `cargo run` for one package would build its dependencies once more, with other features.
     let mut command = Command::new(target_dir().join("release/conformance"));
     command
@@ -44,27 +47,32 @@ pub(crate) fn bench(arguments: &[String]) -> Result<()> {
     run(command.args(arguments))
 }
 
-/// What requests cost, counted under callgrind, beside the committed counts.
-pub(crate) fn counts(arguments: &[String]) -> Result<()> {
+/// The curves of the dashboard, drawn by a Prometheus from a broker at work.
+pub(crate) fn dashboard() -> Result<()> {
+    run(judge()?.arg("dashboard"))
+}
+
+/// The binary as the gate judges it: built soon, and fast enough.
+fn judge() -> Result<Command> {
     run(&mut cargo(
         "build --profile counts --locked --package gracchus-cli --package gracchus-conformance",
     ))?;
     let built = target_dir().join("counts");
-    run(Command::new(built.join("conformance"))
+    let mut judge = Command::new(built.join("conformance"));
+    judge
         .arg("--binary")
         .arg(built.join("gracchus"))
         .arg("--work")
-        .arg(target_dir().join("conformance"))
+        .arg(target_dir().join("conformance"));
+    Ok(judge)
+}
+
+/// What requests cost, counted under callgrind, beside the committed counts.
+pub(crate) fn counts(arguments: &[String]) -> Result<()> {
+    run(judge()?
         .args(["counts", "--baseline"])
         .arg(root().join("crates/conformance/counts.tsv"))
         .args(arguments))
-}
-
-/// The deterministic node by seeds.
-pub(crate) fn sim(arguments: &[String]) -> Result<()> {
-    run(&mut cargo("build --release --locked --package gracchus-sim"))?;
-    let mut command = Command::new(target_dir().join("release/gracchus-sim"));
-    Ledger::open("sim")?.run(command.current_dir(root()).args(arguments), arguments)
 }
 
 /// Executions of a target when nothing else is asked for.
@@ -122,25 +130,32 @@ fn fuzz_targets() -> Result<Vec<String>> {
 
 /// One slice: no panic, no more than 256 MiB, no input that takes five seconds: on a busy machine one may pass unused.
 fn fuzz_slice(target: &str, runs: u64, seed: u64) -> Result<()> {
-    // The threads of a node free what another execution allocated, which would have a search for leaks after each.
-    let leaks = if target == "handlers" {
-        "-detect_leaks=0"
+    // The threads of a node free what another execution allocated, which would have a search for leaks after each. And
+    // how often something ran differs from one execution to the next: inputs kept and weighed for that took more time
+    // than the handlers.
+    let given: &[&str] = if target == "handlers" {
+        &["-detect_leaks=0", "-entropic=0", "-use_counters=0"]
     } else {
-        "-detect_leaks=1"
+        &["-detect_leaks=1"]
     };
-    run(nightly("fuzz run")
+    // Handlers are safe code, and the codecs in C have a target of their own: all that is needed of a sanitizer there is that
+    // it sees allocations.
+    let sanitizer = if target == "handlers" { "leak" } else { "address" };
+    run(nightly("fuzz run --codegen-units 16 --sanitizer")
+        .arg(sanitizer)
         .arg(target)
         .arg("--")
         // What is freed goes back soon, or the sanitizer's own store would count as ours; and a third of the time went into
         // remembering who allocated: an artifact run by itself tells.
         .env("ASAN_OPTIONS", "quarantine_size_mb=16:malloc_context_size=1")
+        .env("LSAN_OPTIONS", "malloc_context_size=1")
         .args([
             "-rss_limit_mb=256",
             "-malloc_limit_mb=256",
             "-timeout=5",
             "-print_final_stats=1",
-            leaks,
         ])
+        .args(given)
         .arg(format!("-runs={runs}"))
         .arg(format!("-seed={}", seed % 1_000_000_007 + 1)))
 }
@@ -158,6 +173,6 @@ fn nightly(arguments: &str) -> Command {
 }
 
 /// Where cargo builds.
-fn target_dir() -> std::path::PathBuf {
+pub(crate) fn target_dir() -> std::path::PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| crate::run::root().join("target"), Into::into)
 }

@@ -5,9 +5,11 @@
 
 mod campaign;
 mod changed;
+mod dist;
 mod docs;
 mod ledger;
 mod run;
+mod sim;
 mod tidy;
 mod verify;
 
@@ -16,24 +18,32 @@ use std::process::ExitCode;
 
 const HELP: &str = "cargo xtask CHORE
 
-  verify                  tidy, fmt, clippy, tests, doc, deny, generated docs, counts; writes nothing
+  verify                  tidy, fmt, clippy, tests, doc, deny, generated docs, counts, dashboard; writes nothing
   verify --quick          tidy and fmt, then clippy and tests of what the change concerns: for the inner loop
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs
   tidy                    layers, sizes, the index of ARCHITECTURE.md, the opening of files; prints the lines of each room
   docs [--check]          writes docs/generated from the binary's own tables, or says whether it is current
 
+  dist                    one static binary with its manual, completions and unit for systemd, in target/dist and packed
+
   conformance [ARGS..]    foreign clients against the built binary; ARGS go to its `suites`
   crash [ARGS..]          kill -9 and power cuts under load; ARGS go to its `crash`
-  interop                 one data directory, Apache Kafka and us in turns; Kafka's kafka-dump-log over our files
+  chaos [ARGS..]          nodes, disks and links of a cluster fail under load; ARGS go to its `chaos`
+  scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
+  differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
+  rolling [ARGS..]        nodes are restarted one after the other under foreign clients; ARGS go to its `rolling`
+  interop [--only LIST]   one data directory, Apache Kafka and us in turns; its tools over our files; one cluster of both
   bench [ARGS..]          every broker under the same workloads, and docs/performance.md; ARGS go to its `bench`:
                           [--only REGEX] [--brokers LIST] [--repetitions N] [--minutes N] [--quick] [--publish] [--report]
   counts [--write]        instructions, system calls and allocations a request beside the committed counts; needs valgrind
-  sim [ARGS..]            the deterministic node by seeds; ARGS go to the simulator
+  sim [--seeds N] [--jobs N] [ARGS..]
+                          the deterministic node by seeds, or a cluster with --cluster NODES, up to N seeds of this commit;
+                          --plants looks whether each planted fault is found; other ARGS go to the simulator
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
-`target/release/conformance CHORE --help` and `target/release/gracchus-sim --help`, once built. The first run of a chore
+Campaigns (crash, chaos, scrub, differ, rolling, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+`target/release/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";
 
@@ -70,12 +80,17 @@ fn chore() -> Result<()> {
         ("tidy", []) => tidy::tidy(&run::root()),
         ("docs", []) => docs::write(),
         ("docs", [check]) if check == "--check" => docs::check(),
+        ("dist", []) => dist::dist(),
         ("conformance", rest) => campaign::conformance("suites", rest),
         ("crash", rest) => campaign::conformance("crash", rest),
+        ("chaos", rest) => campaign::conformance("chaos", rest),
+        ("scrub", rest) => campaign::conformance("scrub", rest),
+        ("differ", rest) => campaign::conformance("differ", rest),
+        ("rolling", rest) => campaign::conformance("rolling", rest),
         ("interop", rest) => campaign::conformance("interop", rest),
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),
-        ("sim", rest) => campaign::sim(rest),
+        ("sim", rest) => sim::sim(rest),
         ("fuzz", rest) => campaign::fuzz(rest),
         _ => bail!("no such chore: {}\n\n{HELP}", arguments.join(" ")),
     }

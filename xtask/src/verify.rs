@@ -14,6 +14,9 @@ pub(crate) fn verify() -> Result<()> {
     })?;
     step("tests", tests)?;
     step("bench/ceiling", ceiling)?;
+    step("model of replication", || {
+        run(cargo("test --quiet --locked").current_dir(root().join("models/replication")))
+    })?;
     step("doc", || {
         run(
             cargo("doc --workspace --no-deps --document-private-items --locked")
@@ -22,7 +25,8 @@ pub(crate) fn verify() -> Result<()> {
     })?;
     step("deny", deny)?;
     step("generated docs", docs::check)?;
-    step("counts", counts)
+    step("counts", counts)?;
+    step("dashboard", dashboard)
 }
 
 /// What costs seconds.
@@ -56,15 +60,27 @@ fn counts() -> Result<()> {
     if is_installed("valgrind") {
         return campaign::counts(&[]);
     }
-    uncounted(std::env::var_os("CI").is_some_and(|value| !value.is_empty()))
+    skipped_without("valgrind", is_ci())
 }
 
-/// A developer may go without valgrind; CI may not, or nobody would count.
-fn uncounted(is_ci: bool) -> Result<()> {
-    if is_ci {
-        bail!("valgrind is not installed, and with CI set the counts may not be skipped");
+/// Whether the dashboard shows something, where there is a Prometheus to draw it from.
+fn dashboard() -> Result<()> {
+    if is_installed("prometheus") {
+        return campaign::dashboard();
     }
-    eprintln!("skipped: valgrind is not installed");
+    skipped_without("prometheus", is_ci())
+}
+
+fn is_ci() -> bool {
+    std::env::var_os("CI").is_some_and(|value| !value.is_empty())
+}
+
+/// A developer may go without a program; CI may not, or nobody would look.
+fn skipped_without(program: &str, is_ci: bool) -> Result<()> {
+    if is_ci {
+        bail!("{program} is not installed, and with CI set what needs it may not be skipped");
+    }
+    eprintln!("skipped: {program} is not installed");
     Ok(())
 }
 
@@ -116,12 +132,12 @@ pub(crate) fn fix() -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::uncounted;
+    use super::skipped_without;
 
     #[test]
     fn only_a_developer_may_skip_the_counts() {
-        assert!(uncounted(false).is_ok());
-        let refusal = uncounted(true).unwrap_err().to_string();
+        assert!(skipped_without("valgrind", false).is_ok());
+        let refusal = skipped_without("valgrind", true).unwrap_err().to_string();
         assert!(refusal.contains("valgrind is not installed"), "{refusal}");
     }
 }
