@@ -1,6 +1,6 @@
 # Three nodes in containers, for Linux: they share the machine's network, and serve localhost:9092 to 9094.
 #
-#   cargo build --release && docker compose -f deploy/compose.yaml up
+#   cargo xtask dist && docker compose -f deploy/compose.yaml up
 #
 # Each formats its volume when that is empty, and goes on with it later.
 
@@ -22,21 +22,21 @@ services:
     <<: *node
     environment: { NODE: node-1 }
     volumes:
-      - ../target/release/gracchus:/usr/local/bin/gracchus:ro
+      - ../target/dist/gracchus:/usr/local/bin/gracchus:ro
       - .:/etc/gracchus:ro
       - node-1:/var/lib/gracchus
   node-2:
     <<: *node
     environment: { NODE: node-2 }
     volumes:
-      - ../target/release/gracchus:/usr/local/bin/gracchus:ro
+      - ../target/dist/gracchus:/usr/local/bin/gracchus:ro
       - .:/etc/gracchus:ro
       - node-2:/var/lib/gracchus
   node-3:
     <<: *node
     environment: { NODE: node-3 }
     volumes:
-      - ../target/release/gracchus:/usr/local/bin/gracchus:ro
+      - ../target/dist/gracchus:/usr/local/bin/gracchus:ro
       - .:/etc/gracchus:ro
       - node-3:/var/lib/gracchus
 

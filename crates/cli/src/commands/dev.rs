@@ -5,6 +5,7 @@
 
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -16,7 +17,7 @@ use broker::{BindError, Broker};
 use clap::Args;
 use storage::{Disk, MetaProperties, RealDisk};
 
-use super::seed::Seed;
+use super::seed::{Existing, Seed};
 use super::server::{ended, log_to_stdout, log_what_does_nothing, variables};
 use crate::failure::Usage;
 
@@ -63,7 +64,8 @@ pub(crate) struct DevArgs {
     #[arg(long, conflicts_with = "data_dir")]
     ephemeral: bool,
     /// Make topics and write records from a file of JSON lines, where the topics are not there yet: `{"topic": "orders",
-    /// "partitions": 3, "configs": {}}` makes one, and what `gracchus consume -o json` prints is a record
+    /// "partitions": 3, "configs": {}}` makes one, and what `gracchus consume -o json` prints is a record. All of it is
+    /// there when the line `serving` comes
     #[arg(long, value_name = "FILE")]
     seed: Option<PathBuf>,
     /// A setting of the node under Kafka's name; may be given several times
@@ -101,13 +103,20 @@ fn serve(args: &DevArgs, seed: Option<Seed>) -> anyhow::Result<()> {
         };
     }
     let is_new = format_if_empty(&config)?;
-    ended(broker::serve_and(config.clone(), |broker| {
-        // Who started this may have closed its output: the broker serves all the same.
-        let _ = io::stdout().write_all(args.greeting(&config, broker, is_new).as_bytes());
+    let mut sown = Ok(String::new());
+    ended(broker::serve_and(config.clone(), async |broker| {
         if let (Some(seed), Some(server)) = (seed, args.server(&config, broker)) {
-            seed.sow(server);
+            let existing = if is_new { Existing::Refuse } else { Existing::Keep };
+            sown = seed.sow(&server, existing).await;
         }
-    }))
+        let Ok(told) = &sown else {
+            return ControlFlow::Break(());
+        };
+        // Who started this may have closed its output: the broker serves all the same.
+        let _ = io::stdout().write_all((args.greeting(&config, broker, is_new) + told).as_bytes());
+        ControlFlow::Continue(())
+    }))?;
+    sown.map(drop).context("--seed")
 }
 
 impl DevArgs {

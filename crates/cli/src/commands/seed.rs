@@ -19,6 +19,15 @@ pub(crate) struct Seed {
     records: BTreeMap<String, Vec<(u64, String)>>,
 }
 
+/// What is done about a topic of the file that is there already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Existing {
+    /// It is from an earlier start, and so are its records.
+    Keep,
+    /// There was no earlier start: it would lack its settings and records.
+    Refuse,
+}
+
 impl Seed {
     /// Reads a file of JSON lines; a mistake in it is told before anything starts.
     pub(crate) fn read(path: &Path) -> anyhow::Result<Seed> {
@@ -57,21 +66,8 @@ impl Seed {
         Ok(seed)
     }
 
-    /// Does what the file says, on a thread of its own: the broker serves meanwhile.
-    pub(crate) fn sow(self, server: String) {
-        std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            let sown = runtime
-                .map_err(anyhow::Error::from)
-                .and_then(|runtime| runtime.block_on(self.write(&server)));
-            match sown {
-                Ok(told) => println!("{told}"),
-                Err(error) => eprintln!("error: --seed: {error:#}"),
-            }
-        });
-    }
-
-    async fn write(self, server: &str) -> anyhow::Result<String> {
+    /// Does what the file says; a line that tells what that was.
+    pub(crate) async fn sow(self, server: &str, existing: Existing) -> anyhow::Result<String> {
         let mut config = ClientConfig {
             client_id: "gracchus-seed".to_owned(),
             ..ClientConfig::default()
@@ -85,8 +81,12 @@ impl Seed {
                 .create_topics(std::slice::from_ref(topic), CreateMode::Create)
                 .await?;
             match outcomes.into_iter().next() {
-                // Its records are from an earlier start.
                 Some((_, Err(error))) if error.code == ErrorCode::TopicAlreadyExists => {
+                    anyhow::ensure!(
+                        existing == Existing::Keep,
+                        "{} is there already: name it once, and have clients wait for the line `serving`",
+                        topic.name
+                    );
                     kept += 1;
                     continue;
                 }
@@ -109,7 +109,7 @@ impl Seed {
             0 => String::new(),
             kept => format!("; {kept} were there already"),
         };
-        Ok(format!("made {made} topics with {records} records{kept}"))
+        Ok(format!("\nmade {made} topics with {records} records{kept}\n"))
     }
 }
 

@@ -59,7 +59,7 @@ pub(crate) struct FormatArgs {
     /// A feature and its level; may be given several times
     #[arg(short, long, value_name = "FEATURE=LEVEL")]
     feature: Vec<String>,
-    /// A SCRAM credential to begin with
+    /// A SCRAM credential to begin with; refused until SASL is served
     #[arg(short = 'S', long, value_name = "CREDENTIAL")]
     add_scram: Vec<String>,
 }

@@ -28,6 +28,7 @@ mod node;
 mod options;
 mod perf_output;
 mod producer_perf;
+mod server_stop;
 mod topics;
 
 use options::{Misuse, Parsed, Script};
@@ -51,6 +52,7 @@ enum Name {
     ConsumerPerf,
     EndToEndLatency,
     ServerStart,
+    ServerStop,
     Storage,
     Cluster,
     Configs,
@@ -64,7 +66,7 @@ enum Name {
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 20] = [
+const NAMES: [(&str, Name); 21] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
@@ -75,6 +77,7 @@ const NAMES: [(&str, Name); 20] = [
     ("kafka-consumer-perf-test", Name::ConsumerPerf),
     ("kafka-e2e-latency", Name::EndToEndLatency),
     ("kafka-server-start", Name::ServerStart),
+    ("kafka-server-stop", Name::ServerStop),
     ("kafka-storage", Name::Storage),
     ("kafka-cluster", Name::Cluster),
     ("kafka-configs", Name::Configs),
@@ -91,7 +94,7 @@ const NAMES: [(&str, Name); 20] = [
 const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-acls \
     kafka-console-share-consumer kafka-delegation-tokens kafka-groups kafka-jmx \
     kafka-metadata-shell kafka-reassign-partitions \
-    kafka-replica-verification kafka-run-class kafka-server-stop kafka-share-consumer-perf-test kafka-share-groups \
+    kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test kafka-share-groups \
     kafka-streams-application-reset kafka-streams-groups kafka-transactions kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
 
@@ -141,6 +144,7 @@ impl Invocation {
                 Err(misuse) => e2e_latency::SCRIPT.refuse(&misuse),
             },
             Name::ServerStart => node::server_start(&self.arguments),
+            Name::ServerStop => node::run("kafka-server-stop", &self.arguments, server_stop::run),
             Name::Storage => node::storage(&self.arguments),
             Name::Cluster => node::run("kafka-cluster", &self.arguments, cluster::run),
             Name::Configs => run(&configs::SCRIPT, &self.arguments, configs::run),

@@ -65,12 +65,12 @@ const FLAGS: [Flag; 17] = [
     option(
         "transactional-id",
         "TRANSACTIONAL-ID",
-        "Refused: transactions are not served yet.",
+        "Refused: this tool has no transactions yet.",
     ),
     option(
         "transaction-duration-ms",
         "TRANSACTION-DURATION",
-        "Refused: transactions are not served yet.",
+        "Refused: this tool has no transactions yet.",
     ),
     option(
         "warmup-records",
@@ -285,7 +285,7 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
         || settings.iter().any(|(key, _)| key == "transactional.id");
     if is_transactional {
         return Err(Misuse::plain(
-            "transactions are not served yet: leave out --transactional-id, --transaction-duration-ms and \
+            "this tool has no transactions yet: leave out --transactional-id, --transaction-duration-ms and \
              transactional.id",
         )
         .into());

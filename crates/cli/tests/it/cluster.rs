@@ -107,7 +107,9 @@ fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
         let path = folder.path().join(format!("node-{id}/server.properties"));
         let settings = std::fs::read_to_string(&path).unwrap();
         let hurry = "broker.session.timeout.ms=1500\nbroker.heartbeat.interval.ms=200\n";
-        std::fs::write(&path, settings + hurry).unwrap();
+        // And who comes back finds the metadata it lacks in a snapshot only.
+        let forget = "metadata.log.max.record.bytes.between.snapshots=500\nmetadata.max.retention.bytes=1\n";
+        std::fs::write(&path, settings + hurry + forget).unwrap();
     }
     let cluster = Cluster::start(folder, &[]);
     let servers = cluster.servers.clone();
@@ -115,6 +117,8 @@ fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
     on(&["topic", "create", "kept", "--partitions", "3"], "");
     let mut written = Vec::new();
     for id in ["1", "2", "3"] {
+        let fetchers = format!("num.replica.fetchers={}", if id == "3" { 1 } else { 2 });
+        on(&["config", "set", "--all-brokers", &fetchers], "");
         on(&["produce", "kept"], &format!("with {id}\n"));
         cluster.tell(&["kill", id]);
         // The two others elect whom they need, and take more.
@@ -134,6 +138,9 @@ fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
             std::thread::sleep(std::time::Duration::from_millis(100));
         }
     }
+    let first_segment = "node-2/data/__cluster_metadata-0/00000000000000000000.log";
+    assert!(!cluster.folder.path().join(first_segment).exists());
+    tools_show_and_change_who_leads(&on, &servers);
     // Answered when the log of each replica begins behind them.
     let deleted = on(&["records", "delete", "kept:0,1,2", "--all"], "");
     assert_eq!(deleted.lines().count(), 3, "{deleted}");
@@ -142,6 +149,30 @@ fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
         ""
     );
     a_setting_reaches_whoever_leads(&on, &servers);
+}
+
+/// The node that came back last leads nothing.
+fn tools_show_and_change_who_leads(on: &dyn Fn(&[&str], &str) -> String, servers: &str) {
+    let script = |name: &str, rest: &str| {
+        let rest: Vec<&str> = rest.split(' ').collect();
+        run(&[&[name, "--bootstrap-server", servers][..], &rest].concat(), "").ok()
+    };
+    let elected = on(&["partition", "elect"], "");
+    assert!(elected.starts_with("new leaders: kept-"), "{elected}");
+    assert_eq!(
+        script(
+            "kafka-leader-election",
+            "--election-type preferred --topic kept --partition 0"
+        ),
+        "Valid replica already elected for partitions kept-0\n"
+    );
+    assert!(script("kafka-features", "describe").contains("Feature: metadata.version"));
+    assert!(on(&["top", "--interval", "1", "--looks", "1"], "").contains("kept"));
+    let table = on(
+        &["consume", "kept", "--from-beginning", "--until-end", "--table"],
+        "",
+    );
+    assert!(table.contains("OFFSET") && table.contains("without 3"), "{table}");
 }
 
 /// Whichever node is asked, and whichever node has to go by it.

@@ -114,7 +114,7 @@ fn a_script_that_cannot_do_what_it_is_told_says_so() {
     let refused = run(&line, "");
     assert_eq!(refused.code, 1);
     assert!(
-        refused.err.starts_with("transactions are not served yet"),
+        refused.err.starts_with("this tool has no transactions yet"),
         "{refused:?}"
     );
     let unreachable = run(&line[..line.len() - 2], "");
@@ -256,7 +256,7 @@ fn our_own_commands_tell_people_and_programs() {
     let refused = dev.run(&["perf", "produce", "t", "-n", "1", "-X", "transactional.id=x"]);
     assert_eq!(refused.code, 2, "{refused:?}");
     assert!(
-        refused.err.contains("transactions are not served yet"),
+        refused.err.contains("this tool has no transactions yet"),
         "{refused:?}"
     );
     let latency = json(&["perf", "latency", "t", "-n", "50", "--rate", "1000"]);

@@ -127,3 +127,47 @@ fn a_start_says_who_it_is_where_it_serves_and_what_it_found() {
     let served = Server::start(&folder, &[]).log.join("\n");
     assert!(!served.contains("consumer groups wait"), "{served}");
 }
+
+#[test]
+fn a_seed_is_there_with_the_greeting_and_is_sown_once() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, r#"{"topic": "sown", "value": "grain"}"#).unwrap();
+    let mut folder = tempfile::tempdir().unwrap();
+    for _ in 0..2 {
+        let dev = Dev::start_again(folder, &["--seed", file.path().to_str().unwrap()]);
+        let read = dev.run(&["consume", "sown", "--from-beginning", "--until-end"]);
+        assert_eq!(read.ok(), "grain\n");
+        (_, folder) = dev.stop();
+    }
+}
+
+#[test]
+fn a_seed_that_is_refused_ends_the_broker_without_a_greeting() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let seed = file.path().to_str().unwrap();
+    for (text, words) in [
+        (
+            r#"{"topic": "a", "configs": {"retention.ms": "soon"}}"#,
+            "retention.ms",
+        ),
+        ("{\"topic\": \"a\"}\n{\"topic\": \"a\"}", "a is there already"),
+    ] {
+        std::fs::write(seed, text).unwrap();
+        let done = run(&["dev", "--ephemeral", "--port", "0", "--seed", seed], "");
+        assert!(done.code > 0 && done.err.contains(words), "{done:?}");
+        assert!(!done.out.contains("serving"), "{done:?}");
+    }
+}
+
+#[test]
+fn kafkas_script_stops_the_node_that_it_is_told_to() {
+    // No node of another test has it.
+    let id = (1_000_000 + std::process::id()).to_string();
+    let setting = format!("node.id={id}");
+    let stop = || run(&["kafka-server-stop", "--node-id", &id], "");
+    let (_, folder) = Dev::start_with(&["--override", &setting]).stop();
+    assert_eq!(stop().code, 1);
+    let mut server = Server::start(&folder, &[&setting]);
+    stop().ok();
+    while !server.logged().contains("stopping") {}
+}

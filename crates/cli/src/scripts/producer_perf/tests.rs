@@ -92,7 +92,7 @@ fn transactions_are_refused() {
         );
         let error = task(&line).unwrap_err();
         assert!(
-            error.starts_with("transactions are not served yet"),
+            error.starts_with("this tool has no transactions yet"),
             "{flags}: {error}"
         );
     }
