@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -64,6 +64,7 @@ pub(crate) struct Progress {
     step: Mutex<(Step, Instant)>,
     pub(crate) opening: Arc<Opening>,
     node: OnceLock<Weak<Node>>,
+    was_in_sync: AtomicBool,
     page: tokio::sync::Mutex<()>,
 }
 
@@ -73,6 +74,7 @@ impl Default for Progress {
             step: Mutex::new((Step::Begins, Instant::now())),
             opening: Arc::default(),
             node: OnceLock::new(),
+            was_in_sync: AtomicBool::new(false),
             page: tokio::sync::Mutex::default(),
         }
     }
@@ -93,7 +95,6 @@ impl Progress {
         let (step, since) = *self.step.lock();
         let node = self.node.get().and_then(Weak::upgrade);
         match (step, node) {
-            (Step::Begins, _) | (_, None) => Some("starting".to_owned()),
             (Step::Joins, Some(node)) => {
                 Some(quorum(&node).await.unwrap_or_else(|| "catching up".to_owned()))
             }
@@ -111,11 +112,30 @@ impl Progress {
                 Some(missing.unwrap_or_else(|| "registering with the controller".to_owned()))
             }
             (Step::Serves, Some(node)) if node.config.roles.is_broker() && has_leader(&node) => {
-                is_fenced(&node)
+                is_fenced(&node).or_else(|| self.catching_up(&node))
             }
             (Step::Serves, Some(node)) => quorum(&node).await,
             (Step::Stops, _) => Some("stopping".to_owned()),
+            (Step::Begins, _) | (_, None) => Some("starting".to_owned()),
         }
+    }
+
+    /// Whoever restarts nodes in turn waits for this one's copies. Once after a start only: a follower that falls behind
+    /// later still serves what it leads.
+    fn catching_up(&self, node: &Node) -> Option<String> {
+        if self.was_in_sync.load(Ordering::Relaxed) {
+            return None;
+        }
+        let image = node.metadata.image();
+        // No waiting brings a copy in sync that has no leader, or no sound disk.
+        let behind = image.topics.partitions().filter(|(topic, index, partition)| {
+            partition.leader.is_some()
+                && !partition.isr.contains(&node.config.node_id)
+                && node.replicas().partition(&topic.name, *index).is_some()
+        });
+        let behind = behind.count();
+        self.was_in_sync.store(behind == 0, Ordering::Relaxed);
+        (behind > 0).then(|| format!("catching up: {behind} partitions are not in sync"))
     }
 }
 
@@ -380,6 +400,21 @@ mod tests {
         );
         broker.stop();
         assert_eq!(ask(address, "/livez"), None);
+    }
+
+    #[test]
+    fn a_node_that_recovers_lives_and_says_how_far_it_is() {
+        let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = socket.local_addr().unwrap();
+        let progress = Arc::<Progress>::default();
+        let _probes = Probes::start(Some(socket), None, progress.clone()).unwrap();
+        assert_eq!(ask(address, "/readyz"), Some((503, "starting".to_owned())));
+        progress.reached(Step::Opens);
+        progress.opening.found.store(5, Ordering::Relaxed);
+        progress.opening.opened.store(2, Ordering::Relaxed);
+        let (status, text) = ask(address, "/readyz").unwrap();
+        assert!(status == 503 && text.starts_with("recovering: 2 of 5 "), "{text}");
+        assert_eq!(ask(address, "/livez").unwrap().0, 200);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! A node as a process: it runs until a signal, or an emergency, ends it.
 
 use std::io;
+use std::ops::ControlFlow;
 
 use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -24,11 +25,14 @@ pub enum Exit {
 /// Runs a node until SIGTERM or SIGINT, then stops it in order; a second signal ends the wait for that. The caller ends
 /// the process: threads may still run unless the exit was clean.
 pub fn serve(config: NodeConfig) -> Result<Exit, StartError> {
-    serve_and(config, |_| {})
+    serve_and(config, async |_| ControlFlow::Continue(()))
 }
 
-/// The same; `started` is called once the node serves.
-pub fn serve_and(config: NodeConfig, started: impl FnOnce(&Broker)) -> Result<Exit, StartError> {
+/// The same; `started` is called once the node serves, and may have it stopped. Signals are heard meanwhile.
+pub fn serve_and(
+    config: NodeConfig,
+    started: impl AsyncFnOnce(&Broker) -> ControlFlow<()>,
+) -> Result<Exit, StartError> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let mut signals = Signals::listen()?;
@@ -36,9 +40,9 @@ pub fn serve_and(config: NodeConfig, started: impl FnOnce(&Broker)) -> Result<Ex
         let broker = started_up
             .await
             .map_err(|signal| StartError::Interrupted { signal })???;
-        started(&broker);
         let halt = broker.halt();
         tokio::select! {
+            ControlFlow::Break(()) = started(&broker) => {}
             _ = signals.next() => {}
             reason = halt.called() => return Err(StartError::Halted(reason.to_owned())),
         }

@@ -12,6 +12,7 @@ mod groups;
 mod listeners;
 mod quotas;
 mod reactor;
+mod readiness;
 mod scrubbing;
 mod start;
 mod support;

@@ -8,16 +8,22 @@ use wire::messages::api_versions::ApiVersionsRequest;
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
 use wire::messages::describe_client_quotas::{ComponentData, DescribeClientQuotasRequest};
+use wire::messages::fetch::FetchRequest;
 use wire::messages::produce::ProduceRequest;
 
 use crate::support::{Client, Node};
 
 /// Everybody's quota.
 fn bound(client: &mut Client, key: &str, value: f64) {
+    let kind = if key == "connection_creation_rate" {
+        "ip"
+    } else {
+        "client-id"
+    };
     let request = AlterClientQuotasRequest {
         entries: vec![AlterClientQuotasRequestEntryData {
             entity: vec![EntityData {
-                entity_type: "client-id".into(),
+                entity_type: kind.into(),
                 entity_name: None,
             }],
             ops: vec![OpData {
@@ -150,4 +156,27 @@ fn what_is_produced_without_acknowledgement_counts() {
         client.call(9, &produce(1, 1)).throttle_time_ms > 0
     };
     assert!((0..600).any(is_throttled));
+}
+
+#[test]
+fn a_consumer_beyond_its_bytes_is_told_to_wait() {
+    let node = Node::start(&[]);
+    let mut client = node.connect();
+    let waits = |client: &mut Client| client.call(12, &FetchRequest::default()).throttle_time_ms > 0;
+    assert!(!waits(&mut client));
+    bound(&mut client, "consumer_byte_rate", 10.0);
+    assert!((0..10_000).any(|_| waits(&mut client)));
+}
+
+#[test]
+fn connections_far_beyond_the_rate_of_their_address_are_closed_and_older_ones_served() {
+    let node = Node::start(&[]);
+    let mut older = node.connect();
+    bound(&mut older, "connection_creation_rate", 1.0);
+    let mut newer: Vec<Client> = (0..100).map(|_| node.connect()).collect();
+    assert!(newer.iter_mut().any(|client| {
+        client.send(2, &ApiVersionsRequest::default());
+        client.read_frame().is_none()
+    }));
+    assert_eq!(older.api_versions().error_code, 0);
 }
