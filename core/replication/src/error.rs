@@ -150,8 +150,8 @@ pub enum FollowRefused {
         /// The empty one.
         noted: LeaderEpoch,
     },
-    /// The log is empty, and begins inside of the first batch, where the leader's records were deleted up to. It is to begin
-    /// anew with that batch, and to be given the same records: the leader would refuse a fetch from there.
+    /// The log has nothing that the leader keeps, and ends inside of the first batch, where records were deleted up to. It is
+    /// to begin anew with that batch, and to be given the same records: the leader would refuse a fetch from there.
     #[error("the log begins inside of the batch at offset {0}")]
     InsideOfBatch(Offset),
     /// The replica is out of use.

@@ -67,6 +67,8 @@ pub struct Seen {
 pub struct Fetched {
     /// The batches; ranges of files.
     pub records: Records,
+    /// Whether no waiting would add to `records`.
+    pub is_final: bool,
     /// The state of the partition.
     pub seen: Seen,
     /// Whether the reader has everything it may read, `records` not counted.
@@ -197,6 +199,7 @@ impl FetchPlan {
         let reads_committed = fetch.isolation == Isolation::ReadCommitted;
         let mut fetched = Fetched {
             records: Records::empty(),
+            is_final: false,
             seen,
             caught_up: diverging.is_none() && fetch.offset >= upto,
             aborted: reads_committed.then(Vec::new),
@@ -210,6 +213,7 @@ impl FetchPlan {
             fetched.aborted = Some(log.aborted_transactions(fetch.offset, read.upper_offset)?);
         }
         fetched.records = read.records;
+        fetched.is_final = read.is_final;
         Ok(fetched)
     }
 }

@@ -130,7 +130,7 @@ impl<P, F: Clone> Replica<P, F> {
         }
         let appended = match records.is_empty() {
             true => None,
-            false => match self.append_as_follower(records, now_ms) {
+            false => match self.append_as_follower(records, marks, now_ms) {
                 Err(FollowRefused::Breach(breach)) => {
                     self.breached(breach, woken);
                     return Err(FollowRefused::Breach(breach));
@@ -150,7 +150,12 @@ impl<P, F: Clone> Replica<P, F> {
         Ok(appended)
     }
 
-    fn append_as_follower(&mut self, records: &Bytes, now_ms: i64) -> Result<Appended, FollowRefused> {
+    fn append_as_follower(
+        &mut self,
+        records: &Bytes,
+        marks: LeadersMarks,
+        now_ms: i64,
+    ) -> Result<Appended, FollowRefused> {
         let mut newest = self.epoch_before(self.log.log_end_offset());
         let mut empty = self.log.latest_epoch().filter(|_| self.has_empty_epoch());
         for batch in batches(records).map_while(Result::ok) {
@@ -175,7 +180,7 @@ impl<P, F: Clone> Replica<P, F> {
             Err(AppendError::OffsetOrder {
                 found,
                 log_end_offset,
-            }) if log_end_offset == self.log.log_start_offset()
+            }) if log_end_offset <= self.log.log_start_offset().max(marks.log_start_offset)
                 && (Offset::ZERO..log_end_offset).contains(&found) =>
             {
                 Err(FollowRefused::InsideOfBatch(found))

@@ -28,6 +28,8 @@ pub struct Read {
     pub records: Records,
     /// An offset above all those in `records`: what a list of aborted transactions has to cover.
     pub upper_offset: Offset,
+    /// Whether `records` are of a sealed segment that may be read to its end: a read stays within one, so it never finds more.
+    pub is_final: bool,
 }
 
 /// A record found by its time.
@@ -96,6 +98,7 @@ impl LogReader {
         let nothing = Read {
             records: Records::empty(),
             upper_offset: offset,
+            is_final: false,
         };
         if offset >= upto {
             return Ok(nothing);
@@ -312,5 +315,6 @@ fn range(
     Ok(Read {
         records: Records::from_segments(vec![WireSegment::File(range)]),
         upper_offset: upper.map_or(upto, |upper| upper.min(upto)),
+        is_final: next_base.is_some_and(|base| base <= upto),
     })
 }

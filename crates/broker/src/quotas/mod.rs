@@ -1,8 +1,7 @@
 //! What clients may use of a broker, and for how long one that used more is not listened to.
 //!
 //! An answer leaves at once and says how long its client has to wait (KIP-219); its connection is not read meanwhile, for
-//! those that do not care. A fetch beyond its quota is answered with its records, which Apache Kafka holds back: the
-//! average is the same, and nothing is read twice.
+//! those that do not care. A fetch is cut to its quota before it reads, where Apache Kafka reads and then holds back.
 
 mod pace;
 mod rules;
@@ -83,6 +82,20 @@ impl Quotas {
         let time = self.spend(image, Resource::Time, &client, used.time.as_secs_f64() * 100.0);
         // A request that took long is over: nobody waits longer for it than a second.
         bytes.max(time.min(1_000))
+    }
+
+    /// The bytes that a consumer with a quota may fetch at once: a window's worth, so that its wait ends before its requests
+    /// time out. Nothing while it owes more than that, or each new connection would be served in full. A smaller debt does not
+    /// count: consumers that share a quota would keep each other from it with their empty answers.
+    pub(crate) fn fetch_allowance(&self, image: &Image, context: &RequestContext) -> Option<i32> {
+        if image.quotas.is_empty() {
+            return None;
+        }
+        let limit = rules::of_client(&image.quotas, Resource::Fetched, &Client::of(context))?;
+        if i64::from(self.pay(&limit, self.window_ms, 0.0)) > self.window_ms {
+            return Some(0);
+        }
+        Some(((limit.a_second * self.window_ms as f64 / 1000.0) as i32).max(1))
     }
 
     /// Takes note of changes to the cluster that a client asks for, unless it has to wait for earlier ones.

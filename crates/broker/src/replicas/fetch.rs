@@ -39,6 +39,7 @@ pub(crate) struct FetchLimits {
     pub(crate) max_wait_ms: i64,
     pub(crate) min_bytes: u64,
     pub(crate) max_bytes: usize,
+    pub(crate) first_batch: FirstBatch,
     pub(crate) isolation: Isolation,
 }
 
@@ -396,7 +397,7 @@ impl Round {
         // Only the first records of an answer may go beyond its limit. Who follows and wants none only tells of its log.
         let is_silent = matches!(self.asker, Asker::Follower { .. }) && asked.max_bytes == 0;
         let first_batch = match bytes == 0 && preferred.is_none() && !is_silent {
-            true => FirstBatch::Whole,
+            true => self.limits.first_batch,
             false => FirstBatch::Limited,
         };
         let max_bytes = match preferred {
@@ -532,8 +533,12 @@ impl SessionState {
 
     /// Rule 58: enough bytes, or something that the client should know at once, or nothing to wait for.
     fn is_enough(&self, limits: &FetchLimits) -> bool {
-        let remarkable = || self.found.values().any(Found::is_remarkable);
-        self.session.is_empty() || self.found_bytes() >= limits.min_bytes || remarkable()
+        let ends_wait = |found: &Found| {
+            found.is_remarkable() || found.result.as_ref().is_ok_and(|fetched| fetched.is_final)
+        };
+        self.session.is_empty()
+            || self.found_bytes() >= limits.min_bytes
+            || self.found.values().any(ends_wait)
     }
 
     /// Watches everything the round has read. `false` when something changed since: it is to be read again.

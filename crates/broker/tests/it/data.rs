@@ -242,3 +242,14 @@ fn offsets_by_time_are_looked_up_on_a_request_handler_and_answered() {
     assert_eq!(find(1_001), (0, -1, -1));
     assert_eq!(find(-3), (0, 0, 1_000));
 }
+
+#[test]
+fn a_fetch_does_not_wait_for_a_sealed_segment_to_grow() {
+    let node = Node::start(&[]);
+    crate::scrubbing::fill(&node, &[1]);
+    // Longer than the client waits.
+    let mut request = fetch(2, 300_000);
+    request.topics[0].topic = "t".into();
+    request.min_bytes = 10_000;
+    assert_eq!(values(&node.connect().call(12, &request)).len(), 1);
+}

@@ -11,6 +11,8 @@ use wire::messages::describe_client_quotas::{ComponentData, DescribeClientQuotas
 use wire::messages::fetch::FetchRequest;
 use wire::messages::produce::ProduceRequest;
 
+use crate::compaction::fetch;
+use crate::scrubbing::fill;
 use crate::support::{Client, Node};
 
 /// Everybody's quota.
@@ -179,4 +181,19 @@ fn connections_far_beyond_the_rate_of_their_address_are_closed_and_older_ones_se
         client.read_frame().is_none()
     }));
     assert_eq!(older.api_versions().error_code, 0);
+}
+
+#[test]
+fn a_fetch_is_cut_to_its_quota_and_new_connections_do_not_escape_it() {
+    let node = Node::start(&[]);
+    fill(&node, &[1]);
+    let batches = || {
+        fetch(&mut node.connect(), "t", 0)
+            .records
+            .map_or(0, |records| records.len())
+            / 3_000
+    };
+    assert_eq!(batches(), 3);
+    bound(&mut node.connect(), "consumer_byte_rate", 10.0);
+    assert_eq!([batches(), batches()], [1, 0]);
 }

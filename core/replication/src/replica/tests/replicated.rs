@@ -640,3 +640,34 @@ fn only_what_is_committed_can_be_deleted_and_only_by_who_leads() {
     assert_eq!(delete(0, Some(Offset(-2))), ErrorCode::OffsetOutOfRange);
     assert_eq!(delete(1, None), ErrorCode::NotLeaderOrFollower);
 }
+
+#[test]
+fn a_follower_that_ends_inside_of_a_batch_begins_anew_only_if_the_leader_has_deleted_all_it_has() {
+    let mut stage = Stage::new();
+    stage.elect(0, 1, &[0, 1]);
+    stage.append(0).unwrap();
+    stage.elect(1, 2, &[1]);
+    let (sent, leader) = (batch(BatchBuilder::new(), &[NOW; 3]), &mut stage.nodes[1].replica);
+    leader
+        .append(&sent, Origin::Client, Acks::Leader, NOW, &mut stage.woken)
+        .unwrap();
+    let read = leader
+        .log()
+        .reader()
+        .read(Offset(0), 1, Offset(3), FirstBatch::Whole);
+    let records = read.unwrap().records.to_bytes().unwrap();
+    let follower = &mut stage.nodes[0].replica;
+    let asked = follower.follower_position().unwrap().asked();
+    let begins_anew = [0, 1].map(|start| {
+        let marks = LeadersMarks {
+            high_watermark: Offset(3),
+            log_start_offset: Offset(start),
+        };
+        let appended = follower.append_fetched(asked, &records, marks, NOW, &mut stage.woken);
+        matches!(
+            appended.unwrap_err(),
+            crate::FollowRefused::InsideOfBatch(Offset(0))
+        )
+    });
+    assert_eq!(begins_anew, [false, true]);
+}

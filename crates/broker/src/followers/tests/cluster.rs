@@ -241,7 +241,7 @@ fn serve(mut connection: TcpStream, replicas: &Weak<Replicas>) {
             ApiKey::ApiVersions => framed(api, &header, &versions()),
             ApiKey::Fetch => {
                 let request = FetchRequest::decode(&mut reader, version).unwrap();
-                framed(api, &header, &answer(fetch(guide(version), &request)))
+                framed(api, &header, &answer(fetch(guide(version), &request, None)))
             }
             ApiKey::ListOffsets => {
                 let request = ListOffsetsRequest::decode(&mut reader, version).unwrap();

@@ -14,6 +14,7 @@ use std::task::{Context, Poll, ready};
 
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Uuid};
 use replication::{Isolation, PartitionFetch, SessionRequest, Source, TopicNaming};
+use storage::FirstBatch;
 use wire::Str;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse};
 
@@ -53,17 +54,31 @@ impl Handler for Fetch {
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: FetchRequest) -> Reply<FetchResponse> {
-        fetch_through(&context.listener().name, Guide::of(node, context), &request)
+        let allowance = match Fetch::charge(&request) {
+            Charge::Fetched => node.quotas.fetch_allowance(&node.metadata.image(), context),
+            _ => None,
+        };
+        fetch_through(
+            &context.listener().name,
+            Guide::of(node, context),
+            &request,
+            allowance,
+        )
     }
 }
 
 /// Naming a broker gives nothing (CVE-2018-1288, bad input 38) but where brokers call each other.
-pub(super) fn fetch_through(listener: &str, guide: Guide, request: &FetchRequest) -> Reply<FetchResponse> {
+pub(super) fn fetch_through(
+    listener: &str,
+    guide: Guide,
+    request: &FetchRequest,
+    allowance: Option<i32>,
+) -> Reply<FetchResponse> {
     let is_follower = follower(request, guide.version).is_some();
     if is_follower && *listener != guide.replicas.replication().listener {
         return Reply::Now(refuse_all(request, ErrorCode::ClusterAuthorizationFailed));
     }
-    fetch(guide, request)
+    fetch(guide, request, allowance)
 }
 
 /// The broker that fetches, with its epoch if it says that; `None` for a consumer.
@@ -79,8 +94,14 @@ fn follower(request: &FetchRequest, version: i16) -> Option<(BrokerId, Option<Br
     (id >= 0).then_some((BrokerId(id), epoch))
 }
 
-pub(crate) fn fetch(guide: Guide, request: &FetchRequest) -> Reply<FetchResponse> {
-    let parts = parts(request, guide.version, guide.replicas.fetch_max_bytes());
+/// `allowance` is what a quota leaves, in bytes.
+pub(crate) fn fetch(guide: Guide, request: &FetchRequest, allowance: Option<i32>) -> Reply<FetchResponse> {
+    let parts = parts(
+        request,
+        guide.version,
+        guide.replicas.fetch_max_bytes(),
+        allowance,
+    );
     match guide.replicas.prepare_fetch(parts) {
         Ok(round) => Waiting {
             round,
@@ -153,7 +174,7 @@ impl Drop for Waiting {
     }
 }
 
-fn parts(request: &FetchRequest, version: i16, max_bytes: i32) -> FetchParts {
+fn parts(request: &FetchRequest, version: i16, max_bytes: i32, allowance: Option<i32>) -> FetchParts {
     let naming = match version {
         TOPIC_ID_VERSION.. => TopicNaming::ById,
         _ => TopicNaming::ByName,
@@ -197,7 +218,11 @@ fn parts(request: &FetchRequest, version: i16, max_bytes: i32) -> FetchParts {
         (_, READ_COMMITTED) => Isolation::ReadCommitted,
         _ => Isolation::ReadUncommitted,
     };
-    let max_bytes = request.max_bytes.min(max_bytes).max(0);
+    let max_bytes = request
+        .max_bytes
+        .min(max_bytes)
+        .min(allowance.unwrap_or(i32::MAX))
+        .max(0);
     FetchParts {
         session: SessionRequest::new(request.session_id, request.session_epoch),
         naming,
@@ -207,6 +232,10 @@ fn parts(request: &FetchRequest, version: i16, max_bytes: i32) -> FetchParts {
             max_wait_ms: i64::from(request.max_wait_ms).clamp(0, MAX_WAIT_MS),
             min_bytes: u64::try_from(request.min_bytes.min(max_bytes)).unwrap_or(0),
             max_bytes: usize::try_from(max_bytes).unwrap_or(0),
+            first_batch: match allowance {
+                Some(0) => FirstBatch::Limited,
+                _ => FirstBatch::Whole,
+            },
             isolation,
         },
         asker,

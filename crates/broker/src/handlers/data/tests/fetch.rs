@@ -496,6 +496,7 @@ fn row_38_naming_a_broker_gives_nothing_but_where_brokers_call_each_other() {
             "CLIENTS",
             to(fixture.replicas(), version),
             &request,
+            None,
         ));
         let data = first(response);
         assert_eq!(data.error_code, ErrorCode::ClusterAuthorizationFailed as i16);

@@ -78,7 +78,7 @@ fn fetched(fixture: &Fixture, image: &Image, version: i16, topic: &str, id: Uuid
     // It knew this broker as the leader.
     request.topics[0].partitions[0].current_leader_epoch = 0;
     let guide = Guide::for_test(fixture.replicas(), image, version);
-    let response = answer(super::super::fetch::fetch(guide, &request));
+    let response = answer(super::super::fetch::fetch(guide, &request, None));
     let endpoints = response.node_endpoints.iter().map(|it| {
         let rack = it.rack.as_ref().map(|rack| rack.to_string());
         (it.node_id, it.host.to_string(), it.port, rack)

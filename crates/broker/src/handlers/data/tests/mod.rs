@@ -43,7 +43,7 @@ fn produce(replicas: &Arc<Replicas>, version: i16, request: ProduceRequest) -> R
 }
 
 fn fetch(replicas: &Arc<Replicas>, version: i16, request: &FetchRequest) -> Reply<FetchResponse> {
-    super::fetch::fetch(to(replicas, version), request)
+    super::fetch::fetch(to(replicas, version), request, None)
 }
 
 /// A broker with the topic `orders` of one partition.
