@@ -200,7 +200,7 @@ choices! {
         Classic = "classic";
     }
     /// The name of a producer over its restarts.
-    TransactionalId, "none, since transactions are not served yet" {
+    TransactionalId, "none, since this client has no transactions yet" {
         /// None: no transactions.
         None = "";
     }
@@ -284,7 +284,7 @@ mod tests {
             .set("transactional.id", "x")
             .unwrap_err();
         assert!(
-            error.to_string().ends_with("transactions are not served yet"),
+            error.to_string().ends_with("this client has no transactions yet"),
             "{error}"
         );
         assert!(ConsumerConfig::default().set("session.timeout.ms", "-1").is_err());
