@@ -94,9 +94,9 @@ fn acknowledge(mut stream: TcpStream, pending: &Receiver<Pending>, outstanding: 
 /// Serves a connection until the client closes it.
 pub(crate) fn serve(broker: &Broker, mut stream: TcpStream) -> Result<()> {
     stream.set_nodelay(true)?;
-    let acknowledger = match &broker.syncer {
-        Some(_) => Some(Acknowledger::start(stream.try_clone()?)),
-        None => None,
+    let acknowledger = match broker.syncer.is_some() || broker.topics.has_followers() {
+        true => Some(Acknowledger::start(stream.try_clone()?)),
+        false => None,
     };
     let mut buffer = Vec::new();
     while let Some(frame) = next_frame(&mut stream, &mut buffer)? {
@@ -171,8 +171,8 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let broker = Arc::new(Broker {
             port: address.port(),
-            topics: Topics::new(dir.to_owned(), 1),
-            syncer: Some(Syncer::default()),
+            topics: Topics::new(dir.to_owned(), 1, Vec::new()),
+            syncer: Some(Arc::<Syncer>::default()),
         });
         let client = TcpStream::connect(address).unwrap();
         let (stream, _) = listener.accept().unwrap();

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Result;
 use parking_lot::{Condvar, Mutex};
@@ -15,7 +16,10 @@ const CRC_FROM: usize = 21;
 /// A partition.
 pub(crate) struct Partition {
     pub(crate) file: File,
+    /// Those that follow it.
+    pub(crate) copies: OnceLock<Vec<Arc<Partition>>>,
     log: Mutex<Log>,
+    grown: Condvar,
     /// The end of what is on stable storage, as an offset.
     synced: Mutex<i64>,
     synced_more: Condvar,
@@ -55,7 +59,9 @@ impl Partition {
                 .write(true)
                 .truncate(true)
                 .open(path)?,
+            copies: OnceLock::new(),
             log: Mutex::default(),
+            grown: Condvar::new(),
             synced: Mutex::new(0),
             synced_more: Condvar::new(),
         })
@@ -80,11 +86,20 @@ impl Partition {
         log.batches.push((base_offset, position));
         log.next_offset += records;
         log.next_position += batch.len() as u64;
+        self.grown.notify_all();
         Ok(Some(Appended {
             base_offset,
             end_offset: log.next_offset,
             makes_dirty: !std::mem::replace(&mut log.is_dirty, true),
         }))
+    }
+
+    /// Waits until the file is longer than `position`, and returns its length.
+    pub(crate) fn wait_beyond(&self, position: u64) -> u64 {
+        let mut log = self.log.lock();
+        self.grown
+            .wait_while(&mut log, |log| log.next_position <= position);
+        log.next_position
     }
 
     /// The offset after the last record.
@@ -130,9 +145,14 @@ impl Partition {
             log.next_offset
         };
         self.file.sync_data()?;
+        self.count_up_to(end);
+        Ok(())
+    }
+
+    /// Wakes who waits for offsets before `end`.
+    pub(crate) fn count_up_to(&self, end: i64) {
         *self.synced.lock() = end;
         self.synced_more.notify_all();
-        Ok(())
     }
 
     /// Waits until everything before `offset` is on stable storage.

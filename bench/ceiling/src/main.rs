@@ -4,7 +4,7 @@
 //! of its partition, wakes who waits, answers; a fetch is answered by `sendfile`. A thread serves each connection.
 //! With `--durable` an acknowledgement of acks=all waits until a sync that began after the write has ended (group
 //! commit), while the connection goes on with its next request; what acks=1 and acks=0 bring is synced too, but nobody
-//! waits for it.
+//! waits for it. With `--copies` it waits for further copies too, which threads of the same process keep.
 //!
 //! What it leaves out, and a real broker may not: groups, transactions, idempotence, retention, segments, indexes on
 //! disk, recovery (each start is empty), leader epochs, fetch sessions, quotas, flexible versions, validation beyond
@@ -12,6 +12,7 @@
 
 mod connection;
 mod fetch;
+mod follower;
 mod log;
 mod metadata;
 mod produce;
@@ -27,6 +28,7 @@ use std::thread;
 use anyhow::{Context as _, Result};
 use clap::Parser;
 
+use follower::Follower;
 use sync::Syncer;
 use topics::Topics;
 
@@ -45,6 +47,9 @@ struct Arguments {
     /// Acknowledge acks=all when it is on stable storage, not when it is in the page cache.
     #[arg(long)]
     durable: bool,
+    /// How many copies of a record there are before acks=all is acknowledged.
+    #[arg(long, default_value_t = 1)]
+    copies: u32,
 }
 
 /// What the connections share.
@@ -52,7 +57,7 @@ struct Broker {
     port: u16,
     topics: Topics,
     /// What makes appends durable; none: the kernel writes them when it likes, and nothing waits for it.
-    syncer: Option<Syncer>,
+    syncer: Option<Arc<Syncer>>,
 }
 
 fn main() -> Result<()> {
@@ -61,19 +66,13 @@ fn main() -> Result<()> {
         .with_context(|| format!("cannot make {}", arguments.dir.display()))?;
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port))
         .with_context(|| format!("cannot listen on port {}", arguments.port))?;
+    let syncer = || arguments.durable.then(Syncer::start);
+    let followers = (1..arguments.copies).map(|_| Follower { syncer: syncer() });
     let broker = Arc::new(Broker {
         port: arguments.port,
-        topics: Topics::new(arguments.dir, arguments.partitions),
-        syncer: arguments.durable.then(Syncer::default),
+        topics: Topics::new(arguments.dir, arguments.partitions, followers.collect()),
+        syncer: syncer(),
     });
-    if broker.syncer.is_some() {
-        let broker = broker.clone();
-        thread::spawn(move || {
-            while let Some(syncer) = &broker.syncer {
-                syncer.round();
-            }
-        });
-    }
     for stream in listener.incoming() {
         let stream = stream.context("cannot accept")?;
         let broker = broker.clone();

@@ -56,6 +56,10 @@ pub(crate) fn answer(broker: &Broker, request: &Request, body: &mut [u8]) -> Res
             if acks == ALL && broker.syncer.is_some() {
                 waits_for.push((partition.clone(), appended.end_offset));
             }
+            if acks == ALL {
+                let copies = partition.copies.get().into_iter().flatten();
+                waits_for.extend(copies.map(|copy| (copy.clone(), appended.end_offset)));
+            }
         }
     }
     writer.i32(0); // throttle time

@@ -14,6 +14,18 @@ pub(crate) struct Syncer {
 }
 
 impl Syncer {
+    /// One with a thread that does its rounds.
+    pub(crate) fn start() -> Arc<Syncer> {
+        let syncer = Arc::<Syncer>::default();
+        let own = syncer.clone();
+        std::thread::spawn(move || {
+            loop {
+                own.round();
+            }
+        });
+        syncer
+    }
+
     /// Partitions that an append has made dirty.
     pub(crate) fn add(&self, partitions: Vec<Arc<Partition>>) {
         if !partitions.is_empty() {

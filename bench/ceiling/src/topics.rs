@@ -1,13 +1,14 @@
 //! The topics, and whoever waits for one of them to grow.
 
 use std::collections::HashMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::Result;
 use parking_lot::{Condvar, Mutex};
 
+use crate::follower::Follower;
 use crate::log::Partition;
 
 /// The partitions of a topic.
@@ -17,6 +18,7 @@ pub(crate) type Topic = Arc<Vec<Arc<Partition>>>;
 pub(crate) struct Topics {
     dir: PathBuf,
     default_partitions: u32,
+    followers: Vec<Follower>,
     topics: Mutex<HashMap<String, Topic>>,
     /// Counts appends, so that a fetch sees that something came since it looked.
     appends: Mutex<u64>,
@@ -24,10 +26,11 @@ pub(crate) struct Topics {
 }
 
 impl Topics {
-    pub(crate) fn new(dir: PathBuf, default_partitions: u32) -> Topics {
+    pub(crate) fn new(dir: PathBuf, default_partitions: u32, followers: Vec<Follower>) -> Topics {
         Topics {
             dir,
             default_partitions,
+            followers,
             topics: Mutex::default(),
             appends: Mutex::new(0),
             appended: Condvar::new(),
@@ -46,11 +49,25 @@ impl Topics {
             return Ok(topic.clone());
         }
         let made: Result<Vec<_>> = (0..partitions)
-            .map(|index| Ok(Arc::new(Partition::create(&self.path(name, index))?)))
+            .map(|index| self.create_partition(&self.path(name, index)))
             .collect();
         let topic = Arc::new(made?);
         topics.insert(name.to_owned(), topic.clone());
         Ok(topic)
+    }
+
+    fn create_partition(&self, path: &Path) -> Result<Arc<Partition>> {
+        let partition = Arc::new(Partition::create(path)?);
+        let followers = self.followers.iter().enumerate();
+        let copies =
+            followers.map(|(at, it)| it.follow(&partition, &path.with_extension(format!("copy{at}"))));
+        let copies = copies.collect::<Result<_>>()?;
+        partition.copies.get_or_init(|| copies);
+        Ok(partition)
+    }
+
+    pub(crate) fn has_followers(&self) -> bool {
+        !self.followers.is_empty()
     }
 
     /// Forgets a topic and removes its files.

@@ -11,7 +11,7 @@ use super::ledger::Figures;
 use super::process::{Stray, children_cpu, tree_cpu};
 use super::rows::{CLUSTER_PRODUCE, Produce};
 use super::session::{finish, number, produce_words, put, start};
-use super::subject::Subject;
+use super::subject::{Running, Subject};
 use crate::node::fresh_dir;
 use crate::three::Three;
 
@@ -24,14 +24,28 @@ const SETTINGS: [&str; 3] = [
 
 /// Nodes that run.
 struct Cluster {
-    three: Three,
+    nodes: Nodes,
     pids: Vec<u32>,
     /// Those of Apache Kafka, which are no children of this program.
     strays: Vec<Stray>,
 }
 
+enum Nodes {
+    Three(Three),
+    /// One process that keeps all copies.
+    Ceiling(Running),
+}
+
 impl Cluster {
     fn start(bench: &Bench, subject: Subject) -> Result<Cluster> {
+        if matches!(subject, Subject::Ceiling | Subject::CeilingDurable) {
+            let running = subject.start_ceiling(bench, 3)?;
+            return Ok(Cluster {
+                pids: vec![running.pid()?],
+                nodes: Nodes::Ceiling(running),
+                strays: Vec::new(),
+            });
+        }
         let dir = fresh_dir(&bench.home.join(format!("{subject}-cluster")))?;
         let ours = |durability| Three::start(&bench.binary, &dir, &[&[durability], &SETTINGS[..]].concat());
         let three = match subject {
@@ -44,21 +58,20 @@ impl Cluster {
         let strays = files.filter(|_| subject == Subject::Kafka);
         Ok(Cluster {
             strays: strays.map(|file| Stray::started(&file)).collect::<Result<_>>()?,
-            three,
+            nodes: Nodes::Three(three),
             pids,
         })
     }
 
     fn load(&self, bench: &Bench, words: &[&str], topic: &str, settings: &[&str]) -> Result<Value> {
+        let bootstrap = match &self.nodes {
+            Nodes::Three(three) => three.bootstrap(),
+            Nodes::Ceiling(running) => running.bootstrap().to_owned(),
+        };
         let mut command = Command::new(bench.tools.join("load"));
-        command.args(words).args([
-            "--bootstrap",
-            &self.three.bootstrap(),
-            "--topic",
-            topic,
-            "--partitions",
-            "6",
-        ]);
+        command
+            .args(words)
+            .args(["--bootstrap", &bootstrap, "--topic", topic, "--partitions", "6"]);
         command.args(settings.iter().flat_map(|setting| ["--set", setting]));
         finish(start(&mut command)?)
     }

@@ -1,4 +1,4 @@
-//! The goals G1 to G15 as far as one node can meet them: what must be, and what should be.
+//! The goals G1 to G15: what must be, and what should be.
 //!
 //! A durable figure is held to the durable ceiling, and one in the page cache to the plain one. Apache Kafka syncs
 //! nothing unless its row says so, so a durable figure of ours is compared with an undurable one of Kafka's.
@@ -91,6 +91,7 @@ fn goals() -> Vec<Goal> {
     mixed_loads(&mut list);
     standing_still(&mut list);
     large_logs(&mut list);
+    three_nodes(&mut list);
     list.0
 }
 
@@ -296,6 +297,15 @@ fn standing_still(list: &mut List) {
         Against::Itself,
         at_most(0.0, 0.0),
     );
+}
+
+fn three_nodes(list: &mut List) {
+    let kafka = Against::Peer(Kafka);
+    for (row, goal) in [("cluster-64k", 5.0), ("cluster-16k", 8.0)] {
+        list.add("G7", &BOTH, (row, MB_S), Against::Ceiling, at_least(0.65, 0.65));
+        list.add("G7", &BOTH, (row, MB_S), kafka, at_least(3.0, goal));
+        list.add("G7", &BOTH, (row, CPU), kafka, at_most(0.333, 0.333));
+    }
 }
 
 fn large_logs(list: &mut List) {

@@ -60,6 +60,8 @@ impl Stock {
             BATCHES,
         )?;
         session.running.stop()?;
+        // Or the first broker's calm would be spent behind the writing of these.
+        rustix::fs::sync();
         Ok(self.0.get_or_init(|| dir.join("data")))
     }
 }

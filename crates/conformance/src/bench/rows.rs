@@ -309,13 +309,13 @@ pub(super) const ROWS: &[Row] = &[
         name: "cluster-64k",
         title: "three nodes: 200 B, acks=all, three copies, batches of 64 KiB, 6 partitions",
         work: Work::Solo(cluster::produce_64k),
-        who: OURS_AND_KAFKA,
+        who: THOSE_WITH_FILES,
     },
     Row {
         name: "cluster-16k",
         title: "the same with batches of 16 KiB",
         work: Work::Solo(cluster::produce_16k),
-        who: OURS_AND_KAFKA,
+        who: THOSE_WITH_FILES,
     },
     Row {
         name: "memory",

@@ -99,17 +99,7 @@ impl Subject {
                 Running::gracchus(self, dir, node)
             }
             Subject::Kafka | Subject::KafkaFlush => Running::kafka(self, dir, settings),
-            Subject::Ceiling | Subject::CeilingDurable => {
-                let mut command = Command::new(bench.tools.join("ceiling"));
-                command.arg("--dir").arg(dir.join("data"));
-                if self == Subject::CeilingDurable {
-                    command.arg("--durable");
-                }
-                Running::process(self, dir, |port| {
-                    command.args(["--port", port]);
-                    command
-                })
-            }
+            Subject::Ceiling | Subject::CeilingDurable => self.start_ceiling(bench, 1),
             Subject::Tansu => {
                 let found = Command::new(TANSU).output().context("peers/tansu")?;
                 if !found.status.success() {
@@ -126,6 +116,21 @@ impl Subject {
                 })
             }
         }
+    }
+
+    /// Starts a ceiling that keeps so many copies of each record.
+    pub(super) fn start_ceiling(self, bench: &Bench, copies: u32) -> Result<Running> {
+        let dir = fresh_dir(&bench.home.join(self.to_string()))?;
+        let mut command = Command::new(bench.tools.join("ceiling"));
+        command.arg("--dir").arg(dir.join("data"));
+        command.args(["--copies", &copies.to_string()]);
+        if self == Subject::CeilingDurable {
+            command.arg("--durable");
+        }
+        Running::process(self, dir, |port| {
+            command.args(["--port", port]);
+            command
+        })
     }
 
     /// A formatted node of ours that does not run yet.
