@@ -102,7 +102,8 @@ impl World {
         let partition = |partition_index| OffsetCommitRequestPartition {
             partition_index,
             committed_offset: 5,
-            committed_metadata: Some("m".repeat(1_000).into()),
+            // So much that a group which is answered as often as it is named is past `FACTOR`.
+            committed_metadata: Some("m".repeat(4_000).into()),
             ..OffsetCommitRequestPartition::default()
         };
         for group_id in ["g", "h"] {

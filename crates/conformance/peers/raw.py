@@ -353,7 +353,7 @@ def batch(records, base_offset=0, timestamp=None, producer_id=-1, producer_epoch
 
 
 def records(data):
-    """What an uncompressed stretch of v2 batches holds: [(offset, timestamp, key, value, headers)], and the batches' header fields."""
+    """What a stretch of v2 batches holds, plain or gzip: [(offset, timestamp, key, value, headers)], and the batches' header fields."""
     out, heads, p = [], [], 0
     while p + 61 <= len(data):
         base, size, epoch, magic, crc = struct.unpack('>qiibI', data[p:p + 21])
@@ -361,8 +361,9 @@ def records(data):
             break
         attributes, last, first_ts, max_ts, pid, pepoch, seq, n = struct.unpack('>hiqqqhii', data[p + 21:p + 61])
         heads.append(dict(base_offset=base, leader_epoch=epoch, magic=magic, attributes=attributes, last_offset_delta=last, base_timestamp=first_ts, max_timestamp=max_ts, producer_id=pid, producer_epoch=pepoch, base_sequence=seq, count=n, crc_ok=crc32c(data[p + 21:p + 12 + size]) == crc))
-        if attributes & 7 == 0:
-            r = Reader(data[p + 61:p + 12 + size])
+        if attributes & 7 <= 1:
+            body = data[p + 61:p + 12 + size]
+            r = Reader(zlib.decompress(body, wbits=31) if attributes & 7 else body)
             for _ in range(n):
                 r.varint()
                 r.take(1)

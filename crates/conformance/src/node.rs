@@ -159,8 +159,7 @@ impl Node {
         let most = START_MAX * if self.binary.ends_with("kafka-node") { 5 } else { 1 };
         let deadline = Instant::now() + most;
         loop {
-            let log = fs::read(self.log())?;
-            let fresh = log.get(usize::try_from(self.log_start)?..).unwrap_or_default();
+            let fresh = &self.said()?;
             if String::from_utf8_lossy(fresh).contains(READY) {
                 return Ok(());
             }
@@ -174,6 +173,17 @@ impl Node {
             }
             std::thread::sleep(Duration::from_millis(20));
         }
+    }
+
+    /// What it has logged since it was launched.
+    fn said(&self) -> Result<Vec<u8>> {
+        let mut log = fs::read(self.log())?;
+        Ok(log.split_off(usize::try_from(self.log_start)?.min(log.len())))
+    }
+
+    /// Whether a start that did not come to serve has ended by its own decision.
+    pub(crate) fn has_refused(&mut self) -> Result<bool> {
+        Ok(!self.is_running() && !String::from_utf8_lossy(&self.said()?).contains("panicked"))
     }
 
     /// Ends the process at once (SIGKILL).

@@ -9,7 +9,7 @@ difference: how often, in how many episodes it came first, API, field, what the 
 request that showed it first. FILE has a line for each kind that is explained: API, field and both answers, divided by tabs;
 `*` is anything. Ends with 1 if others were seen. SIGTERM ends a run early, with what it has seen.
 """
-import argparse, collections, fnmatch, hashlib, itertools, json, os, random, re, signal, socket, sys, time
+import argparse, collections, fnmatch, gzip, hashlib, itertools, json, os, random, re, signal, socket, sys, time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), ".."))
 import raw
@@ -90,6 +90,11 @@ class Side:
                     self.ids[t["name"]] = bytes.fromhex(t["topic_id"])
         if api == "JoinGroup" and answer["error_code"] in (0, 79):
             self.members[body["group_id"]] = answer["member_id"]
+
+    def is_hollow(self, group):
+        """Whether a group is there without members, offsets or a protocol: one that only Apache Kafka keeps."""
+        found = self.call("DescribeGroups", 5, {"groups": [group]})["groups"][0]
+        return found["group_state"] == "Empty" and not found["protocol_type"] and not self.call("OffsetFetch", 7, {"group_id": group, "topics": None})["topics"]
 
     def settle(self):
         """Waits until the broker has acted on all that is decided. It shows a change before it acts on it, and the next one after."""
@@ -289,6 +294,8 @@ class Maker:
             sequence = self.mostly(due, 0, max(due - len(made), 0), due + 3)
             self.sequence[partition] += len(made) * (sequence == due)
             return raw.batch(made, timestamps=stamps, producer_id=7, producer_epoch=self.mostly(1, 0, 1, 2), base_sequence=sequence)
+        if x < .4:
+            return raw.batch(made, timestamps=stamps, attributes=1, body=gzip.compress(data[61:], mtime=0))
         if x < .9:
             return data
         return r.choice([b"", data[:-3], data + data, raw.batch(made, timestamps=stamps, crc=1), raw.batch(made, timestamps=stamps, magic=1), raw.batch(made, timestamps=stamps, count=9), raw.batch([], timestamps=[NOW]), raw.batch([(b"k", b"x" * 3000)], timestamps=[NOW])])
@@ -297,6 +304,9 @@ class Maker:
 def plain(x, side, name=""):
     """An answer without what its broker chose."""
     if isinstance(x, dict):
+        if x.get("error_code") and "base_offset" in x:
+            # Kafka says where the log begins with some refusals of records.
+            x = x | {"log_start_offset": -1}
         return {k: plain(v, side, k) for k, v in x.items() if k not in MASKED and not k.startswith("_")}
     if isinstance(x, list):
         items = [plain(v, side, name) for v in x]
@@ -398,6 +408,8 @@ def main():
             break
         if episode != maker.topics:
             episode, fresh = maker.topics, True
+        removed = {"DeleteGroups": body.get("groups_names"), "OffsetDelete": [body.get("group_id")]}.get(api, [])
+        called = api + " of a hollow group" * any(map(sides[0].is_hollow, removed))
         answers = []
         for side in sides:
             begun = time.monotonic()
@@ -424,7 +436,7 @@ def main():
         if answers[0] == answers[1]:
             continue
         new = False
-        for kind in {(api, *d) for d in differences(*(plain(x, s) for x, s in zip(answers, sides)))}:
+        for kind in {(called, *d) for d in differences(*(plain(x, s) for x, s in zip(answers, sides)))}:
             if rule := next((k for k in known if all(fnmatch.fnmatchcase(x, y) for x, y in zip(kind, k))), None):
                 explained["\t".join(rule)] += 1
                 continue

@@ -16,6 +16,8 @@ use crate::node::Node;
 pub(crate) const NODES: usize = 3;
 /// After so long without a heartbeat others lead what a broker led.
 pub(crate) const SESSION_MS: u64 = 3000;
+/// Between two heartbeats of a broker.
+pub(crate) const HEARTBEAT_MS: u64 = 700;
 
 const PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
@@ -204,6 +206,13 @@ impl Cluster {
         Ok(broken)
     }
 
+    /// Stops a node in order and starts it again. What goes wrong on the way is told by the next [`Cluster::mend`].
+    pub(crate) fn restart(&mut self, number: usize) -> Result<()> {
+        self.stop(&[number])?;
+        self.ended = self.mend()?;
+        Ok(())
+    }
+
     pub(crate) fn is_running(&mut self, number: usize) -> bool {
         self.nodes.get_mut(number).is_some_and(Node::is_running)
     }
@@ -226,7 +235,7 @@ impl Cluster {
     }
 
     /// Starts the nodes that do not run, and waits until all serve. Tells of those that do not; who has damaged files may refuse
-    /// them, and gets an empty disk.
+    /// them, which neither a panic nor a start without an end is, and gets an empty disk.
     fn start_missing(&mut self) -> Result<Vec<Broken>> {
         self.launch_missing()?;
         let mut broken = Vec::new();
@@ -236,9 +245,8 @@ impl Cluster {
                 continue;
             };
             let what = format!("node {} does not serve: {why:#}", number + 1);
-            if damaged.contains(&number) {
+            if damaged.contains(&number) && self.node(number)?.has_refused()? {
                 println!("  {what}; it gets an empty disk");
-                self.node(number)?.kill()?;
                 std::fs::remove_dir_all(self.data(number)?)?;
                 self.node(number)?.format()?;
                 self.node(number)?.start()?;
@@ -275,7 +283,7 @@ fn settings_of(network: &Network, number: usize) -> [String; 5] {
         format!("advertised.listeners={own}\ndefault.replication.factor=3\nmin.insync.replicas=2"),
         "offsets.topic.replication.factor=3\noffsets.topic.num.partitions=5".to_owned(),
         format!(
-            "broker.heartbeat.interval.ms=700\nbroker.session.timeout.ms={SESSION_MS}\nreplica.lag.time.max.ms=10000\n\
+            "broker.heartbeat.interval.ms={HEARTBEAT_MS}\nbroker.session.timeout.ms={SESSION_MS}\nreplica.lag.time.max.ms=10000\n\
              leader.imbalance.check.interval.seconds=10\nauto.create.topics.enable=false"
         ),
     ]

@@ -5,7 +5,7 @@ use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 
 use super::cluster::Cluster;
 use super::faults::Random;
@@ -67,10 +67,20 @@ pub(crate) fn strike(cluster: &mut Cluster, number: usize, random: &mut Random) 
             "killed"
         }
     };
-    let (name, harms) = random.of(&HARMS);
-    let harm = random.of(harms);
     let mut files = Vec::new();
-    find(&cluster.data(number)?, name, &mut files)?;
+    // Not every kind is always there, the journal after an orderly end for one; segments are.
+    let harm = loop {
+        let (name, harms) = random.of(&HARMS);
+        find(&cluster.data(number)?, name, &mut files)?;
+        ensure!(
+            name != ".log" || !files.is_empty(),
+            "node {} has no segment",
+            number + 1
+        );
+        if !files.is_empty() {
+            break random.of(harms);
+        }
+    };
     files.sort();
     let mut harmed = Vec::new();
     for _ in 0..files.len().min(3) {

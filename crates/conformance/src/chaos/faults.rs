@@ -93,10 +93,7 @@ impl Kind {
                 format!("killed {some:?}")
             }
             Kind::Stop if random.below(2) == 0 => {
-                for number in &some {
-                    cluster.stop(&[*number])?;
-                    cluster.mend()?;
-                }
+                some.iter().try_for_each(|number| cluster.restart(*number))?;
                 format!("restarted {some:?} in turn")
             }
             Kind::Stop => {

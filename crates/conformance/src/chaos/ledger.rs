@@ -188,15 +188,25 @@ impl Ledger {
             .iter()
             .filter(|round| round.kind.starts_with("control"));
         lines.extend(controls.map(|control| format!("{}: broke its promise, as it must", control.kind)));
-        let mut resumed: Vec<u64> = self.rounds.iter().filter_map(|round| round.resumed_ms).collect();
-        resumed.sort_unstable();
-        if let Some(p99) = resumed.get((resumed.len() * 99).div_ceil(100).saturating_sub(1)) {
+        if let Some(p99) = self.resumed_p99() {
             lines.push(format!(
                 "writes after the end of a dead broker's session: p99 {p99} ms in {} rounds",
-                resumed.len()
+                self.resumed().count()
             ));
         }
         lines
+    }
+
+    fn resumed(&self) -> impl Iterator<Item = u64> {
+        self.rounds.iter().filter_map(|round| round.resumed_ms)
+    }
+
+    /// Of [`Round::resumed_ms`].
+    pub(crate) fn resumed_p99(&self) -> Option<u64> {
+        let mut resumed: Vec<u64> = self.resumed().collect();
+        resumed.sort_unstable();
+        let place = (resumed.len() * 99).div_ceil(100).saturating_sub(1);
+        resumed.get(place).copied()
     }
 }
 

@@ -27,7 +27,7 @@ use clap::Args;
 
 use crate::node::fresh_dir;
 use clocks::Clocks;
-use cluster::{Cluster, SESSION_MS};
+use cluster::{Cluster, HEARTBEAT_MS, SESSION_MS};
 use faults::{Kind, Random};
 use history::{Anomaly, Broken};
 use ledger::{Ledger, Round};
@@ -111,6 +111,8 @@ impl Options {
 
 /// The longest a partition may take no record after all was mended.
 const RESUME_MAX: Duration = Duration::from_secs(60);
+/// So long after the end of a dead broker's session all partitions take records again, in 99 of 100 rounds.
+const FAILOVER_MAX_MS: u64 = 2000;
 
 /// Runs the campaign; `true` when every round kept every promise and each negative control was seen to break one.
 pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
@@ -148,7 +150,11 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     for line in ledger.summary() {
         println!("\t{line}");
     }
-    Ok(ledger.is_clean() && can_fail)
+    let is_prompt = ledger.resumed_p99().is_none_or(|ms| ms <= FAILOVER_MAX_MS);
+    if !is_prompt {
+        println!("others took over later than {FAILOVER_MAX_MS} ms after the end of a session");
+    }
+    Ok(ledger.is_clean() && can_fail && is_prompt)
 }
 
 /// The rounds that are left, shuffled.
@@ -254,19 +260,18 @@ impl Job<'_> {
             }],
         });
         let pauses = load.told.pauses_since(start_ms);
-        // Who was killed had been heard at most at that moment; another controller begins to count when it begins.
+        // Who was killed may have been silent since its last heartbeat; another controller begins to count when it begins.
         let heard_ms = cluster
             .controller_began_ms(&logged, now_ms())?
             .unwrap_or(0)
-            .max(start_ms);
-        let session_end = heard_ms + SESSION_MS;
-        let resumed = pauses.iter().map(|(_, to)| to.saturating_sub(session_end)).max();
-        let has_resumed = struck.dead == 1 && pauses.iter().all(|(_, to)| *to < mended_ms);
+            .max(start_ms - HEARTBEAT_MS);
+        let resumed_ms = pauses.iter().map(|(_, to)| *to).max();
+        let failover = resumed_ms.and_then(|ms| failover_ms(heard_ms + SESSION_MS, ms, mended_ms));
         let round = Round {
             kind: kind.name().to_owned(),
             acknowledged: load.told.acknowledged() - before,
             pause_ms: pauses.iter().map(|(from, to)| to - from).max().unwrap_or(0),
-            resumed_ms: resumed.filter(|_| has_resumed && mended_ms > session_end),
+            resumed_ms: failover.filter(|_| struck.dead == 1),
             ..Round::default()
         };
         self.note(round, &format!("{} for {lasts:?}", struck.what), &broken)?;
@@ -325,6 +330,12 @@ impl Job<'_> {
     }
 }
 
+/// From the end of a dead broker's session until writes went on; none where it came back before the others had had their time.
+fn failover_ms(session_end: u64, resumed_ms: u64, mended_ms: u64) -> Option<u64> {
+    let had_time = mended_ms > resumed_ms.clamp(session_end, session_end + FAILOVER_MAX_MS);
+    had_time.then(|| resumed_ms.saturating_sub(session_end))
+}
+
 /// A cluster, or clients, without what a promise rests on: shows that the check can fail.
 struct Control {
     name: &'static str,
@@ -374,4 +385,18 @@ pub(crate) fn wait_for_writes(load: &mut Load) -> Result<Option<Broken>> {
 pub(crate) fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::failover_ms;
+
+    #[test]
+    fn a_cluster_that_waits_for_the_dead_broker_has_failed_over_late() {
+        assert_eq!(failover_ms(3000, 3400, 6000), Some(400));
+        assert_eq!(failover_ms(3000, 6500, 6000), Some(3500));
+        // It was back before its session ended, or soon after.
+        assert_eq!(failover_ms(3000, 900, 500), None);
+        assert_eq!(failover_ms(3000, 4500, 4000), None);
+    }
 }

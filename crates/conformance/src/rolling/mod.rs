@@ -32,7 +32,7 @@ pub(crate) struct Options {
     kafka: bool,
 }
 
-/// A partition may take no record for so long, in 99 of 100 restarts.
+/// A partition may take no record, or give none, for so long, in 99 of 100 restarts.
 const PAUSE_MAX_MS: u64 = 1000;
 /// Between the moment when all is whole and the next restart.
 const REST: Duration = Duration::from_secs(3);
@@ -130,7 +130,8 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     }
     let can_fail = options.kafka || shows_a_kill(binary, &mut three, &home)?;
     report(&all, options.passes);
-    let is_good = |seen: &Seen| seen.broken.is_empty() && seen.writes.percentile(99) < PAUSE_MAX_MS;
+    let is_short = |pauses: &Pauses| pauses.percentile(99) < PAUSE_MAX_MS;
+    let is_good = |seen: &Seen| seen.broken.is_empty() && is_short(&seen.writes) && is_short(&seen.reads);
     Ok(can_fail && all.iter().all(is_good))
 }
 
