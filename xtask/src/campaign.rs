@@ -6,22 +6,14 @@ use anyhow::{Context, Result, bail};
 use std::fs;
 use std::process::Command;
 
-/// Foreign clients (`suites`, `interop`, `rolling`) or faults (`crash`, `chaos`) for the release build of the binary.
+/// Foreign clients (`suites`, `interop`, `rolling`) or faults (`crash`, `chaos`) for the build that the gate judges.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
-    let mut build = cargo("build --release --locked --package gracchus-cli --package gracchus-conformance");
+    let mut command = judge()?;
     if campaign == "rolling" {
         // Ours is one of the clients.
-        build.args(["--package", "gracchus-client", "--bins", "--example", "rolling"]);
+        run(cargo(JUDGED).args(["--package", "gracchus-client", "--example", "rolling"]))?;
     }
-    run(&mut build)?;
-    // Run as built: `cargo run` for one package would build its dependencies once more, with other features.
-    let mut command = Command::new(target_dir().join("release/conformance"));
-    command
-        .current_dir(root())
-        .arg(campaign)
-        .arg("--binary")
-        .arg(target_dir().join("release/gracchus"))
-        .args(arguments);
+    command.current_dir(root()).arg(campaign).args(arguments);
     let ledger = if campaign == "suites" {
         "conformance"
     } else {
@@ -52,11 +44,12 @@ pub(crate) fn dashboard() -> Result<()> {
     run(judge()?.arg("dashboard"))
 }
 
-/// The binary as the gate judges it: built soon, and fast enough.
+/// The binary as gate and campaigns judge it: built soon, and fast enough.
+const JUDGED: &str = "build --profile counts --locked --package gracchus-cli --package gracchus-conformance";
+
 fn judge() -> Result<Command> {
-    run(&mut cargo(
-        "build --profile counts --locked --package gracchus-cli --package gracchus-conformance",
-    ))?;
+    run(&mut cargo(JUDGED))?;
+    // Run as built: `cargo run` for one package would build its dependencies once more, with other features.
     let built = target_dir().join("counts");
     let mut judge = Command::new(built.join("conformance"));
     judge

@@ -43,7 +43,7 @@ const HELP: &str = "cargo xtask CHORE
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
 Campaigns (crash, chaos, scrub, differ, rolling, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
-`target/release/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
+`target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";
 
