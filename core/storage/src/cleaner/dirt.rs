@@ -72,9 +72,9 @@ impl LogToClean {
     /// The end of the segments among these that have no record younger than `since`.
     fn old_enough(&self, range: Range<usize>, since: i64) -> Result<usize, ReadError> {
         for index in range.clone() {
-            let segment = self.segments().get(index);
-            let largest = segment.map(|segment| segment.largest_timestamp()).transpose()?;
-            if largest.flatten().is_some_and(|(timestamp, _)| timestamp > since) {
+            let segment = self.segments().get(index).filter(|segment| segment.size() > 0);
+            let date = segment.map(|segment| segment.date()).transpose()?;
+            if date.flatten().is_some_and(|date| date > since) {
                 return Ok(index);
             }
         }
@@ -89,8 +89,10 @@ impl LogToClean {
         }
         let since = now_ms.saturating_sub(most_ms);
         for segment in self.segments().get(range).unwrap_or_default() {
-            let began = segment.first_timestamp()?.filter(|timestamp| *timestamp > 0);
-            if began.is_some_and(|timestamp| timestamp < since) {
+            let began = segment
+                .first_timestamp()
+                .map_err(|error| segment.unreadable(error))?;
+            if began.is_some_and(|timestamp| 0 < timestamp && timestamp < since) {
                 return Ok(true);
             }
         }

@@ -235,10 +235,8 @@ impl Cleaning {
             None => {
                 let from = first_offset.max(segment.base_offset());
                 transactions.expect(log.reader.aborted_transactions(from, end_of(log, *index))?);
-                let start = segment
-                    .locate(from)?
-                    .0
-                    .map_or(segment.size(), |found| found.position);
+                let (found, size) = segment.locate(from).map_err(|error| segment.unreadable(error))?;
+                let start = found.map_or(size, |found| found.position);
                 reading.insert(Reading::new(segment, start)?)
             }
         };
@@ -253,6 +251,13 @@ impl Cleaning {
         let read = current.next(self.read_bytes, limit, |stored| {
             let header = stored.batch.header();
             if header.attributes.is_control() {
+                // Its records are noted as the newest of their keys by now, and would take the place of committed ones.
+                if transactions.is_unlisted_abort(&stored.batch) {
+                    return Err(ReadError::UnlistedAbort {
+                        segment: segment.base_offset(),
+                        marker: header.base_offset,
+                    });
+                }
                 transactions.marker(&stored.batch);
                 return Ok(Go::On);
             }
@@ -302,6 +307,12 @@ impl Cleaning {
             return Ok(CleanProgress::Moved(0));
         };
         let Some(current) = group else {
+            // Segments that were replaced keep their room and their descriptors for as long as anybody has them.
+            let done = left.front().map_or(0, |next| next.start);
+            self.log.let_go_of(done);
+            for range in left.iter_mut() {
+                *range = range.start - done..range.end - done;
+            }
             let Some(range) = left.front().cloned() else {
                 return Ok(CleanProgress::Done(Cleaned {
                     upto: self.filter.upto,

@@ -1,6 +1,5 @@
 //! Reads segments part by part, and takes nothing that is not sound: damage is told, never copied.
 
-use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -29,9 +28,9 @@ pub(super) struct Stored {
 }
 
 impl Reading {
-    pub(super) fn new(segment: &Arc<Segment>, position: u64) -> io::Result<Reading> {
+    pub(super) fn new(segment: &Arc<Segment>, position: u64) -> Result<Reading, ReadError> {
         Ok(Reading {
-            file: segment.log_file()?,
+            file: segment.log_file().map_err(|error| segment.unreadable(error))?,
             position,
             end: segment.size(),
             segment: Arc::clone(segment),
@@ -52,7 +51,7 @@ impl Reading {
         mut take: impl FnMut(&Stored) -> Result<Go, ReadError>,
     ) -> Result<u64, ReadError> {
         let start = self.position;
-        let mut rest = self.read(most)?;
+        let mut rest = self.read(most).map_err(|error| self.segment.unreadable(error))?;
         while !rest.is_empty() {
             let entry = match Entry::parse(&rest) {
                 // Its other part comes with the next call.

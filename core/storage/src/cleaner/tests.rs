@@ -567,6 +567,33 @@ fn rule_121_damage_is_told_and_stays_where_it_is() {
 }
 
 #[test]
+fn rule_121_aborted_records_that_their_index_has_lost_supersede_nothing() {
+    let mut topic = Topic::new();
+    // Of an empty transaction no index knows.
+    topic.add(&["a=1"]).end(8, ControlRecordType::Abort).roll();
+    topic.add_of((7, 0), true, &["a=2"]);
+    topic.end(7, ControlRecordType::Abort).roll();
+    sync(&mut topic.log);
+    let restart_without = |topic: &mut Topic, name: &str| {
+        let other = create(&SimDisk::new(2), config());
+        std::mem::replace(&mut topic.log, other).close().unwrap();
+        topic.disk.remove_file(&path(name)).unwrap();
+        topic.log = reopen(&topic.disk, config(), Shutdown::Clean, 4).0;
+    };
+    restart_without(&mut topic, "00000000000000000002.txnindex");
+    let cleaning = topic.begin(LIMITS);
+    let told = topic.run(cleaning).unwrap_err().to_string();
+    assert!(
+        told.ends_with("offset 3 is missing in 00000000000000000002.txnindex"),
+        "{told}"
+    );
+    assert_eq!(topic.content()[0], "0..0 0:a=1");
+    // The way out that the operator is told.
+    restart_without(&mut topic, "00000000000000000002.index");
+    assert_eq!(topic.clean().content()[0], "0..0 0:a=1");
+}
+
+#[test]
 fn whoever_changes_the_segments_otherwise_ends_a_cleaning() {
     let changes: [fn(&mut Topic); 3] = [
         |topic| topic.log.truncate_to(Offset(5), NOW).unwrap(),
@@ -785,4 +812,41 @@ fn the_active_segment_stays_where_records_were_deleted_up_to_inside_of_it() {
     let before = topic.disk.read(&active).unwrap();
     topic.clean();
     assert_eq!(topic.disk.read(&active).unwrap(), before);
+}
+
+#[test]
+fn a_cleaning_lets_go_of_what_it_has_replaced_before_it_writes_more() {
+    let mut topic = Topic::with(LogConfig {
+        segment_bytes: 200,
+        ..config()
+    });
+    for _ in 0..4 {
+        topic.add(&["a=1"]).add(&["a=2"]).roll();
+    }
+    let mut cleaning = topic.begin(LIMITS);
+    let old: Vec<_> = cleaning.log.segments().iter().map(Arc::downgrade).collect();
+    for replaced in 0..4 {
+        while cleaning.step().unwrap() != CleanProgress::Exchanged {}
+        topic.log.take_cleaned();
+        assert!(old[..replaced].iter().all(|it| it.upgrade().is_none()));
+    }
+    topic.run(cleaning).unwrap();
+    assert_eq!(topic.state()[&b"a"[..]].0, 7);
+}
+
+#[test]
+fn rule_121_what_the_disk_does_not_deliver_is_damage_of_its_segment() {
+    let mut topic = Topic::new();
+    topic.add(&["a=1"]).add(&["a=2"]).roll();
+    let mut cleaning = topic.begin(LIMITS);
+    cleaning.step().unwrap();
+    topic.disk.set_faults(SimFaults {
+        read_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    let error = (0..10).find_map(|_| cleaning.step().err()).unwrap();
+    assert!(
+        error.to_string().starts_with("segment 0 cannot be read"),
+        "{error}"
+    );
 }

@@ -117,6 +117,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
         self.open_read(path)
     }
 
+    /// When a file was written to last, in milliseconds since 1970; `None` where the disk keeps no such thing.
+    fn modified_ms(&self, _path: &Path) -> io::Result<Option<i64>> {
+        Ok(None)
+    }
+
     /// Writes a small file whole, replacing what it held. Neither durable nor atomic: the caller syncs the file that
     /// is returned, and its folder.
     fn write(&self, path: &Path, content: &[u8]) -> io::Result<Arc<dyn DiskFile>> {

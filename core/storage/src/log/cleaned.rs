@@ -143,6 +143,12 @@ impl LogToClean {
         &self.reader.segments
     }
 
+    /// Forgets so many of the oldest segments; the others move up.
+    pub(crate) fn let_go_of(&mut self, count: usize) {
+        let segments = Arc::make_mut(&mut self.reader.segments);
+        segments.drain(..count.min(segments.len()));
+    }
+
     /// Completes an exchange that is decided, and removes what is half written. After an error it can be called again.
     pub fn tidy(&self) -> io::Result<()> {
         let Some(mut exchange) = self.pass.enter_folder() else {

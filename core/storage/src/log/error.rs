@@ -220,9 +220,39 @@ pub enum ReadError {
         /// What is wrong.
         error: BatchError,
     },
+    /// The disk does not deliver a segment to the cleaner or to retention.
+    #[error("segment {segment} cannot be read: {error}")]
+    Unreadable {
+        /// The base offset of the segment.
+        segment: Offset,
+        /// What the disk says.
+        error: io::Error,
+    },
     /// A batch whose records cannot be read, in a look-up by time.
     #[error("the batch at offset {0} cannot be read: {1}")]
     CorruptRecords(Offset, RecordError),
+    /// Records were aborted, and would be taken for committed: the index of the segment with their marker was lost.
+    #[error("the transaction that is aborted at offset {marker} is missing in {:020}.txnindex", segment.0)]
+    UnlistedAbort {
+        /// The base offset of the segment.
+        segment: Offset,
+        /// The offset of the marker.
+        marker: Offset,
+    },
+    /// What compaction was putting in the place of segments that are still there is damaged.
+    #[error(
+        "{:020}.log.swap is damaged at byte {position}: {error}; check the disk, then remove the files that end in .swap, \
+         at the risk that segments behind this one are gone already, or this folder where other brokers have the partition",
+        segment.0
+    )]
+    BrokenSwap {
+        /// The base offset of the segment.
+        segment: Offset,
+        /// The place in its file.
+        position: u64,
+        /// What is wrong.
+        error: BatchError,
+    },
 }
 
 impl ReadError {
@@ -237,7 +267,7 @@ impl ReadError {
     /// What the client is told.
     pub fn code(&self) -> ErrorCode {
         match self {
-            ReadError::Disk(_) => ErrorCode::KafkaStorageError,
+            ReadError::Disk(_) | ReadError::Unreadable { .. } => ErrorCode::KafkaStorageError,
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             // The limit was lowered below what is stored; Apache Kafka says the same.
             ReadError::CorruptRecords(
@@ -246,7 +276,10 @@ impl ReadError {
                 | RecordError::TooMany { .. }
                 | RecordError::Codec(CodecError::TooLarge { .. }),
             ) => ErrorCode::InvalidRecord,
-            ReadError::Corrupt { .. } | ReadError::CorruptRecords(..) => ErrorCode::CorruptMessage,
+            ReadError::Corrupt { .. }
+            | ReadError::CorruptRecords(..)
+            | ReadError::UnlistedAbort { .. }
+            | ReadError::BrokenSwap { .. } => ErrorCode::CorruptMessage,
         }
     }
 }

@@ -263,11 +263,8 @@ impl LogReader {
     /// Reads how old the oldest segments are, up to the first that has records of `since` or later: retention goes by that,
     /// and reads nothing itself.
     pub fn learn_ages(&self, since: i64) -> Result<(), ReadError> {
-        for segment in self.segments.iter() {
-            if segment
-                .largest_timestamp()?
-                .is_none_or(|(timestamp, _)| timestamp >= since)
-            {
+        for segment in self.segments.iter().filter(|segment| segment.size() > 0) {
+            if segment.date()?.is_none_or(|date| date >= since) {
                 break;
             }
         }

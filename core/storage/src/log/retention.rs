@@ -205,17 +205,15 @@ impl Log {
         next.map_or(self.view.log_end_offset, |next| next.base_offset())
     }
 
-    /// How many of the oldest segments fit `goes`, are below the high watermark, and hold anything at all.
+    /// How many of the oldest segments fit `goes` and are below the high watermark. An empty one goes with the next that holds
+    /// something, and not before: damage may have emptied it, and a peer may have its records.
     fn count_while(&self, high_watermark: Offset, mut goes: impl FnMut(&Segment) -> bool) -> usize {
-        let stays = |(index, segment): (usize, &Arc<Segment>)| {
-            segment.size() == 0 || self.end_of(index) > high_watermark || !goes(segment)
-        };
-        let segments = &self.view.segments;
+        let segments = self.view.segments.iter().enumerate();
         segments
-            .iter()
-            .enumerate()
-            .position(stays)
-            .unwrap_or(segments.len())
+            .filter(|(_, segment)| segment.size() > 0)
+            .take_while(|(index, segment)| self.end_of(*index) <= high_watermark && goes(segment))
+            .last()
+            .map_or(0, |(index, _)| index.saturating_add(1))
     }
 
     /// How many segments have nothing from the start of the log on.
@@ -231,8 +229,8 @@ impl Log {
             return 0;
         };
         self.count_while(high_watermark, |segment| {
-            let largest = segment.known_largest_timestamp();
-            largest.is_some_and(|timestamp| now_ms.saturating_sub(timestamp) > retention_ms)
+            let date = segment.known_date();
+            date.is_some_and(|date| now_ms.saturating_sub(date) > retention_ms)
         })
     }
 

@@ -1,5 +1,6 @@
 //! The log as a whole, on a simulated disk.
 
+mod ages;
 mod append;
 mod aside;
 mod cutting;

@@ -11,7 +11,7 @@ use super::index::{
 };
 use super::scan::{Scanned, Scanner, Step};
 use super::{FileKind, Segment};
-use crate::disk::DiskFile;
+use crate::disk::{DiskFile, Shortage};
 use crate::log::ReadError;
 
 /// The place of a batch.
@@ -114,6 +114,17 @@ impl Segment {
         }
     }
 
+    /// For reads that no request waits for: what the disk does not deliver is damage of this segment, which can be repaired.
+    pub(crate) fn unreadable(&self, error: impl Into<ReadError>) -> ReadError {
+        match error.into() {
+            ReadError::Disk(error) if Shortage::behind(&error).is_none() => ReadError::Unreadable {
+                segment: self.base_offset(),
+                error,
+            },
+            error => error,
+        }
+    }
+
     /// An offset above all those before `position`, from the index in memory.
     pub(crate) fn upper_offset(&self, position: u64) -> Option<Offset> {
         let state = self.read();
@@ -132,20 +143,64 @@ impl Segment {
         }
         let index = self.open_index(FileKind::TimeIndex)?;
         let entry = index.map_or(Ok(None), |index| last_in_file::<TimeEntry>(&*index))?;
-        let largest = match entry {
-            Some(entry) => Some((
+        let indexed = entry.map(|entry| {
+            (
                 entry.timestamp,
                 absolute(self.base_offset(), entry.relative_offset),
-            )),
-            None => self.scan_largest()?,
+            )
+        });
+        let found = match indexed.map(|indexed| self.bears_out(indexed)) {
+            Some(Ok(true)) => Ok(indexed),
+            Some(Err(ReadError::Disk(error))) if Shortage::behind(&error).is_some() => Err(error.into()),
+            _ => self.scan_largest(),
+        };
+        // No checksum vouches for either, and retention goes by this: the later one holds. Zeros are no date.
+        let indexed = indexed.filter(|(timestamp, _)| *timestamp > 0);
+        let largest = match found {
+            Ok(found) => found.max(indexed),
+            Err(ReadError::Disk(error)) if Shortage::behind(&error).is_some() => return Err(error.into()),
+            Err(error) => Some(indexed.ok_or(error)?),
         };
         self.write().largest = Some(largest);
         Ok(largest)
     }
 
+    /// Whether the batch that the last entry of the time index names has that time, and the last batches have no later one.
+    fn bears_out(&self, (timestamp, offset): (i64, Offset)) -> Result<bool, ReadError> {
+        let file = self.log_file()?;
+        let (Some(located), size) = self.locate(offset)? else {
+            return Ok(false);
+        };
+        let named = self.scan_for(&*file, located.position, size, |_| true)?;
+        let last = self.start_of_scan(absolute(self.base_offset(), i32::MAX.unsigned_abs()), None)?;
+        let is_later = |entry: &Scanned| entry.max_timestamp > timestamp;
+        Ok(named.is_some_and(|entry| entry.max_timestamp == timestamp)
+            && self.scan_for(&*file, last, size, is_later)?.is_none())
+    }
+
+    /// How young the segment is: its largest timestamp, or when it was written to last where no record has one.
+    pub(crate) fn date(&self) -> Result<Option<i64>, ReadError> {
+        if let Some((timestamp, _)) = self.largest_timestamp().map_err(|error| self.unreadable(error))? {
+            return Ok(Some(timestamp));
+        }
+        // The size first: what is appended from here on voids the date.
+        let size = self.size();
+        let modified = self.disk.modified_ms(&self.files.log());
+        let modified = modified.map_err(|error| self.unreadable(error))?;
+        self.write().modified = modified.map(|ms| (ms, size));
+        Ok(modified)
+    }
+
     /// The same as far as it is known without the disk.
-    pub(crate) fn known_largest_timestamp(&self) -> Option<i64> {
-        self.read().largest.flatten().map(|(timestamp, _)| timestamp)
+    pub(crate) fn known_date(&self) -> Option<i64> {
+        let state = self.read();
+        match state.largest? {
+            Some((timestamp, _)) => Some(timestamp),
+            None => state
+                .modified
+                .filter(|(_, size)| *size == state.size)
+                .map(|(ms, _)| ms),
+        }
     }
 
     /// Corrects what was learned from a damaged index.

@@ -75,6 +75,8 @@ struct State {
     size: u64,
     /// The largest timestamp and the last offset of its batch; the outer `None` where it was not looked up yet.
     largest: Option<Option<(i64, Offset)>>,
+    /// Where no record has a time: when the file was written to last, and its size then.
+    modified: Option<(i64, u64)>,
     /// While active.
     active: Option<ActiveState>,
 }
@@ -127,6 +129,7 @@ impl Segment {
             state: RwLock::new(State {
                 size: 0,
                 largest: Some(None),
+                modified: None,
                 active: None,
             }),
             aborted: Mutex::new(Aborted::Known(Arc::default())),
@@ -172,6 +175,7 @@ impl Segment {
             state: RwLock::new(State {
                 size,
                 largest,
+                modified: None,
                 active: None,
             }),
             aborted: Mutex::new(aborted),

@@ -365,6 +365,11 @@ impl Replicas {
 
 /// What is new in a log; `None` where nothing may be cleaned.
 fn look(partition: &HostedPartition) -> Result<Option<(LogToClean, Dirt)>, ReadError> {
+    // A cut or retention may have taken files away under the first look.
+    look_once(partition).or_else(|_| look_once(partition))
+}
+
+fn look_once(partition: &HostedPartition) -> Result<Option<(LogToClean, Dirt)>, ReadError> {
     let Some(log) = partition.with(|replica, _| replica.to_clean()).flatten() else {
         return Ok(None);
     };
@@ -380,6 +385,13 @@ fn failed(partition: &HostedPartition, error: &ReadError) -> CleanerMark {
         _ if partition.is_gone() => CleanerMark::Free,
         ReadError::Disk(error) => {
             partition.dir().read_failed(partition.topic_partition(), error);
+            CleanerMark::Rests(Instant::now() + REST)
+        }
+        // Not given up: where the scrubber finds nothing wrong, nobody would take it up again.
+        ReadError::Unreadable { segment, .. } => {
+            let name = partition.topic_partition();
+            tracing::error!("{name} is compacted later: {error}; check the disk");
+            partition.suspect(*segment);
             CleanerMark::Rests(Instant::now() + REST)
         }
         _ => {
@@ -398,6 +410,9 @@ fn give_up(partition: &HostedPartition, error: &ReadError) {
     let way_out = match error {
         ReadError::CorruptRecords(..) => {
             "if its records are larger than the topic allows by now, raise max.decompressed.message.bytes"
+        }
+        ReadError::UnlistedAbort { .. } => {
+            "stop this broker and remove the .index of that segment: a start then makes its indexes anew"
         }
         _ => "where other brokers have the partition, it is repaired from them and compaction goes on",
     };
@@ -489,5 +504,18 @@ mod tests {
             CleanerMark::Free,
             "it may be another matter now"
         );
+    }
+
+    #[test]
+    fn rule_121_a_segment_that_the_cleaner_cannot_read_does_not_fail_its_directory() {
+        let mut fixture = Fixture::with(&[("log.cleaner.enable", "false")]);
+        let partition = filled(&mut fixture, "t");
+        // So that the look reads the segments, too.
+        fixture.set("t", "max.compaction.lag.ms", "1000000");
+        partition.dir().sync_files(std::slice::from_ref(&partition));
+        std::fs::remove_file(fixture.dir.path().join("data/t-0/00000000000000000000.log")).unwrap();
+        while fixture.replicas().clean_dirtiest() {}
+        assert!(!partition.dir().is_failed());
+        assert!(matches!(*partition.cleaner.lock(), CleanerMark::Rests(_)));
     }
 }

@@ -242,7 +242,7 @@ impl HostedPartition {
         JudgedBatches::judge_within(batch, &self.config().log, now_ms, unpacked_max)
     }
 
-    fn config(&self) -> Arc<TopicConfig> {
+    pub(super) fn config(&self) -> Arc<TopicConfig> {
         self.lock().config.clone()
     }
 
@@ -673,13 +673,7 @@ impl HostedPartition {
 
     /// Retention: how old the segments are is read before, without the lock.
     pub(super) fn delete_old_segments(&self, now_ms: i64) -> Result<usize, ReadError> {
-        let kept = self.with(|replica, _| {
-            let retention_ms = replica.log().config().retention_ms?;
-            Some((replica.log().reader(), now_ms.saturating_sub(retention_ms)))
-        });
-        if let Some((reader, since)) = kept.flatten() {
-            reader.learn_ages(since)?;
-        }
+        self.learn_ages(now_ms)?;
         self.with(|replica, _| self.early.look(replica));
         self.early.settle()?;
         let deleted = self.with(|replica, woken| replica.delete_old_segments(now_ms, woken));

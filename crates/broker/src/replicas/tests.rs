@@ -51,6 +51,12 @@ pub(crate) fn append(partition: &Arc<HostedPartition>, acks: Acks) -> Result<Acc
     append_value(partition, acks, b"x")
 }
 
+/// Has the directory of a partition find that it is full.
+pub(crate) fn run_out_of_room(partition: &HostedPartition) {
+    let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
+    partition.dir().write_failed(partition.topic_partition(), &full);
+}
+
 pub(super) fn append_value(
     partition: &Arc<HostedPartition>,
     acks: Acks,
@@ -451,6 +457,40 @@ fn rule_111_retention_goes_on_behind_a_partition_that_lacks_something() {
 }
 
 #[test]
+fn a_higher_level_of_compression_stores_fewer_bytes() {
+    let mut fixture = Fixture::new();
+    let text: String = (0..5_000u64).map(|n| format!("order {} ", n * n % 997)).collect();
+    for (codec, levels) in [("gzip", ["1", "9"]), ("zstd", ["-5", "9"])] {
+        let key = format!("compression.{codec}.level");
+        let [low, high] = levels.map(|level| {
+            let name = format!("{codec}{level}");
+            fixture.topic(&name, 1, &[("compression.type", codec), (&key, level)]);
+            let stored = partition(&fixture, &name, 0);
+            commit(&stored, text.as_bytes());
+            stored.read_log(Offset(0), 1 << 20).unwrap().records.len()
+        });
+        assert!(high < low && low < text.len(), "{codec}: {low} and {high}");
+    }
+}
+
+#[test]
+fn a_segment_whose_age_cannot_be_read_fails_no_directory_and_goes_by_size() {
+    let mut fixture = Fixture::new();
+    two_segments(&mut fixture, &[]);
+    fixture.close();
+    fixture.open().unwrap();
+    fixture.replicas().upkeep.stop();
+    fixture.set("orders", "retention.bytes", "1");
+    for kind in ["log", "timeindex"] {
+        let name = format!("data/orders-0/00000000000000000000.{kind}");
+        std::fs::remove_file(fixture.dir.path().join(name)).unwrap();
+    }
+    let orders = partition(&fixture, "orders", 0);
+    orders.dir().delete_old_segments(now_ms()).unwrap();
+    assert_eq!(orders.bounds().unwrap().0, Offset(1));
+}
+
+#[test]
 fn rule_110_deleted_records_make_room_though_their_checkpoint_finds_none() {
     let disk = SimDisk::new(1);
     let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
@@ -463,7 +503,7 @@ fn rule_110_deleted_records_make_room_though_their_checkpoint_finds_none() {
     orders
         .delete_records(Some(Offset(1)), || panic!("nobody follows"))
         .unwrap();
-    assert!(!orders.note_log_start());
+    assert!(!orders.note_log_start(&mut super::NotedStarts::default()));
     assert_eq!(orders.with(|replica, _| replica.log().has_deleted()), Some(true));
 }
 
@@ -774,4 +814,13 @@ fn a_partition_in_two_directories_is_an_error_that_names_both() {
     }
     let error = fixture.open().unwrap_err().to_string();
     assert!(error.contains("orders-0 lies in both"), "{error}");
+}
+
+#[test]
+fn what_is_set_while_a_broker_starts_reaches_the_logs_that_it_has_opened() {
+    let mut fixture = Fixture::new();
+    fixture.topic("orders", 1, &[]);
+    fixture.set_while_starting("orders", "max.message.bytes", "10");
+    let refused = append(&partition(&fixture, "orders", 0), Acks::Leader).unwrap_err();
+    assert_eq!(refused.code(), ErrorCode::MessageTooLarge);
 }

@@ -297,3 +297,30 @@ impl HostedDir {
         }
     }
 }
+
+impl HostedPartition {
+    /// Reads how old the oldest segments are. Damage is left to the scrubber: what is known may go meanwhile, and so may what
+    /// is too much.
+    pub(super) fn learn_ages(&self, now_ms: i64) -> Result<(), ReadError> {
+        let learn = || {
+            let kept = self.with(|replica, _| {
+                let retention_ms = replica.log().config().retention_ms?;
+                Some((replica.log().reader(), now_ms.saturating_sub(retention_ms)))
+            });
+            kept.flatten()
+                .map_or(Ok(()), |(reader, since)| reader.learn_ages(since))
+        };
+        // A cut may have taken files away under the first attempt.
+        match learn().or_else(|_| learn()) {
+            Err(error @ (ReadError::Corrupt { segment, .. } | ReadError::Unreadable { segment, .. })) => {
+                tracing::error!(
+                    "retention by time of {}: {error}; check the disk",
+                    self.topic_partition()
+                );
+                self.suspect(segment);
+                Ok(())
+            }
+            learned => learned,
+        }
+    }
+}
