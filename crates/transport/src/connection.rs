@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use tokio::io::ReadBuf;
 use tokio::net::TcpStream;
 use wire::{FileRange, Segment};
 
@@ -84,6 +85,19 @@ impl FramedConnection {
             Ok(0) => Poll::Ready(Err(self.end_of_stream())),
             Ok(count) => Poll::Ready(Ok(count)),
             Err(error) => Poll::Ready(Err(error.into())),
+        }
+    }
+
+    /// Ready when the peer has left, and all that it sent was taken. Reads nothing: while bytes wait it is pending, and wakes
+    /// nobody.
+    pub fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<ConnectionError> {
+        if self.received.partial() > 0 {
+            return Poll::Pending;
+        }
+        match ready!(self.socket.poll_peek(context, &mut ReadBuf::new(&mut [0]))) {
+            Ok(0) => Poll::Ready(ConnectionError::Closed),
+            Ok(_) => Poll::Pending,
+            Err(error) => Poll::Ready(error.into()),
         }
     }
 

@@ -22,6 +22,7 @@ use crate::dispatch::{
     CloseReason, ConnectionInfo, Handler, Node, Outcome, Pending, Request, RequestContext,
 };
 use crate::handlers::quorum::envelope::principal_data;
+use crate::handlers::topics::quota::pause_in;
 use crate::peers::Lane;
 
 /// For how long a controller is looked for: `request.timeout.ms` of brokers, as Apache Kafka has it.
@@ -67,6 +68,7 @@ pub(crate) fn forward(
             Travelled::IsHere => request.run_here(&node, &connection),
             Travelled::Lost(why) => Outcome::Close(CloseReason::Handler(why)),
             Travelled::Answer(data) => {
+                connection.mute(pause_in(request.api(), request.version(), &data));
                 let length = i32::try_from(data.len()).unwrap_or(i32::MAX);
                 let length = Bytes::copy_from_slice(&length.to_be_bytes());
                 Outcome::Answer(vec![Segment::Bytes(length), Segment::Bytes(data)])

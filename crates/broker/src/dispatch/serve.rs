@@ -13,7 +13,7 @@ use wire::header::{RequestHeader, ResponseHeader};
 use wire::{DecodeError, EncodeError, Message, Reader, Segment, Writer};
 
 use super::answer_budget::ANSWER_BYTES_MAX;
-use super::api::{Awaited, Handler, Keeps, Order, Place, Reply};
+use super::api::{Awaited, Charge, Handler, Keeps, Order, Place, Reply};
 use super::context::{ConnectionInfo, RequestContext};
 use super::node::Node;
 use super::registry::{Api, ApiTable, ServeApi};
@@ -138,6 +138,10 @@ impl Request {
         self.api.spec.key
     }
 
+    pub(crate) fn version(&self) -> i16 {
+        self.header.request_api_version
+    }
+
     pub(crate) fn order(&self) -> Order {
         self.api.spec.order
     }
@@ -213,17 +217,23 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
         Metrics::add(&node.metrics.trailing_bytes, 1);
     }
     drop(body);
-    if !node.metadata.has_quotas() {
+    // What the cluster needs to go on must not wait for clients that share its principal.
+    if !node.metadata.has_quotas() || context.connection.listener.used_by != ListenerUse::Broker {
         return outcome(head, None, H::handle(node, &context, request));
     }
     let charge = H::charge(&request);
+    if charge == Charge::Produced {
+        let wait_ms = node
+            .quotas
+            .produced(&node.metadata.image(), &context, request_bytes);
+        context.connection.mute(wait_ms);
+    }
     let begun = Instant::now();
     let reply = H::handle(node, &context, request);
     let bill = Bill {
         node: node.clone(),
         used: Used {
             charge,
-            request_bytes,
             answer_bytes: 0,
             time: begun.elapsed(),
         },

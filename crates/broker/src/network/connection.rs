@@ -430,7 +430,7 @@ impl Connection {
 
     fn receive(&mut self, context: &mut Context<'_>, now: Instant) -> Result<Step, End> {
         if self.held_back.is_some() || !self.may_start() {
-            return Ok(Step::Blocked);
+            return self.see_if_left(context);
         }
         let received = self.framed.received();
         let held = received.held() + self.awaited_bytes + self.framed.sending().bytes_in_memory();
@@ -452,6 +452,19 @@ impl Connection {
             }
             Poll::Pending => Ok(Step::Blocked),
         }
+    }
+
+    /// A client that leaves while it is not listened to keeps no socket for the rest of that time.
+    fn see_if_left(&mut self, context: &mut Context<'_>) -> Result<Step, End> {
+        let is_served =
+            self.held_back.is_none() && self.awaited.is_empty() && self.framed.sending().is_empty();
+        if is_served
+            && self.info.muted().is_some()
+            && let Poll::Ready(end) = self.framed.poll_end(context)
+        {
+            return Err(end.into());
+        }
+        Ok(Step::Blocked)
     }
 
     /// Whether nothing is left to do for a connection that is to end.

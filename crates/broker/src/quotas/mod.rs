@@ -7,6 +7,7 @@ mod pace;
 mod rules;
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::Image;
@@ -57,7 +58,32 @@ pub(crate) struct Exhausted(pub(crate) i32);
 pub(crate) struct Quotas {
     window_ms: i64,
     controller_window_ms: i64,
-    paces: Paces,
+    paces: Arc<Paces>,
+}
+
+/// Where the changes that one client makes to the cluster are noted.
+#[derive(Clone, Debug)]
+pub(crate) struct Mutations {
+    paces: Arc<Paces>,
+    limit: Option<Limit>,
+    window_ms: i64,
+}
+
+impl Mutations {
+    /// Takes note of partitions that were made or deleted.
+    pub(crate) fn add(&self, partitions: usize) {
+        self.pay(partitions as f64);
+    }
+
+    /// For how long the client has to wait before it changes more, in milliseconds.
+    pub(crate) fn owed_ms(&self) -> i32 {
+        i32::try_from(self.pay(0.0)).unwrap_or(i32::MAX)
+    }
+
+    fn pay(&self, amount: f64) -> i64 {
+        let pay = |limit| self.paces.pay(limit, self.window_ms, amount, steady_ms());
+        self.limit.as_ref().map_or(0, pay)
+    }
 }
 
 impl Quotas {
@@ -65,8 +91,14 @@ impl Quotas {
         Quotas {
             window_ms: config.window_ms,
             controller_window_ms: config.controller_window_ms,
-            paces: Paces::default(),
+            paces: Arc::default(),
         }
+    }
+
+    /// Takes note of records as they come: until their answer leaves, a connection could send many times its quota. For how
+    /// long the client has to wait, in milliseconds.
+    pub(crate) fn produced(&self, image: &Image, context: &RequestContext, bytes: usize) -> i32 {
+        self.spend(image, Resource::Produced, &Client::of(context), bytes as f64)
     }
 
     /// Takes note of what an answered request has used. For how long its client has to wait, in milliseconds.
@@ -75,7 +107,7 @@ impl Quotas {
         let bytes = match used.charge {
             Charge::Exempt => return 0,
             Charge::Time => 0,
-            Charge::Produced => self.spend(image, Resource::Produced, &client, used.request_bytes as f64),
+            Charge::Produced => self.produced(image, context, 0),
             Charge::Fetched => self.spend(image, Resource::Fetched, &client, used.answer_bytes as f64),
         };
         // A percentage of one thread.
@@ -98,22 +130,13 @@ impl Quotas {
         Some(((limit.a_second * self.window_ms as f64 / 1000.0) as i32).max(1))
     }
 
-    /// Takes note of changes to the cluster that a client asks for, unless it has to wait for earlier ones.
-    pub(crate) fn change(
-        &self,
-        image: &Image,
-        context: &RequestContext,
-        partitions: usize,
-    ) -> Result<i32, Exhausted> {
-        if image.quotas.is_empty() {
-            return Ok(0);
+    /// The account of a client's changes to the cluster.
+    pub(crate) fn mutations(&self, image: &Image, context: &RequestContext) -> Mutations {
+        Mutations {
+            paces: Arc::clone(&self.paces),
+            limit: rules::of_client(&image.quotas, Resource::Mutations, &Client::of(context)),
+            window_ms: self.controller_window_ms,
         }
-        let client = Client::of(context);
-        let owed = self.spend(image, Resource::Mutations, &client, 0.0);
-        if owed > 0 {
-            return Err(Exhausted(owed));
-        }
-        Ok(self.spend(image, Resource::Mutations, &client, partitions as f64))
     }
 
     /// For how long a new connection from an address waits before it is served; `None` for one that would have to wait longer
@@ -137,12 +160,8 @@ impl Quotas {
     }
 
     fn spend(&self, image: &Image, resource: Resource, client: &Client<'_>, amount: f64) -> i32 {
-        let window_ms = match resource {
-            Resource::Mutations => self.controller_window_ms,
-            _ => self.window_ms,
-        };
         let limit = rules::of_client(&image.quotas, resource, client);
-        limit.map_or(0, |limit| self.pay(&limit, window_ms, amount))
+        limit.map_or(0, |limit| self.pay(&limit, self.window_ms, amount))
     }
 
     fn pay(&self, limit: &Limit, window_ms: i64, amount: f64) -> i32 {
@@ -155,7 +174,6 @@ impl Quotas {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Used {
     pub(crate) charge: Charge,
-    pub(crate) request_bytes: usize,
     pub(crate) answer_bytes: usize,
     /// Of threads of this broker.
     pub(crate) time: Duration,
@@ -170,7 +188,7 @@ mod tests {
         let quotas = Quotas {
             window_ms: 1_000,
             controller_window_ms: 1_000,
-            paces: Paces::default(),
+            paces: Arc::default(),
         };
         let limit = Limit {
             holder: rules::Holder {

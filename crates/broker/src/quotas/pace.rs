@@ -15,6 +15,8 @@ use super::rules::Limit;
 const HOLDERS_MAX: usize = 100_000;
 /// How often those are forgotten that owe nothing.
 const SWEEP_EVERY_MS: i64 = 10_000;
+/// Nobody waits longer for what was used before, beside what he uses now: each new connection is served once, whatever is owed.
+const CARRIED_MAX_MS: i64 = 300_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Paces {
@@ -55,8 +57,10 @@ impl Paces {
             key = accounts.hasher().hash_one(limit.holder.resource);
         }
         let account = accounts.entry(key).or_default();
+        let ahead = account.ahead_at(now_ms);
+        let carried_max = window_ms.saturating_add(CARRIED_MAX_MS) as f64 * limit.a_second / 1000.0;
         *account = Account {
-            ahead: account.ahead_at(now_ms) + amount,
+            ahead: (ahead + amount).min(ahead.max(carried_max + amount)),
             at_ms: now_ms,
             a_second: limit.a_second,
         };
@@ -117,5 +121,15 @@ mod tests {
             ..limit("a")
         };
         assert_eq!(paces.pay(&raised, 10_000, 1.0, 1), 0);
+    }
+
+    #[test]
+    fn debts_do_not_pile_up_and_a_single_one_is_paid_in_full() {
+        let paces = Paces::default();
+        let pay = |amount, now_ms| paces.pay(&limit("a"), 10_000, amount, now_ms);
+        let longest = (0..1_000).map(|second| pay(10_000.0, second * 1_000)).max();
+        assert_eq!(longest, Some(CARRIED_MAX_MS + 100_000));
+        assert_eq!(pay(1e6, 2_000_000), 9_990_000);
+        assert_eq!(pay(1.0, 2_000_000), 9_990_000);
     }
 }

@@ -1,17 +1,22 @@
 //! Quotas as clients see them: an answer that says how long to wait, and a connection that waits.
 
+use std::io::{Read as _, Write as _};
+use std::net::{Shutdown, TcpStream};
+
 use model::ErrorCode;
+use wire::ApiKey;
 use wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasRequestEntryData, EntityData, OpData,
 };
 use wire::messages::api_versions::ApiVersionsRequest;
+use wire::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
 use wire::messages::describe_client_quotas::{ComponentData, DescribeClientQuotasRequest};
 use wire::messages::fetch::FetchRequest;
 use wire::messages::produce::ProduceRequest;
 
-use crate::compaction::fetch;
+use crate::compaction::{fetch, produce_request};
 use crate::scrubbing::fill;
 use crate::support::{Client, Node};
 
@@ -41,6 +46,10 @@ fn bound(client: &mut Client, key: &str, value: f64) {
 }
 
 fn create(client: &mut Client, name: &str, partitions: i32) -> (i16, i32) {
+    create_at(7, client, name, partitions)
+}
+
+fn create_at(version: i16, client: &mut Client, name: &str, partitions: i32) -> (i16, i32) {
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {
             name: name.into(),
@@ -51,7 +60,7 @@ fn create(client: &mut Client, name: &str, partitions: i32) -> (i16, i32) {
         timeout_ms: 10_000,
         ..CreateTopicsRequest::default()
     };
-    let answer = client.call(7, &request);
+    let answer = client.call(version, &request);
     (answer.topics[0].error_code, answer.throttle_time_ms)
 }
 
@@ -196,4 +205,91 @@ fn a_fetch_is_cut_to_its_quota_and_new_connections_do_not_escape_it() {
     assert_eq!(batches(), 3);
     bound(&mut node.connect(), "consumer_byte_rate", 10.0);
     assert_eq!([batches(), batches()], [1, 0]);
+}
+
+#[test]
+fn changes_that_are_refused_cost_nothing_and_deletions_count() {
+    let node = Node::start(&[]);
+    let mut client = node.connect();
+    assert_eq!(create(&mut client, "there", 20), (0, 0));
+    bound(&mut client, "controller_mutation_rate", 0.01);
+    assert_ne!(create(&mut client, "huge", 2_000_000_000).0, 0);
+    let exists = ErrorCode::TopicAlreadyExists.code();
+    assert_eq!(create(&mut client, "there", 20), (exists, 0));
+    let more = CreatePartitionsRequest {
+        topics: vec![CreatePartitionsTopic {
+            name: "absent".into(),
+            count: 2_000_000_000,
+            assignments: None,
+        }],
+        ..CreatePartitionsRequest::default()
+    };
+    let unknown = ErrorCode::UnknownTopicOrPartition.code();
+    assert_eq!(client.call(3, &more).results[0].error_code, unknown);
+    let delete = DeleteTopicsRequest {
+        topic_names: vec!["there".into()],
+        ..DeleteTopicsRequest::default()
+    };
+    assert_eq!(client.call(5, &delete).responses[0].error_code, 0);
+    assert!(create(&mut client, "one", 1).1 > 1_000_000);
+}
+
+#[test]
+fn old_versions_beyond_their_changes_are_served_and_then_not_listened_to_on_any_broker() {
+    let controller = Node::start(&[]);
+    let other = controller.another_broker("2", &[]);
+    bound(&mut other.connect(), "controller_mutation_rate", 0.01);
+    for (node, name) in [(&controller, "a"), (&other, "b")] {
+        let mut client = node.connect();
+        let (error, wait_ms) = create_at(5, &mut client, name, 3);
+        assert!(error == 0 && wait_ms > 100_000, "{error} {wait_ms}");
+        client.send(2, &ApiVersionsRequest::default());
+        client.assert_silent();
+    }
+}
+
+#[test]
+fn a_client_that_leaves_while_it_is_not_listened_to_keeps_no_socket() {
+    let node = Node::start(&[]);
+    bound(&mut node.connect(), "producer_byte_rate", 1.0);
+    let request = ProduceRequest {
+        acks: 1,
+        transactional_id: Some("x".repeat(30_000).into()),
+        ..ProduceRequest::default()
+    };
+    let mut socket = TcpStream::connect(node.address()).unwrap();
+    socket.set_read_timeout(Some(testkit::PATIENCE)).unwrap();
+    socket
+        .write_all(&testkit::frame(ApiKey::Produce, 9, 1, &request))
+        .unwrap();
+    socket.shutdown(Shutdown::Write).unwrap();
+    assert!(
+        socket.read_to_end(&mut Vec::new()).unwrap() > 0,
+        "it is answered first"
+    );
+}
+
+#[test]
+fn records_count_when_they_come_and_what_is_sent_behind_them_waits() {
+    let node = Node::start(&[]);
+    fill(&node, &[1]);
+    bound(&mut node.connect(), "producer_byte_rate", 10.0);
+    let mut batch = wire::records::BatchBuilder::new();
+    batch
+        .append(broker::dispatch::now_ms(), None, Some(&[7; 3000]), &[])
+        .unwrap();
+    let request = produce_request(batch.build().unwrap());
+    let frames = (0..20).flat_map(|number| testkit::frame(ApiKey::Produce, 9, number, &request));
+    let mut client = node.connect();
+    client.send_bytes(&frames.collect::<Vec<u8>>());
+    assert!(client.receive::<ProduceRequest>(9, 0).throttle_time_ms > 0);
+    client.assert_silent();
+}
+
+#[test]
+fn nobody_is_told_to_wait_on_the_listener_of_controllers() {
+    let node = Node::start(&[]);
+    bound(&mut node.connect(), "request_percentage", 0.000_001);
+    let mut peer = Client::connect(node.address_of("CONTROLLER"));
+    assert!((0..200).all(|_| peer.call(2, &ApiVersionsRequest::default()).throttle_time_ms == 0));
 }

@@ -12,7 +12,7 @@ use wire::messages::create_partitions::{
     CreatePartitionsTopicResult,
 };
 
-use super::{controller_code, deadline_ms, spend};
+use super::{controller_code, deadline_ms, quota};
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -27,22 +27,17 @@ impl Handler for CreatePartitions {
         context: &RequestContext,
         request: CreatePartitionsRequest,
     ) -> Reply<CreatePartitionsResponse> {
-        let image = node.metadata.image();
-        let made = request.topics.iter().map(|topic| {
-            let present = image
-                .topics
-                .by_name(&topic.name)
-                .map_or(0, |it| it.partition_count());
-            usize::try_from(topic.count).unwrap_or(0).saturating_sub(present)
-        });
-        if let Err(exhausted) = spend(node, context, made.fold(0, usize::saturating_add), 3) {
-            let (error, message) = (ErrorCode::ThrottlingQuotaExceeded, exhausted.to_string());
-            let refused = |name: &str| outcome(name, error, Some(message.clone()));
-            return Reply::Now(CreatePartitionsResponse {
-                throttle_time_ms: exhausted.0,
-                results: request.topics.iter().map(|topic| refused(&topic.name)).collect(),
-            });
-        }
+        let admitted = match quota::admit(node, context, Self::SPEC.key) {
+            Ok(admitted) => admitted,
+            Err(exhausted) => {
+                let (error, message) = (ErrorCode::ThrottlingQuotaExceeded, exhausted.to_string());
+                let refused = |name: &str| outcome(name, error, Some(message.clone()));
+                return Reply::Now(CreatePartitionsResponse {
+                    throttle_time_ms: exhausted.0,
+                    results: request.topics.iter().map(|topic| refused(&topic.name)).collect(),
+                });
+            }
+        };
         let (sender, receiver) = oneshot::channel();
         let mode = if request.validate_only {
             Mode::ValidateOnly
@@ -50,9 +45,10 @@ impl Handler for CreatePartitions {
             Mode::Commit
         };
         let commands = commands(&request);
+        let payer = admitted.clone();
         node.controller.submit(
             deadline_ms(request.timeout_ms),
-            move |context, _| create_partitions(context, &commands, mode),
+            move |context, _| payer.charge(context, create_partitions(context, &commands, mode)),
             // A connection that is gone waits for nothing.
             move |reply| drop(sender.send(reply)),
         );
@@ -71,7 +67,7 @@ impl Handler for CreatePartitions {
                 }
             };
             Reply::Now(CreatePartitionsResponse {
-                throttle_time_ms: 0,
+                throttle_time_ms: admitted.pause(),
                 results,
             })
         })

@@ -18,7 +18,7 @@ use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
 
-use super::{controller_code, deadline_ms, spend};
+use super::{controller_code, deadline_ms, quota};
 use crate::config::{Layers, NodeConfig};
 use crate::dispatch::{
     AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext,
@@ -39,23 +39,17 @@ impl Handler for CreateTopics {
         context: &RequestContext,
         request: CreateTopicsRequest,
     ) -> Reply<CreateTopicsResponse> {
-        let partitions = |topic: &CreatableTopic| match usize::try_from(topic.num_partitions) {
-            Ok(count) => count,
-            Err(_) => topic.assignments.len().max(1),
+        let admitted = match quota::admit(node, context, Self::SPEC.key) {
+            Ok(admitted) => admitted,
+            Err(exhausted) => {
+                let error = ErrorCode::ThrottlingQuotaExceeded;
+                let refused = |topic| refused(topic, error, Some(exhausted.to_string()));
+                return Reply::Now(CreateTopicsResponse {
+                    throttle_time_ms: exhausted.0,
+                    topics: request.topics.iter().map(refused).collect(),
+                });
+            }
         };
-        let made = request
-            .topics
-            .iter()
-            .map(partitions)
-            .fold(0, usize::saturating_add);
-        if let Err(exhausted) = spend(node, context, made, 6) {
-            let error = ErrorCode::ThrottlingQuotaExceeded;
-            let refused = |topic| refused(topic, error, Some(exhausted.to_string()));
-            return Reply::Now(CreateTopicsResponse {
-                throttle_time_ms: exhausted.0,
-                topics: request.topics.iter().map(refused).collect(),
-            });
-        }
         let (sender, receiver) = oneshot::channel();
         let mode = if request.validate_only {
             Mode::ValidateOnly
@@ -64,9 +58,10 @@ impl Handler for CreateTopics {
         };
         let commands: Vec<CreateTopic> = request.topics.iter().map(command).collect();
         let (cache, config) = (node.metadata.clone(), node.config.clone());
+        let payer = admitted.clone();
         node.controller.submit(
             deadline_ms(request.timeout_ms),
-            move |context, entropy| create_topics(context, &commands, mode, entropy),
+            move |context, entropy| payer.charge(context, create_topics(context, &commands, mode, entropy)),
             // A connection that is gone waits for nothing.
             move |reply| drop(sender.send(reply)),
         );
@@ -83,7 +78,7 @@ impl Handler for CreateTopics {
                 };
                 log(mode, &topics);
                 CreateTopicsResponse {
-                    throttle_time_ms: 0,
+                    throttle_time_ms: admitted.pause(),
                     topics,
                 }
             })

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
 
-use super::{controller_code, deadline_ms, spend};
+use super::{controller_code, deadline_ms, quota};
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -35,31 +35,33 @@ impl Handler for DeleteTopics {
             };
             return Reply::Now(all_refused(&topics, error, "Topic deletion is disabled."));
         }
-        let image = node.metadata.image();
-        let deleted = topics.iter().map(|topic| {
-            let by_name = || image.topics.by_name(topic.name.as_deref()?);
-            let found = by_name().or_else(|| image.topics.by_id(topic.id));
-            found.map_or(0, |topic| topic.partition_count())
-        });
-        if let Err(exhausted) = spend(node, context, deleted.sum(), 5) {
-            let error = ErrorCode::ThrottlingQuotaExceeded;
-            return Reply::Now(DeleteTopicsResponse {
-                throttle_time_ms: exhausted.0,
-                ..all_refused(&topics, error, &exhausted.to_string())
-            });
-        }
+        let admitted = match quota::admit(node, context, Self::SPEC.key) {
+            Ok(admitted) => admitted,
+            Err(exhausted) => {
+                let error = ErrorCode::ThrottlingQuotaExceeded;
+                return Reply::Now(DeleteTopicsResponse {
+                    throttle_time_ms: exhausted.0,
+                    ..all_refused(&topics, error, &exhausted.to_string())
+                });
+            }
+        };
         let (sender, receiver) = oneshot::channel();
         let commands = topics.clone();
+        let payer = admitted.clone();
         node.controller.submit(
             deadline_ms(request.timeout_ms),
-            move |context, _| delete_topics(context, &commands),
+            move |context, _| payer.charge(context, delete_topics(context, &commands)),
             // A connection that is gone waits for nothing.
             move |reply| drop(sender.send(reply)),
         );
         Reply::after(receiver, Keeps::Request, move |reply| {
-            Reply::Now(match reply {
+            let response = match reply {
                 Ok(results) => respond(results),
                 Err(error) => all_refused(&topics, controller_code(error), &error.to_string()),
+            };
+            Reply::Now(DeleteTopicsResponse {
+                throttle_time_ms: admitted.pause(),
+                ..response
             })
         })
     }

@@ -6,14 +6,14 @@ pub mod delete_topics;
 pub mod describe_log_dirs;
 pub mod describe_topic_partitions;
 pub mod metadata;
+pub(crate) mod quota;
 
 use ::metadata::Image;
 use ::metadata::image::{Broker, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition};
 use model::{BrokerId, ErrorCode};
 
 use crate::controller::ControllerError;
-use crate::dispatch::{Node, RequestContext, steady_ms};
-use crate::quotas::Exhausted;
+use crate::dispatch::steady_ms;
 
 /// What may be done to a topic (KIP-430), a bit for each operation's number: read 3, write 4, create 5, delete 6, alter 7,
 /// describe 8, describe configs 10, alter configs 11. Without an authorizer, everything.
@@ -32,15 +32,6 @@ pub(in crate::handlers) fn controller_code(error: ControllerError) -> ErrorCode 
 /// The moment, by the steady clock, until which a client waits; one that does not wait leaves the time to us.
 pub(super) fn deadline_ms(timeout_ms: i32) -> Option<i64> {
     (timeout_ms > 0).then(|| steady_ms().saturating_add(timeout_ms.into()))
-}
-
-/// Takes note of partitions that a client has made or deleted. An error where it has to wait for earlier ones, and can be
-/// told so: from a version on (KIP-599).
-fn spend(node: &Node, context: &RequestContext, partitions: usize, told_from: i16) -> Result<(), Exhausted> {
-    match node.quotas.change(&node.metadata.image(), context, partitions) {
-        Err(exhausted) if context.api_version >= told_from => Err(exhausted),
-        _ => Ok(()),
-    }
 }
 
 fn ids(brokers: &[BrokerId]) -> Vec<i32> {
