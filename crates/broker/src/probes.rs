@@ -20,6 +20,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use quorum::raft::VoterNode;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -65,7 +66,7 @@ pub(crate) struct Progress {
     pub(crate) opening: Arc<Opening>,
     node: OnceLock<Weak<Node>>,
     was_in_sync: AtomicBool,
-    page: tokio::sync::Mutex<()>,
+    page: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Default for Progress {
@@ -75,7 +76,7 @@ impl Default for Progress {
             opening: Arc::default(),
             node: OnceLock::new(),
             was_in_sync: AtomicBool::new(false),
-            page: tokio::sync::Mutex::default(),
+            page: Arc::default(),
         }
     }
 }
@@ -195,10 +196,10 @@ async fn missing(node: &Node) -> String {
     }
 }
 
-/// The thread that answers probes, and pushes metrics.
+/// The threads that answer probes, and that make and push metrics: a page takes time and locks, and `/livez` waits for neither.
 pub(crate) struct Probes {
-    stopping: Arc<Notify>,
-    thread: Option<std::thread::JoinHandle<()>>,
+    _answers: Reactor,
+    _pages: Reactor,
 }
 
 impl Probes {
@@ -208,32 +209,45 @@ impl Probes {
         collector: Option<CollectorConfig>,
         progress: Arc<Progress>,
     ) -> io::Result<Probes> {
-        if let Some(socket) = &socket {
-            socket.set_nonblocking(true)?;
+        let (answers, pages) = (Reactor::start("probes")?, Reactor::start("metrics")?);
+        pages.handle.spawn(look_now_and_then(progress.clone()));
+        if let Some(collector) = collector {
+            pages.handle.spawn(push_metrics(collector, progress.clone()));
         }
+        if let Some(socket) = socket {
+            socket.set_nonblocking(true)?;
+            let pages = pages.handle.clone();
+            answers.handle.spawn(async {
+                let Err(error) = serve(socket, progress, pages).await;
+                tracing::error!("probes are not answered any more: {error}");
+            });
+        }
+        Ok(Probes {
+            _answers: answers,
+            _pages: pages,
+        })
+    }
+}
+
+/// A thread that runs tasks until it is dropped.
+struct Reactor {
+    handle: Handle,
+    stopping: Arc<Notify>,
+    thread: Option<std::thread::JoinHandle<()>>,
+}
+
+impl Reactor {
+    fn start(name: &str) -> io::Result<Reactor> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        let stopping = Arc::<Notify>::default();
+        let (handle, stopping) = (runtime.handle().clone(), Arc::<Notify>::default());
         let stopped = stopping.clone();
         let thread = std::thread::Builder::new()
-            .name("probes".to_owned())
-            .spawn(move || {
-                runtime.block_on(async {
-                    tokio::spawn(look_now_and_then(progress.clone()));
-                    if let Some(collector) = collector {
-                        tokio::spawn(push_metrics(collector, progress.clone()));
-                    }
-                    if let Some(socket) = socket {
-                        tokio::spawn(async {
-                            let Err(error) = serve(socket, progress).await;
-                            tracing::error!("probes are not answered any more: {error}");
-                        });
-                    }
-                    stopped.notified().await;
-                });
-            })?;
-        Ok(Probes {
+            .name(name.to_owned())
+            .spawn(move || runtime.block_on(stopped.notified()))?;
+        Ok(Reactor {
+            handle,
             stopping,
             thread: Some(thread),
         })
@@ -241,7 +255,7 @@ impl Probes {
 }
 
 /// What a probe was not told it learns from the closed port.
-impl Drop for Probes {
+impl Drop for Reactor {
     fn drop(&mut self) {
         self.stopping.notify_one();
         if let Some(thread) = self.thread.take() {
@@ -250,7 +264,11 @@ impl Drop for Probes {
     }
 }
 
-async fn serve(socket: std::net::TcpListener, progress: Arc<Progress>) -> io::Result<Infallible> {
+async fn serve(
+    socket: std::net::TcpListener,
+    progress: Arc<Progress>,
+    pages: Handle,
+) -> io::Result<Infallible> {
     let socket = TcpListener::from_std(socket)?;
     let mut open: VecDeque<JoinHandle<()>> = VecDeque::new();
     loop {
@@ -259,7 +277,7 @@ async fn serve(socket: std::net::TcpListener, progress: Arc<Progress>) -> io::Re
             tokio::time::sleep(REACHABLE).await;
             continue;
         };
-        let progress = progress.clone();
+        let (progress, pages) = (progress.clone(), pages.clone());
         open.retain(|task| !task.is_finished());
         // Sockets that say nothing must not have a healthy node taken for dead.
         if open.len() >= CONNECTIONS
@@ -268,7 +286,7 @@ async fn serve(socket: std::net::TcpListener, progress: Arc<Progress>) -> io::Re
             oldest.abort();
         }
         open.push_back(tokio::spawn(async move {
-            let answers = service_fn(|request| answer(&progress, request));
+            let answers = service_fn(|request| answer(&progress, &pages, request));
             let mut http = http1::Builder::new();
             http.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
             // Who asks wrongly or leaves is nobody's concern.
@@ -301,6 +319,7 @@ async fn push_metrics(collector: CollectorConfig, progress: Arc<Progress>) {
 
 async fn answer(
     progress: &Progress,
+    pages: &Handle,
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
     let (status, text) = match request.uri().path() {
@@ -309,7 +328,7 @@ async fn answer(
             None => (StatusCode::OK, "ready".to_owned()),
             Some(waits) => (StatusCode::SERVICE_UNAVAILABLE, waits),
         },
-        "/metrics" => return Ok(metrics(progress).await),
+        "/metrics" => return Ok(metrics(progress, pages).await),
         _ => (
             StatusCode::NOT_FOUND,
             "there are /livez, /readyz and /metrics".to_owned(),
@@ -318,14 +337,23 @@ async fn answer(
     Ok(response(status, "text/plain; charset=utf-8", text + "\n"))
 }
 
-async fn metrics(progress: &Progress) -> Response<Full<Bytes>> {
-    match progress.node.get().and_then(Weak::upgrade) {
-        Some(node) => {
-            // A page may be large: one at a time.
-            let _turn = progress.page.lock().await;
-            response(StatusCode::OK, metrics::CONTENT_TYPE, metrics::page(&node).await)
-        }
-        None => response(StatusCode::OK, metrics::CONTENT_TYPE, String::new()),
+async fn metrics(progress: &Progress, pages: &Handle) -> Response<Full<Bytes>> {
+    let Some(node) = progress.node.get().and_then(Weak::upgrade) else {
+        return response(StatusCode::OK, metrics::CONTENT_TYPE, String::new());
+    };
+    // A page may be large: one at a time, also where who asked for it has left.
+    let turn = progress.page.clone().lock_owned().await;
+    let page = pages.spawn(async move {
+        let _turn = turn;
+        metrics::page(&node).await
+    });
+    match page.await {
+        Ok(page) => response(StatusCode::OK, metrics::CONTENT_TYPE, page),
+        Err(_) => response(
+            StatusCode::SERVICE_UNAVAILABLE,
+            metrics::CONTENT_TYPE,
+            String::new(),
+        ),
     }
 }
 
@@ -358,6 +386,7 @@ mod tests {
     /// The status and the text of an answer; nothing where nobody listens.
     fn ask(address: SocketAddr, path: &str) -> Option<(u16, String)> {
         let mut socket = std::net::TcpStream::connect(address).ok()?;
+        socket.set_read_timeout(Some(testkit::PATIENCE)).unwrap();
         write!(
             socket,
             "GET {path} HTTP/1.1\r\nHost: here\r\nConnection: close\r\n\r\n"
@@ -444,6 +473,22 @@ mod tests {
                 "{name} is described nowhere"
             );
         }
+        broker.stop();
+    }
+
+    #[test]
+    fn a_node_lives_while_its_page_waits_for_a_lock() {
+        let address = free_address();
+        let (config, _dir) = formatted(&[("http.listener", &address.to_string())]);
+        let broker = Broker::start(config).unwrap();
+        let held = broker.metrics().connections.lock();
+        let page = std::thread::spawn(move || ask(address, "/metrics"));
+        for _ in 0..10 {
+            std::thread::sleep(Duration::from_millis(20));
+            assert_eq!(ask(address, "/livez").unwrap().0, 200);
+        }
+        drop(held);
+        assert_eq!(page.join().unwrap().unwrap().0, 200);
         broker.stop();
     }
 

@@ -25,7 +25,9 @@ const LATEST: i64 = -1;
 pub(super) async fn write(page: &mut Page, node: &Arc<Node>, mut ends: Ends) {
     // While some are loading nothing is said of any: a gap misleads less than half of them.
     let looked = node.groups().look_everywhere(|shard| shard.standings());
-    let groups: Vec<GroupStanding> = looked.unwrap_or_default().into_iter().flatten().collect();
+    let mut groups: Vec<GroupStanding> = looked.unwrap_or_default().into_iter().flatten().collect();
+    // Where a family has no room for all, it lacks those that take most.
+    groups.sort_by_key(|group| group.group.len().saturating_mul(group.offsets.len().max(1)));
     find_ends(node, &groups, &mut ends).await;
     let mut members = page.family(
         "kafka_consumergroup_members",

@@ -151,5 +151,11 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
         let led = partitions::write(&mut page, node);
         groups::write(&mut page, node, led).await;
     }
+    page.one(
+        "gracchus_metrics_samples_left_out",
+        Kind::Gauge,
+        "Samples that this page lacks, since their families are too large.",
+        page.left_out(),
+    );
     page.finish()
 }

@@ -8,6 +8,9 @@ pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8"
 /// Closes a family in OTLP: only the next one, or the end of the page, says that it is over.
 const FAMILY_END: &str = "]}}";
 
+/// What a family may take, about: clients choose how many groups there are, and their names.
+const FAMILY_BYTES_MAX: usize = 16 << 20;
+
 /// What a family's values mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -22,6 +25,8 @@ pub(super) enum Kind {
 pub(super) struct Page {
     text: String,
     format: Format,
+    /// Samples for which their families had no room.
+    left_out: u64,
 }
 
 /// How samples are written.
@@ -43,14 +48,15 @@ impl Page {
     /// An empty page of that format.
     pub(super) fn of(format: Format) -> Page {
         Page {
-            text: String::new(),
             format,
+            ..Page::default()
         }
     }
 
     /// Begins a family. What follows until the next one belongs to it.
     pub(super) fn family(&mut self, name: &'static str, kind: Kind, help: &str) -> Family<'_> {
         Family {
+            start: self.text.len(),
             page: self,
             name,
             kind,
@@ -64,6 +70,11 @@ impl Page {
         self.family(name, kind, help).add(&[], value);
     }
 
+    /// How many samples are missing so far.
+    pub(super) fn left_out(&self) -> u64 {
+        self.left_out
+    }
+
     pub(super) fn finish(mut self) -> String {
         if matches!(self.format, Format::Otlp { .. }) && !self.text.is_empty() {
             self.text.push_str(FAMILY_END);
@@ -75,6 +86,8 @@ impl Page {
 /// A family; one without samples is left out.
 pub(super) struct Family<'p> {
     page: &'p mut Page,
+    /// Where it begins in the page.
+    start: usize,
     name: &'static str,
     kind: Kind,
     help: String,
@@ -84,6 +97,10 @@ pub(super) struct Family<'p> {
 impl Family<'_> {
     /// Adds a sample. Labels with an empty value say nothing, and are kept: a dashboard may select by that.
     pub(super) fn add(&mut self, labels: &[(&str, &str)], value: impl Display) {
+        if self.page.text.len() - self.start >= FAMILY_BYTES_MAX {
+            self.page.left_out += 1;
+            return;
+        }
         let is_first = !std::mem::replace(&mut self.has_begun, true);
         // A text takes everything that is written to it.
         let _ = match self.page.format {
@@ -212,5 +229,18 @@ mod tests {
                 + r#"{"timeUnixNano":"2","startTimeUnixNano":"1","attributes":[{"key":"group","value":{"stringValue":"a\"b\\c\nd"}}],"asDouble":7},"#
                 + r#"{"timeUnixNano":"2","startTimeUnixNano":"1","attributes":[],"asDouble":0.5}]}}"#
         );
+    }
+
+    #[test]
+    fn a_family_is_bounded_and_keeps_no_other_from_the_page() {
+        let (mut page, name) = (Page::default(), "g".repeat(1 << 20));
+        let mut family = page.family("many", Kind::Gauge, "");
+        for _ in 0..20 {
+            family.add(&[("group", &name)], 1);
+        }
+        page.one("up", Kind::Gauge, "", 1);
+        assert_eq!(page.left_out(), 4);
+        let text = page.finish();
+        assert!(text.len() < FAMILY_BYTES_MAX + name.len() && text.ends_with("\nup 1\n"));
     }
 }
