@@ -2,16 +2,19 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+mod advice;
 mod cluster;
 mod descriptors;
 mod exit_codes;
 mod full_disk;
 mod gracchus;
+mod manuals;
 mod memory;
 mod perf;
 mod records;
 mod scripts;
 mod settings;
 mod start;
+mod transactions;
 mod waiting;
 mod walk;

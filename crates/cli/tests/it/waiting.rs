@@ -187,3 +187,18 @@ fn a_partition_that_is_offline_keeps_nobody_from_the_others() {
     producer.kill().unwrap();
     producer.wait().unwrap();
 }
+
+#[test]
+fn who_watches_a_cluster_is_told_of_each_change_until_a_signal() {
+    let dev = Dev::start();
+    let mut watch = dev.begin(&["cluster", "health", "--watch"]);
+    let mut lines = BufReader::new(watch.stdout.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
+    assert_eq!(lines.next().unwrap(), "well: 1 brokers, 0 partitions");
+    dev.run(&["topic", "create", "t"]).ok();
+    assert_eq!(lines.next().unwrap(), "well: 1 brokers, 1 partitions");
+    terminate(&watch);
+    assert_eq!(lines.next(), None);
+    assert!(watch.wait().unwrap().success());
+}
