@@ -18,6 +18,8 @@ pub(super) struct Transactions {
     aborted: BTreeMap<ProducerId, (AbortedTransaction, bool)>,
     /// Producers that have written something which was not aborted, and whose marker comes.
     committed: BTreeSet<ProducerId>,
+    /// Those of them of which records are left, not only empty batches.
+    with_records: BTreeSet<ProducerId>,
 }
 
 /// What a control batch is to who compacts.
@@ -58,15 +60,28 @@ impl Transactions {
             }
             None => {
                 self.committed.insert(header.producer_id);
+                if header.record_count > 0 {
+                    self.with_records.insert(header.producer_id);
+                }
                 false
             }
         }
+    }
+
+    /// Whether a control batch aborts records that were taken for committed: their index has lost them. A marker that no
+    /// index knows is no such sign by itself, for its transaction may have been empty, compacted or deleted.
+    pub(super) fn is_unlisted_abort(&self, batch: &Batch) -> bool {
+        let producer = &batch.header().producer_id;
+        self.with_records.contains(producer)
+            && !self.aborted.contains_key(producer)
+            && marker_of(batch).is_some_and(|marker| marker.kind == ControlRecordType::Abort)
     }
 
     /// Takes note of a control batch.
     pub(super) fn marker(&mut self, batch: &Batch) -> Marker {
         let header = batch.header();
         self.reach(header.last_offset());
+        self.with_records.remove(&header.producer_id);
         if header.record_count == 0 {
             return Marker::Idle;
         }

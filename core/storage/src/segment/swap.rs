@@ -15,6 +15,7 @@ use model::Offset;
 use super::files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
 use super::scan::{Scanner, Step};
 use crate::disk::Disk;
+use crate::log::ReadError;
 
 /// An exchange of segments that is decided and not done. What lacks something on the way can be gone on with.
 #[derive(Debug)]
@@ -72,7 +73,7 @@ impl Swap {
         disk: &Arc<dyn Disk>,
         dir: &Arc<Path>,
         names: &[String],
-    ) -> io::Result<Option<Swap>> {
+    ) -> Result<Option<Swap>, ReadError> {
         let swapped = names
             .iter()
             .filter_map(|name| parse_name(name.strip_suffix(SWAP)?));
@@ -80,7 +81,13 @@ impl Swap {
         for (base_offset, kind) in swapped {
             let files = SegmentFiles::new(dir, base_offset);
             if kind == FileKind::Log {
-                replaced.push(base_offset..end_of(&**disk, &files)?);
+                let (end, damage) = end_of(&**disk, &files)?;
+                // The first of what it replaces goes last. Without that, it is a damaged segment like any other.
+                let is_first = |name: &String| parse_name(name) == Some((base_offset, FileKind::Log));
+                if let Some(damage) = damage.filter(|_| names.iter().any(is_first)) {
+                    return Err(damage);
+                }
+                replaced.push(base_offset..end);
                 logs.push(files);
             } else {
                 indexes.push((files, kind));
@@ -151,15 +158,26 @@ fn files_of(files: &SegmentFiles) -> impl Iterator<Item = PathBuf> {
         .map(|kind| files.path(kind))
 }
 
-/// The offset behind the last batch of a segment that waits for its name; behind its base where it has none.
-fn end_of(disk: &dyn Disk, files: &SegmentFiles) -> io::Result<Offset> {
+/// The offset behind the last batch of a segment that waits for its name; behind its base where it has none. With it the
+/// damage, where that is not the end of its file.
+fn end_of(disk: &dyn Disk, files: &SegmentFiles) -> io::Result<(Offset, Option<ReadError>)> {
     let file = disk.open_read(&files.ending_in(SWAP).log())?;
     let mut scanner = Scanner::new(&*file, 0, file.len()?);
     let mut end = Offset(files.base_offset.0.saturating_add(1));
-    while let Step::Entry(entry) = scanner.step()? {
-        end = entry.next_offset();
+    loop {
+        match scanner.step()? {
+            Step::Entry(entry) => end = entry.next_offset(),
+            Step::End => return Ok((end, None)),
+            Step::Broken(error) => {
+                let damage = ReadError::BrokenSwap {
+                    segment: files.base_offset,
+                    position: scanner.position(),
+                    error,
+                };
+                return Ok((end, Some(damage)));
+            }
+        }
     }
-    Ok(end)
 }
 
 /// Removes what was written and not decided on. What was on its way to count goes first, durably: without the rest it would

@@ -286,6 +286,20 @@ fn rule_99_leftovers_of_crashes_are_removed_and_swaps_completed() {
 }
 
 #[test]
+fn rule_120_a_damaged_swap_is_told_of_and_replaces_nothing() {
+    let disk = SimDisk::new(1);
+    let (expected, end) = left(&disk);
+    let swap = path("00000000000000000000.log.swap");
+    disk.write(&swap, &[0; 200]).unwrap();
+    let refused = super::support::try_reopen(&disk, small(), Shutdown::Unclean, end);
+    let told = refused.map(drop).unwrap_err().to_string();
+    assert!(told.contains("0.log.swap is damaged at byte 0"), "{told}");
+    disk.remove_file(&swap).unwrap();
+    let (log, _) = reopen(&disk, small(), Shutdown::Unclean, end);
+    assert_eq!(contents(&log), expected);
+}
+
+#[test]
 fn a_swap_that_compaction_had_not_decided_is_rolled_back() {
     let disk = SimDisk::new(1);
     let (expected, end) = left(&disk);
