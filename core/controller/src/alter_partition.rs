@@ -53,8 +53,8 @@ pub enum ProposalError {
     /// A leader that has not recovered is in sync alone, and does not go back to that.
     #[error("a leader that recovers is alone in sync, and one that has recovered stays so")]
     InvalidRecovery,
-    /// A member is fenced or about to stop, or was restarted since its log was compared.
-    #[error("a member of the in-sync set is not eligible: fenced, stopping, or restarted")]
+    /// A member is fenced or about to stop, lies in a directory that is offline, or was restarted since its log was compared.
+    #[error("a member of the in-sync set is not eligible: fenced, stopping, offline, or restarted")]
     IneligibleReplica,
     /// The proposal was carried out, and ended a reassignment that takes the leadership away.
     #[error("the reassignment that this completed elected another leader")]
@@ -167,7 +167,7 @@ impl Context<'_> {
                 .image
                 .cluster
                 .broker(*member)
-                .filter(|broker| broker.is_active());
+                .filter(|broker| broker.is_active() && broker.has_directory_of(partition));
             registered.is_some_and(|broker| epoch.is_none_or(|epoch| epoch == broker.epoch))
         };
         if proposal.isr.iter().all(is_eligible) {

@@ -27,6 +27,12 @@ pub enum BrokerError {
         "another process is registered as broker {0}; if that one has ended, this resolves itself when its session does"
     )]
     Duplicate(BrokerId),
+    /// Its partitions would be left to brokers that may have ended with it.
+    #[error(
+        "broker {0} waits for others that are in sync with it and were not heard yet; this resolves itself when they \
+         are, or their sessions end"
+    )]
+    OthersUnheard(BrokerId),
     /// There is no such broker.
     #[error("broker {0} is not registered")]
     Unknown(BrokerId),
@@ -54,6 +60,9 @@ pub enum BrokerError {
     /// Its directories are not its own, or not named right.
     #[error("{0}")]
     Directories(String),
+    /// No node has so much to say of itself.
+    #[error("the listeners, features and directories of a node take {0} bytes, more than a registration may")]
+    TooLarge(usize),
 }
 
 impl BrokerError {
@@ -61,10 +70,14 @@ impl BrokerError {
     pub fn code(&self) -> ErrorCode {
         match self {
             BrokerError::StaleEpoch { .. } => ErrorCode::StaleBrokerEpoch,
-            BrokerError::Duplicate(_) => ErrorCode::DuplicateBrokerRegistration,
+            BrokerError::Duplicate(_) | BrokerError::OthersUnheard(_) => {
+                ErrorCode::DuplicateBrokerRegistration
+            }
             BrokerError::Unknown(_) => ErrorCode::BrokerIdNotRegistered,
             BrokerError::Feature { .. } | BrokerError::Level { .. } => ErrorCode::UnsupportedVersion,
-            BrokerError::WithoutLevels | BrokerError::Directories(_) => ErrorCode::InvalidRegistration,
+            BrokerError::WithoutLevels | BrokerError::Directories(_) | BrokerError::TooLarge(_) => {
+                ErrorCode::InvalidRegistration
+            }
         }
     }
 }
@@ -137,6 +150,15 @@ pub fn stop_broker(
 }
 
 impl Context<'_> {
+    /// The record that fences a broker, if it is registered.
+    pub(crate) fn fence(&self, id: BrokerId) -> Option<MetadataRecord> {
+        let fenced = BrokerRegistrationChangeRecord {
+            fenced: 1,
+            ..registration_change(id, self.image.cluster.broker(id)?.epoch)
+        };
+        Some(fenced.into())
+    }
+
     /// What becomes of the partitions of brokers that leave with all their records.
     pub(crate) fn departures(&self, gone: &[BrokerId]) -> Vec<MetadataRecord> {
         let presence = Presence {
@@ -159,14 +181,7 @@ pub fn fence_expired_brokers(
         return Decision::without_records(expired);
     }
     let mut records = context.departures(&expired);
-    let registered = expired.iter().filter_map(|id| context.image.cluster.broker(*id));
-    records.extend(registered.map(|broker| {
-        let fenced = BrokerRegistrationChangeRecord {
-            fenced: 1,
-            ..registration_change(broker.id, broker.epoch)
-        };
-        MetadataRecord::from(fenced)
-    }));
+    records.extend(expired.iter().filter_map(|id| context.fence(*id)));
     Decision {
         records,
         reply: expired,

@@ -4,9 +4,7 @@
 //! one place. Where we differ from Apache Kafka: the last known leader is elected only when it is there (rule 79).
 
 use metadata::MetadataRecord;
-use metadata::image::{
-    DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, LeaderRecovery, NO_LEADER_CHANGE, Partition, Topic,
-};
+use metadata::image::{LeaderRecovery, NO_LEADER_CHANGE, Partition, Topic};
 use model::{BrokerId, Uuid};
 use wire::internal::metadata_log::PartitionChangeRecord;
 
@@ -35,15 +33,11 @@ impl Presence<'_> {
     }
 
     /// Whether a replica is there: its broker serves, and its directory is online.
-    fn has(&self, context: &Context<'_>, partition: &Partition, broker: BrokerId) -> bool {
+    pub(crate) fn has(&self, context: &Context<'_>, partition: &Partition, broker: BrokerId) -> bool {
         let cluster = &context.image.cluster;
         let serves = self.came == Some(broker) || cluster.is_active(broker);
-        let on_disk = match partition.directory_of(broker) {
-            None | Some(DIRECTORY_MIGRATING | DIRECTORY_UNASSIGNED) => true,
-            Some(directory) => cluster
-                .broker(broker)
-                .is_some_and(|broker| broker.log_dirs.contains(&directory)),
-        };
+        let registered = cluster.broker(broker);
+        let on_disk = registered.is_some_and(|broker| broker.has_directory_of(partition));
         serves && on_disk && !self.takes(partition, broker)
     }
 }
@@ -203,9 +197,15 @@ impl<'a> Change<'a> {
             target.isr = vec![leader];
             target.eligible_leader_replicas.clear();
             target.leader_recovery = LeaderRecovery::Recovering;
-        } else if target.isr.is_empty() && !self.context.image.features.elr_enabled() {
-            // Without eligible replicas the in-sync set says who may lead again: it never becomes empty.
+        } else if (target.isr.is_empty() || self.was.leader.is_none())
+            && !self.context.image.features.elr_enabled()
+        {
+            // Without eligible replicas the in-sync set says who may lead again. While nobody leads nothing is committed: only
+            // who may lack records leaves it, and it never becomes empty.
             target.isr.clone_from(&self.was.isr);
+            if target.isr.len() > 1 {
+                target.isr.retain(|member| Some(*member) != self.doubtful);
+            }
         }
     }
 

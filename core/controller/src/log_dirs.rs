@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use metadata::MetadataRecord;
-use metadata::image::{Broker, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition, Topic};
+use metadata::image::{Broker, DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition, Topic};
 use model::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
 use wire::internal::metadata_log::BrokerRegistrationChangeRecord;
 
@@ -135,6 +135,13 @@ impl Context<'_> {
         directory: Uuid,
     ) -> Option<MetadataRecord> {
         let before = partition.directory_of(broker.id)?;
+        // A replica that is lost is made anew from a leader. Where no other could be that, its place stays known: it may work
+        // again there.
+        let takes_over =
+            |other: &BrokerId| *other != broker.id && Presence::default().has(self, partition, *other);
+        if directory == DIRECTORY_LOST && !partition.isr.iter().any(takes_over) {
+            return None;
+        }
         // What lay in a directory that is gone was made anew, empty: it has nothing of what made it eligible.
         let is_same_replica = before == directory
             || matches!(before, DIRECTORY_MIGRATING | DIRECTORY_UNASSIGNED)

@@ -24,6 +24,10 @@ const CONTROLLER_REGISTRATION: i16 = 15;
 const DIRECTORY_ASSIGNMENT: i16 = 17;
 /// The first ids, which stand for something else than a directory (KIP-858).
 const RESERVED_DIRECTORIES: u128 = 100;
+/// What a node may say of itself. It is one record, which has to fit into a batch that followers fetch in time.
+const REGISTRATION_BYTES_MAX: usize = 64 << 10;
+/// What a listener, a feature or a directory takes beside its texts.
+const ENTRY_BYTES: usize = 16;
 
 /// What a broker's logs still have of all that ever counted: of what it told a leader, or acknowledged as one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -151,10 +155,27 @@ impl Context<'_> {
     }
 }
 
+fn check_size(
+    endpoints: &[Endpoint],
+    features: &SupportedFeatures,
+    dirs: &[Uuid],
+) -> Result<(), BrokerError> {
+    let listeners = endpoints.iter().map(|it| it.name.len() + it.host.len());
+    let texts: usize = listeners.chain(features.keys().map(|name| name.len())).sum();
+    match texts + ENTRY_BYTES * (endpoints.len() + features.len() + dirs.len()) {
+        ..=REGISTRATION_BYTES_MAX => Ok(()),
+        bytes => Err(BrokerError::TooLarge(bytes)),
+    }
+}
+
 /// Decides on a broker that joins: fenced until it asks to serve, under an epoch that is the offset of its registration.
 /// It leaves every in-sync set, and stays eligible only where it says that it kept everything. Another process with its id
 /// is refused as long as the session of the first one lasts, unless it has one of its directories: a process locks those as
 /// long as it lives. The same process, whose answer was lost, gets its epoch again.
+///
+/// Brokers that ended together leave together, so that all stay eligible: one after the other they would leave everything to
+/// the last, which may never come. So a broker waits while it would leave a partition to those alone that this controller
+/// has not heard yet: until they are heard, come back as well, or are fenced with it.
 pub fn register_broker(
     context: &Context<'_>,
     sessions: &mut BrokerSessions,
@@ -182,9 +203,14 @@ pub fn register_broker(
         true => Ok(()),
         false => Err(BrokerError::WithoutLevels),
     };
-    let checked = directories
-        .and_then(|()| levels())
-        .and_then(|()| context.check_features(&registration.features));
+    let checked = check_size(
+        &registration.endpoints,
+        &registration.features,
+        &registration.log_dirs,
+    )
+    .and(directories)
+    .and_then(|()| levels())
+    .and_then(|()| context.check_features(&registration.features));
     if let Err(error) = checked {
         return Decision::without_records(Err(error));
     }
@@ -210,7 +236,10 @@ pub fn register_broker(
     let mut records = match amended {
         Some(existing) if *existing == broker => return Decision::without_records(Ok(epoch)),
         Some(_) => Vec::new(),
-        None => context.leave_in_sync_sets(registration, existing),
+        None => match context.ended_with(sessions, id) {
+            Ok(others) => context.leave_in_sync_sets(registration, existing, &others),
+            Err(error) => return Decision::without_records(Err(error)),
+        },
     };
     sessions.heard(id, epoch, Offset::NONE, now_ms);
     records.push(broker.to_record().into());
@@ -228,10 +257,37 @@ fn sorted(endpoints: &[Endpoint]) -> Vec<Endpoint> {
 }
 
 impl Context<'_> {
+    /// The other brokers that have ended like this one, and wait to join again.
+    fn ended_with(&self, sessions: &mut BrokerSessions, id: BrokerId) -> Result<Vec<BrokerId>, BrokerError> {
+        let cluster = &self.image.cluster;
+        let Some(serving) = cluster.broker(id).filter(|broker| !broker.fenced) else {
+            return Ok(Vec::new());
+        };
+        sessions.succeed(serving);
+        let mut ended = sessions.succeeded(cluster);
+        let is_unheard = |id: &BrokerId| cluster.broker(*id).is_some_and(|it| sessions.is_unheard(it));
+        let is_left_to_unheard = |(topic, _, partition): (&Arc<Topic>, i32, &Arc<Partition>)| {
+            let stay = || partition.isr.iter().filter(|member| !ended.contains(member));
+            // Who leaves fewer than the minimum stays eligible all the same.
+            let enough = || match self.image.features.elr_enabled() {
+                true => self.min_insync_replicas(&topic.name, partition),
+                false => 1,
+            };
+            stay().all(is_unheard) && (enough()..partition.isr.len()).contains(&stay().count())
+        };
+        if self.image.topics.partitions().any(is_left_to_unheard) {
+            return Err(BrokerError::OthersUnheard(id));
+        }
+        ended.retain(|other| *other != id);
+        Ok(ended)
+    }
+
+    /// `others` leave with it, and are fenced.
     fn leave_in_sync_sets(
         &self,
         registration: &BrokerRegistration,
         existing: Option<&Broker>,
+        others: &[BrokerId],
     ) -> Vec<metadata::MetadataRecord> {
         let id = registration.id;
         let dirs_before = existing.map_or(&[][..], |existing| &existing.log_dirs);
@@ -251,13 +307,15 @@ impl Context<'_> {
                 })
         };
         let presence = Presence {
-            gone: &[id],
+            gone: &[&[id], others].concat(),
             ..Presence::default()
         };
-        self.partition_changes(presence, &|topic, index, partition| {
+        let mut records = self.partition_changes(presence, &|topic, index, partition| {
             let holds = partition.replicas.contains(&id);
             (holds && !keeps(topic, index, partition)).then_some(id)
-        })
+        });
+        records.extend(others.iter().filter_map(|other| self.fence(*other)));
+        records
     }
 }
 
@@ -273,6 +331,9 @@ pub fn register_controller(
     if let Some(level) = level.filter(|level| *level < CONTROLLER_REGISTRATION) {
         let needs = CONTROLLER_REGISTRATION;
         return Decision::without_records(Err(BrokerError::Level { level, needs }));
+    }
+    if let Err(error) = check_size(&registration.endpoints, &registration.features, &[]) {
+        return Decision::without_records(Err(error));
     }
     let controller = Controller {
         id: registration.id,

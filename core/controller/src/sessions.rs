@@ -13,6 +13,8 @@ struct Session {
     epoch: BrokerEpoch,
     /// `None` once it is known that the process has ended.
     heard_ms: Option<i64>,
+    /// Whether it has said something to this controller; else the session is only granted.
+    has_spoken: bool,
     /// Up to where it has acted on the metadata.
     applied: Offset,
     /// What the others must have acted on before it may stop.
@@ -26,6 +28,8 @@ pub struct BrokerSessions {
     /// Since when a broker that was not heard here may have been silent.
     silent_since_ms: Option<i64>,
     by_broker: BTreeMap<BrokerId, Session>,
+    /// Registrations in whose place a new process asks to join.
+    succeeded: BTreeMap<BrokerId, BrokerEpoch>,
 }
 
 impl BrokerSessions {
@@ -35,6 +39,7 @@ impl BrokerSessions {
             timeout_ms,
             silent_since_ms: None,
             by_broker: BTreeMap::new(),
+            succeeded: BTreeMap::new(),
         }
     }
 
@@ -53,10 +58,34 @@ impl BrokerSessions {
         let session = Session {
             epoch,
             heard_ms: Some(now_ms),
+            has_spoken: true,
             applied,
             stops_after: before.and_then(|session| session.stops_after),
         };
         self.by_broker.insert(id, session);
+        self.succeeded.remove(&id);
+    }
+
+    /// A new process asks to join in the place of a broker.
+    pub(crate) fn succeed(&mut self, broker: &Broker) {
+        self.succeeded.insert(broker.id, broker.epoch);
+    }
+
+    /// The brokers that serve by the image, and in whose place a new process has asked to join.
+    pub(crate) fn succeeded(&self, cluster: &Cluster) -> Vec<BrokerId> {
+        let is_succeeded =
+            |broker: &&Broker| !broker.fenced && self.succeeded.get(&broker.id) == Some(&broker.epoch);
+        cluster
+            .brokers()
+            .filter(is_succeeded)
+            .map(|broker| broker.id)
+            .collect()
+    }
+
+    /// Whether a broker serves by the image, and has not said anything to this controller.
+    pub(crate) fn is_unheard(&self, broker: &Broker) -> bool {
+        let session = self.by_broker.get(&broker.id);
+        !broker.fenced && !session.is_some_and(|session| session.epoch == broker.epoch && session.has_spoken)
     }
 
     /// The process of a broker is known to have ended: another one need not wait until its session has.
@@ -64,6 +93,7 @@ impl BrokerSessions {
         let ended = Session {
             epoch,
             heard_ms: None,
+            has_spoken: true,
             applied: Offset::NONE,
             stops_after: None,
         };
@@ -95,7 +125,14 @@ impl BrokerSessions {
             None if broker.fenced => false,
             None => {
                 let since_ms = self.silent_since_ms.unwrap_or(now_ms);
-                self.heard(broker.id, broker.epoch, Offset::NONE, since_ms);
+                let granted = Session {
+                    epoch: broker.epoch,
+                    heard_ms: Some(since_ms),
+                    has_spoken: false,
+                    applied: Offset::NONE,
+                    stops_after: None,
+                };
+                self.by_broker.insert(broker.id, granted);
                 now_ms.saturating_sub(since_ms) <= self.timeout_ms
             }
         }

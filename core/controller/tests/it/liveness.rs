@@ -347,3 +347,113 @@ heartbeat 2 stop-now
 ",
     );
 }
+
+#[test]
+fn brokers_that_ended_together_leave_nothing_to_one_that_does_not_come_back() {
+    check(
+        3,
+        "\
+topic t 1,2,3
+    t: 1 leads, in sync 1 2 3
+another controller
+register 1 all
+    DuplicateBrokerRegistration
+register 2 all
+    DuplicateBrokerRegistration
+at 500
+at 9501
+    broker 1 is fenced
+    broker 2 is fenced
+    broker 3 is fenced
+    t: nobody leads, eligible 1 2 3, led last 1
+register 2 all
+    registered
+    broker 2 is fenced
+heartbeat 2 serve
+    serves
+    broker 2 serves
+    t: 2 leads, in sync 2
+",
+    );
+}
+
+#[test]
+fn brokers_that_all_come_back_wait_for_no_session_and_the_last_is_not_preferred() {
+    check(
+        3,
+        "\
+topic t 1,2,3
+    t: 1 leads, in sync 1 2 3
+another controller
+register 1 all
+    DuplicateBrokerRegistration
+register 2 all
+    DuplicateBrokerRegistration
+register 3 nothing
+    registered
+    broker 1 is fenced
+    broker 2 is fenced
+    broker 3 is fenced
+    t: nobody leads, eligible 1 2, led last 1
+heartbeat 3 serve
+    serves
+    broker 3 serves
+register 1 all
+    registered
+    broker 1 is fenced
+heartbeat 1 serve
+    serves
+    broker 1 serves
+    t: 1 leads, in sync 1
+",
+    );
+}
+
+#[test]
+fn a_broker_that_ended_alone_joins_once_another_in_sync_is_heard() {
+    check(
+        3,
+        "\
+topic t 1,2,3
+    t: 1 leads, in sync 1 2 3
+another controller
+register 1 all
+    DuplicateBrokerRegistration
+heartbeat 3 serve
+    serves
+register 1 all
+    registered
+    broker 1 is fenced
+    t: 2 leads, in sync 2 3
+",
+    );
+}
+
+#[test]
+fn where_nobody_is_eligible_who_kept_everything_stays_in_sync_while_nobody_leads() {
+    check(
+        3,
+        "\
+level eligible.leader.replicas.version 0 safely-down
+    set
+topic t 1,2,3
+    t: 1 leads, in sync 1 2 3
+at 9001
+    broker 1 is fenced
+    broker 2 is fenced
+    broker 3 is fenced
+    t: nobody leads, in sync 1 2 3
+register 1 all
+    registered
+    broker 1 is fenced
+register 2 nothing
+    registered
+    broker 2 is fenced
+    t: nobody leads, in sync 1 3
+heartbeat 1 serve
+    serves
+    broker 1 serves
+    t: 1 leads, in sync 1
+",
+    );
+}

@@ -342,3 +342,41 @@ level eligible.leader.replicas.version 1 up
 ",
     );
 }
+
+#[test]
+fn a_replica_whose_directory_is_offline_does_not_join() {
+    check(
+        2,
+        "\
+topic t 1,2
+    t: 1 leads, in sync 1 2
+lose 2 t
+    noted
+    t: 1 leads, in sync 1
+propose 1 t 1,2
+    IneligibleReplica
+place 2 t 2
+    noted
+    t: 1 leads, in sync 1
+propose 1 t 1,2
+    accepted
+    t: 1 leads, in sync 1 2
+",
+    );
+}
+
+#[test]
+fn the_last_replica_in_sync_is_not_given_up_for_lost() {
+    check(
+        2,
+        "\
+topic t 1,2
+    t: 1 leads, in sync 1 2
+lose 1 t
+    noted
+    t: 2 leads, in sync 2
+lose 2 t
+    noted
+",
+    );
+}

@@ -26,7 +26,7 @@ use controller::{
     create_topics, elect_leaders, fence_expired_brokers, heartbeat, register_broker, unregister_broker,
     update_features,
 };
-use metadata::image::{Broker, ConfigKind, Image, LeaderRecovery, Partition};
+use metadata::image::{Broker, ConfigKind, DIRECTORY_LOST, Image, LeaderRecovery, Partition};
 use metadata::{Delta, MetadataRecord};
 use model::{BrokerEpoch, BrokerId, ErrorCode, Offset, Uuid};
 use wire::internal::metadata_log::ConfigRecord;
@@ -81,6 +81,8 @@ impl Stage {
         match words.as_slice() {
             ["topic", name, replicas, settings @ ..] => self.make(name, replicas, settings),
             ["at", now] => self.at(number(now).into()),
+            ["another", "controller"] => self.cluster.sessions = BrokerSessions::new(9_000),
+            ["lose", id, topic] => self.place(number(id), topic, DIRECTORY_LOST),
             ["register", id, kept @ ..] => self.register(number(id), kept),
             ["heartbeat", id, wish, more @ ..] => self.heartbeat(number(id), wish, more),
             ["propose", leader, topic, members, how @ ..] => {
@@ -103,7 +105,7 @@ impl Stage {
             ["alter", kind, name, settings @ ..] => self.alter(kind, name, &settings.join(" ")),
             ["minimum", resource, value] => self.set_minimum(resource, value),
             ["level", feature, level, how] => self.set_level(feature, number(level), how),
-            ["place", id, topic, directory] => self.place(number(id), topic, number(directory)),
+            ["place", id, topic, place] => self.place(number(id), topic, directory(number(place))),
             _ => panic!("unknown command: {line}"),
         }
     }
@@ -408,9 +410,9 @@ impl Stage {
         self.output.insert(0, told);
     }
 
-    fn place(&mut self, id: i32, topic: &str, place: i32) {
+    fn place(&mut self, id: i32, topic: &str, directory: Uuid) {
         let replica = PlacedReplica {
-            directory: directory(place),
+            directory,
             topic_id: self.topic_id(topic),
             partition: 0,
         };

@@ -10,8 +10,8 @@ use wire::internal::metadata_log::{
     UnregisterBrokerRecord, UnregisterControllerRecord,
 };
 
-use super::ApplyError;
 use super::features::REPLICATION;
+use super::{ApplyError, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition};
 use crate::delta::Delta;
 use crate::record::MetadataRecord;
 
@@ -77,6 +77,14 @@ impl Broker {
     /// Whether it may lead and be in sync.
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
+    }
+
+    /// Whether the directory of its replica of a partition is online, as far as the metadata names directories (KIP-858).
+    pub fn has_directory_of(&self, partition: &Partition) -> bool {
+        match partition.directory_of(self.id) {
+            None | Some(DIRECTORY_MIGRATING | DIRECTORY_UNASSIGNED) => true,
+            Some(directory) => self.log_dirs.is_empty() || self.log_dirs.contains(&directory),
+        }
     }
 
     /// Whether it tells, and understands, how much of a log is durable; a broker of Apache Kafka does not.

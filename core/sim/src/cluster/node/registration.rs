@@ -7,7 +7,7 @@ use std::path::Path;
 use ::controller::{BrokerError, BrokerHeartbeat, BrokerRegistration, BrokerWish, KeptLogs, PlacedReplica};
 use metadata::image::{ELR_VERSION, LevelRange, REPLICATION, supported_features};
 use metadata::{Delta, Image};
-use model::{BrokerEpoch, BrokerId, Uuid};
+use model::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
 use quorum::FirstVoters;
 use storage::{Disk, LogDir, MetaProperties, Shutdown};
 
@@ -227,7 +227,9 @@ impl Node {
                 self.stage = Stage::Waits(epoch);
                 self.go_on(now_ms)
             }
-            Some(Answer::Registered(Err(error))) if !matches!(error, BrokerError::Duplicate(_)) => {
+            Some(Answer::Registered(Err(error)))
+                if error.code() != ErrorCode::DuplicateBrokerRegistration =>
+            {
                 Err(halt(error))
             }
             _ => {
