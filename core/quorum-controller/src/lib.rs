@@ -98,6 +98,8 @@ pub struct QuorumController {
     led_ms: Option<i64>,
     /// Leaders that were elected since the last flush and may lack records.
     unclean: usize,
+    /// A decision since the last flush found no room, or no descriptor.
+    has_lacked: bool,
     settings: Settings,
     upkeep: Upkeep,
 }
@@ -114,6 +116,7 @@ impl QuorumController {
             happenings: Vec::new(),
             led_ms: None,
             unclean: 0,
+            has_lacked: false,
             settings,
             upkeep,
         }
@@ -135,11 +138,18 @@ impl QuorumController {
         self.flush(now_ms)
     }
 
-    /// Makes durable what was decided since the last call, and tells the others of it: one sync for many decisions.
+    /// Makes durable what was decided since the last call, and tells the others of it: one sync for many decisions. Where
+    /// one could not be written, others take over if they can: they may have room.
     pub fn flush(&mut self, now_ms: i64) -> Result<Vec<Happening>, Broken> {
         self.take_effects(now_ms)?;
         while self.member.owes_sync() {
             self.effects.extend(self.member.sync(now_ms)?);
+            self.take_effects(now_ms)?;
+        }
+        if std::mem::take(&mut self.has_lacked) && self.raft().can_be_replaced() {
+            let what = "the metadata log lacks room or descriptors here: another controller is to take over";
+            self.happenings.push(Happening::Warning(what.to_owned()));
+            self.effects.extend(self.member.step(now_ms, Input::Resign)?);
             self.take_effects(now_ms)?;
         }
         let mut happenings = std::mem::take(&mut self.happenings);
@@ -193,10 +203,13 @@ impl QuorumController {
                     at: self.member.next_offset(),
                 })
             }
-            Err(broken) => Err(Refused {
-                why: broken.into(),
-                reply: Some(reply),
-            }),
+            Err(broken) => {
+                self.has_lacked |= broken.shortage().is_some();
+                Err(Refused {
+                    why: broken.into(),
+                    reply: Some(reply),
+                })
+            }
         }
     }
 
@@ -397,34 +410,34 @@ mod tests {
 
     use super::*;
 
-    /// A controller that leads a quorum of its own.
-    fn alone(disk: &SimDisk) -> QuorumController {
+    /// One of so many controllers.
+    fn controller(disk: &SimDisk, id: i32, voters: i32) -> QuorumController {
         let disk: Arc<dyn Disk> = Arc::new(disk.clone());
         let dir = Path::new("/data");
         disk.create_dir_all(dir).unwrap();
         let records = format_records(&default_levels(None, &Default::default()).unwrap());
         write_first_snapshot(&*disk, dir, FirstVoters::Configured, &records, 0).unwrap();
-        let key = ReplicaKey {
-            id: BrokerId(1),
-            directory_id: Uuid([1; 16]),
-        };
-        let node = Node {
-            id: key.id,
-            endpoints: Arc::new([]),
+        let directory_id = Uuid([1; 16]);
+        let voter = |id| VoterNode {
+            key: ReplicaKey { id, directory_id },
+            node: Node {
+                id,
+                endpoints: Arc::new([]),
+            },
         };
         let opened = OpenMember {
             disk,
             log_dir: PathBuf::from(dir),
             voter: Voter {
-                id: 1,
-                directory_id: key.directory_id,
+                id,
+                directory_id,
                 endpoints: Vec::new(),
             },
-            configured: VoterSet(vec![VoterNode { key, node }]),
+            configured: VoterSet((1..=voters).map(BrokerId).map(voter).collect()),
             bootstrap: Vec::new(),
             times: RaftConfig::default(),
             config: QuorumConfig::default(),
-            random: Random::new(1),
+            random: Random::new(id.unsigned_abs().into()),
         };
         let settings = Settings {
             unclean_leader_election: true,
@@ -434,7 +447,12 @@ mod tests {
             session_timeout_ms: 9_000,
             balance_every_ms: None,
         };
-        let mut alone = QuorumController::new(opened.open(0).unwrap(), settings, upkeep);
+        QuorumController::new(opened.open(0).unwrap(), settings, upkeep)
+    }
+
+    /// A controller that leads a quorum of its own.
+    fn alone(disk: &SimDisk) -> QuorumController {
+        let mut alone = controller(disk, 1, 1);
         alone.step(0, Input::Tick).unwrap();
         assert!(alone.is_active());
         alone
@@ -496,6 +514,55 @@ mod tests {
         wish(&mut alone, 2, BrokerWish::Serve);
         assert!(is_told(alone.flush(0).unwrap()));
         assert!(!is_told(alone.flush(0).unwrap()), "it is told once");
+    }
+
+    /// Lets time pass for controllers whose messages arrive at once; yields the place of the one that decides then.
+    fn run(nodes: &mut [QuorumController], times_ms: std::ops::Range<i64>) -> usize {
+        for now_ms in times_ms.step_by(50) {
+            let mut inputs: VecDeque<_> = (0..nodes.len()).map(|place| (place, Input::Tick)).collect();
+            while let Some((place, input)) = inputs.pop_front() {
+                for happening in nodes[place].step(now_ms, input).unwrap() {
+                    inputs.push_back(match happening {
+                        Happening::Send(Flight(flight), to, request) => {
+                            let ticket = Ticket(flight * 10 + place as u64);
+                            (to.id.0 as usize - 1, Input::Request(ticket, request))
+                        }
+                        Happening::Reply(Ticket(ticket), response) => (
+                            ticket as usize % 10,
+                            Input::Response(Flight(ticket / 10), response),
+                        ),
+                        _ => continue,
+                    });
+                }
+            }
+        }
+        nodes.iter().position(QuorumController::is_active).unwrap()
+    }
+
+    #[test]
+    fn a_controller_without_room_leaves_the_lead_to_others_if_they_are_a_majority() {
+        for (voters, is_replaced) in [(1, false), (2, false), (3, true)] {
+            let disks: Vec<_> = (0..voters).map(|_| SimDisk::new(1)).collect();
+            let nodes = disks
+                .iter()
+                .zip(1..)
+                .map(|(disk, id)| controller(disk, id, voters));
+            let mut nodes: Vec<_> = nodes.collect();
+            let first = run(&mut nodes, 0..8_000);
+            disks[first].set_faults(SimFaults {
+                capacity: disks[first].used(),
+                ..SimFaults::default()
+            });
+            // More than the last page of the log has left.
+            let levels = format_records(&default_levels(None, &Default::default()).unwrap());
+            let decision = Decision {
+                records: vec![levels; 100].concat(),
+                reply: (),
+            };
+            let refused = nodes[first].decide(8_000, |_| decision).unwrap_err();
+            assert!(matches!(refused.why, Undecided::Lacking(_)));
+            assert_eq!(run(&mut nodes, 8_000..9_000) != first, is_replaced);
+        }
     }
 
     #[test]

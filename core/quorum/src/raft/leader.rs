@@ -117,7 +117,7 @@ impl Leading {
             let heard_at = self
                 .progress(voter.key)
                 .map_or(i64::MIN, |progress| progress.heard_at);
-            heard_at.saturating_add(raft.config.fetch_timeout_ms / 2)
+            heard_at.saturating_add(raft.silence_ms())
         });
         let resigns = self
             .heard_by_majority(raft, i64::MAX)
@@ -147,6 +147,22 @@ impl Raft {
     /// For how long a leader goes on without a majority.
     fn patience_ms(&self) -> i64 {
         self.config.fetch_timeout_ms + self.config.fetch_timeout_ms / 2
+    }
+
+    /// After how long a voter that does not fetch is told who leads.
+    pub(super) fn silence_ms(&self) -> i64 {
+        self.config.fetch_timeout_ms / 2
+    }
+
+    /// Whether this node leads, and the other voters that it hears are a majority without it.
+    pub fn can_be_replaced(&self) -> bool {
+        let Role::Leader(leading) = &self.role else {
+            return false;
+        };
+        let voters = self.voters.latest();
+        let heard = voters.0.iter().filter_map(|voter| leading.progress(voter.key));
+        let lately = heard.filter(|it| it.heard_at + self.config.fetch_timeout_ms > self.now_ms);
+        lately.count() >= voters.majority()
     }
 
     /// Why a read of the log is not for this node.
@@ -295,7 +311,7 @@ impl Raft {
             self.resign(scene);
             return true;
         }
-        let silence_ms = self.config.fetch_timeout_ms / 2;
+        let silence_ms = self.silence_ms();
         let is_silent = |key: ReplicaKey| {
             let progress = leading.progress(key);
             progress.is_none_or(|progress| progress.heard_at + silence_ms <= scene.now_ms)

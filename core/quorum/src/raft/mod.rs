@@ -516,7 +516,9 @@ impl Raft {
         }
         match &self.role {
             Role::Prospective(_) | Role::Candidate(_) => self.voted(sent.to, &response),
-            Role::Leader(_) | Role::Unattached { .. } => {}
+            // It knows who leads now. Should it not fetch all the same, it is told again as after any silence.
+            Role::Leader(_) => drop(self.retry.insert(sent.to, scene.now_ms + self.silence_ms())),
+            Role::Unattached { .. } => {}
             Role::Follower(_) => self.fetched(scene, sent.to, response),
         }
     }

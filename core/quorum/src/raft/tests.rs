@@ -327,3 +327,28 @@ fn a_voter_that_fetches_a_snapshot_is_heard() {
     }
     assert!(stage.raft.is_leader());
 }
+
+#[test]
+fn a_voter_that_answers_and_does_not_fetch_is_told_who_leads_after_a_pause() {
+    let begin = |out: Vec<Output>| {
+        out.into_iter().find_map(|output| match output {
+            Output::Send(flight, to, Request::Begin { .. }) if to.id == BrokerId(3) => Some(flight),
+            _ => None,
+        })
+    };
+    let mut stage = leading(&[1]);
+    let flight = (0..9).find_map(|_| begin(stage.wait())).unwrap();
+    let answer = Response {
+        standing: stage.raft.standing(None),
+        body: Body::Nothing,
+    };
+    assert_eq!(begin(stage.step(Input::Response(flight, answer))), None);
+    // The other one keeps it in the lead.
+    stage.ask(Request::FetchSnapshot {
+        epoch: stage.raft.epoch(),
+        replica: key(2),
+        snapshot: stage.log.point(1),
+        position: 0,
+    });
+    assert!((0..3).any(|_| begin(stage.wait()).is_some()));
+}
