@@ -37,10 +37,15 @@ impl World {
 
     /// What is not as it should be when nothing fails.
     fn unrest(&self) -> Option<String> {
+        let nodes = self.hosts.values().filter_map(|host| host.node.as_ref());
+        let newest = nodes.map(|node| node.image.position.offset).max();
         for (id, host) in &self.hosts {
             let Some(node) = host.node.as_ref().filter(|node| node.serves()) else {
                 return Some(format!("node {id} does not serve"));
             };
+            if Some(node.image.position.offset) < newest {
+                return Some(format!("node {id} lacks metadata that another has"));
+            }
             for (topic, index, partition) in node.image.topics.partitions() {
                 if partition.leader.is_none() || partition.isr.len() < partition.replicas.len() {
                     return Some(format!("{}-{index} is {partition:?} to node {id}", topic.name));
@@ -66,6 +71,16 @@ impl World {
     fn check_everything(&mut self) -> Result<(), Violation> {
         self.witness.check_order()?;
         let nodes = || self.hosts.values().filter_map(|host| host.node.as_ref());
+        for (node, other) in nodes().zip(nodes().skip(1)) {
+            must!(
+                node.image == other.image,
+                "nodes {} and {} have other metadata: {:?}, and {:?}",
+                node.id,
+                other.id,
+                node.image,
+                other.image
+            );
+        }
         for node in nodes() {
             for (tp, hosted) in &node.logs.partitions {
                 let key = JournalKey {
