@@ -178,6 +178,9 @@ impl Broker {
     pub fn stop(mut self) {
         let node = self.parts.node.clone();
         self.progress.reached(Step::Stops);
+        for network in self.client_network.iter().chain(&self.cluster_network) {
+            network.expect_ends();
+        }
         self.parts.leave();
         if let Some(network) = self.client_network {
             network.drain();

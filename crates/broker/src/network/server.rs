@@ -11,6 +11,7 @@ use transport::TcpOptions;
 use super::acceptor::Socket;
 use super::acceptors::Acceptors;
 use super::deadlines::Timeouts;
+use super::end_log::EndLog;
 use super::limits::{ByteBudget, ConnectionLimits};
 use super::port_holder::PortHolder;
 use super::processor::{Parts, Phase, Settings};
@@ -170,6 +171,7 @@ const NODES_THREADS: (usize, usize) = (1, 2);
 
 /// The running reactor.
 pub(crate) struct NetworkServer {
+    end_log: Arc<EndLog>,
     phase: watch::Sender<Phase>,
     sizes: Arc<Sizes>,
 }
@@ -229,6 +231,7 @@ impl NetworkServer {
         let queue = RequestQueue::new(config.queued_max_requests);
         let handlers = RequestHandlers::start(queue.clone(), io_threads, &node.metrics)?;
         let (phase, phase_receiver) = watch::channel(Phase::Serving);
+        let end_log = Arc::<EndLog>::default();
         let parts = Parts {
             node: node.clone(),
             settings: Settings {
@@ -237,7 +240,7 @@ impl NetworkServer {
             },
             budget: Arc::new(ByteBudget::new(config.queued_max_request_bytes)),
             queue,
-            end_log: Arc::default(),
+            end_log: end_log.clone(),
         };
         let processors = Processors::start(parts, phase_receiver, network_threads)?;
         let limits = Arc::new(ConnectionLimits::new(config));
@@ -258,7 +261,16 @@ impl NetworkServer {
             acceptors,
         });
         node.running.attach(&sizes);
-        Ok(NetworkServer { phase, sizes })
+        Ok(NetworkServer {
+            end_log,
+            phase,
+            sizes,
+        })
+    }
+
+    /// The node has begun to stop: requests that get no answer from now on are nobody's fault.
+    pub(crate) fn expect_ends(&self) {
+        self.end_log.expect_ends();
     }
 
     /// Accepts no connection and starts no request any more. What was started goes on.
