@@ -17,7 +17,10 @@ use storage::{Disk, MetaProperties, OpenError};
 use crate::config::{NodeConfig, Roles};
 use crate::storage_dirs::{StorageDirsError, is_formatted, open_dir, paths, random_uuid, remedy};
 
+mod recipe;
 mod voters;
+
+pub use recipe::Recipe;
 
 /// What to do about directories that are formatted already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,7 @@ use model::{BrokerEpoch, BrokerId, Uuid};
 use storage::{DirLives, Disk, LastShutdown, LogDir, MetaProperties, OpenError, Shutdown};
 
 use crate::config::NodeConfig;
+use crate::format::Recipe;
 use crate::metadata::registration::{self, Kept};
 
 const META_PROPERTIES: &str = "meta.properties";
@@ -116,12 +117,15 @@ impl OpenedDirs {
 #[derive(Debug, thiserror::Error)]
 pub enum StorageDirsError {
     /// Nobody formatted it.
-    #[error(
-        "{} is not formatted: run `gracchus storage format --standalone --cluster-id \"$(gracchus storage random-uuid)\" \
-         --config FILE` first; without --standalone where controller.quorum.voters is set",
-        .0.display()
-    )]
-    NotFormatted(PathBuf),
+    #[error("{} is not formatted: run {}", path.display(), recipe.words(file))]
+    NotFormatted {
+        /// The directory.
+        path: PathBuf,
+        /// How it is done.
+        recipe: Recipe,
+        /// The file of the node's configuration, as far as it is known.
+        file: PathBuf,
+    },
     /// Nothing is there, and other directories of this node are formatted: what it held is most likely elsewhere.
     #[error(
         "{} has no meta.properties, and other directories of this node have: is it missing or not mounted? A new one is \
@@ -170,6 +174,23 @@ pub enum StorageDirsError {
     Entropy(#[from] getrandom::Error),
 }
 
+impl StorageDirsError {
+    fn not_formatted(config: &NodeConfig, path: &Path) -> StorageDirsError {
+        StorageDirsError::NotFormatted {
+            path: path.to_owned(),
+            recipe: Recipe::of(config),
+            file: PathBuf::from("FILE"),
+        }
+    }
+
+    /// Has its advice name the file that the configuration was read from.
+    pub fn name_file(&mut self, name: &Path) {
+        if let StorageDirsError::NotFormatted { file, .. } = self {
+            name.clone_into(file);
+        }
+    }
+}
+
 /// A directory that is locked and known to be this node's, and what it says of itself.
 type Known = (Arc<LogDir>, MetaProperties);
 
@@ -182,8 +203,8 @@ pub(crate) fn open_log_dirs(
     let mut known: Vec<Known> = Vec::new();
     let mut offline = Vec::new();
     for path in paths(config) {
-        let locked = lock(disk, path).map_err(|error| match error {
-            StorageDirsError::NotFormatted(path) if is_any_formatted(&**disk, config) => {
+        let locked = lock(disk, config, path).map_err(|error| match error {
+            StorageDirsError::NotFormatted { path, .. } if is_any_formatted(&**disk, config) => {
                 StorageDirsError::Missing(path)
             }
             error => error,
@@ -207,7 +228,7 @@ pub(crate) fn open_log_dirs(
     }
     // `paths` names it first, and without it there was an error.
     let (Some(metadata_dir), Some(cluster_id)) = (opened.first().cloned(), cluster_id) else {
-        return Err(StorageDirsError::NotFormatted(config.metadata_log_dir.clone()));
+        return Err(StorageDirsError::not_formatted(config, &config.metadata_log_dir));
     };
     let is_log_dir = |dir: &OpenedDir| config.log_dirs.iter().any(|path| path == dir.log_dir.path());
     let log_dirs: Vec<_> = opened.into_iter().filter(is_log_dir).collect();
@@ -262,15 +283,19 @@ pub(crate) fn paths(config: &NodeConfig) -> Vec<&Path> {
         .collect()
 }
 
-fn lock(disk: &Arc<dyn Disk>, path: &Path) -> Result<(Arc<LogDir>, MetaProperties), StorageDirsError> {
+fn lock(
+    disk: &Arc<dyn Disk>,
+    config: &NodeConfig,
+    path: &Path,
+) -> Result<(Arc<LogDir>, MetaProperties), StorageDirsError> {
     // Looked at before the lock is taken: a lock leaves a file, and a directory that is not ours is left as it is.
     if !is_formatted(&**disk, path)? {
-        return Err(StorageDirsError::NotFormatted(path.to_owned()));
+        return Err(StorageDirsError::not_formatted(config, path));
     }
     let log_dir = open_dir(disk, path)?;
     match log_dir.meta_properties()? {
         Some(meta) => Ok((Arc::new(log_dir), meta)),
-        None => Err(StorageDirsError::NotFormatted(path.to_owned())),
+        None => Err(StorageDirsError::not_formatted(config, path)),
     }
 }
 

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use broker::config::{Given, NodeConfig, Review, read_file};
+use broker::format::Recipe;
 use clap::{Args, Subcommand};
 
 use super::server::given;
@@ -127,12 +128,12 @@ fn not_formatted(file: &Path, config: &NodeConfig) -> Option<String> {
     let is_formatted = |dir: &&PathBuf| dir.join("meta.properties").exists();
     let (formatted, others): (Vec<_>, Vec<_>) = config.log_dirs.iter().partition(is_formatted);
     let names: Vec<_> = others.iter().map(|dir| dir.display().to_string()).collect();
-    let (names, file) = (names.join(", "), file.display());
+    let names = names.join(", ");
     match (others.is_empty(), formatted.is_empty()) {
         (true, _) => None,
         (false, true) => Some(format!(
-            "not formatted yet: {names}; `gracchus storage format --standalone --cluster-id \"$(gracchus storage \
-             random-uuid)\" --config {file}` does it, without --standalone where controller.quorum.voters is set"
+            "not formatted yet: {names}; run {}",
+            Recipe::of(config).words(file)
         )),
         (false, false) => Some(format!(
             "not formatted, as others are: {names}; is it missing or not mounted?"

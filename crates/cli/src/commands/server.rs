@@ -28,7 +28,11 @@ pub(crate) struct ServerArgs {
 
 pub(crate) fn run(args: &ServerArgs) -> anyhow::Result<()> {
     log_to_stdout("info");
-    ended(broker::serve(node_config(&args.file, &args.overrides)?))
+    let mut exit = broker::serve(node_config(&args.file, &args.overrides)?);
+    if let Err(StartError::Directories(error)) = &mut exit {
+        error.name_file(&args.file);
+    }
+    ended(exit)
 }
 
 /// What a node is told: by the command line before the environment (`KAFKA_` names, as the apache/kafka image has them)

@@ -59,7 +59,10 @@ fn what_is_wrong_by_itself_ends_with_2_whoever_finds_it() {
     let check = || run(&["config", "check", name], "").ok();
     let told = check();
     let repeated = format!("{name}:6: num.io.threads is without effect: {name}:7 sets it again");
-    let unformatted = format!("not formatted yet: {}; `gracchus storage format", data.display());
+    let unformatted = format!(
+        "not formatted yet: {}; run `gracchus storage format --standalone",
+        data.display()
+    );
     assert!(told.contains(&repeated) && told.contains(&unformatted), "{told}");
     run(&[&format[..], &["--standalone"]].concat(), "").ok();
     assert!(!check().contains("not formatted"));

@@ -15,6 +15,8 @@ use quorum::VoterEndpoint;
 use quorum::raft::{Body, Node, Refusal, ReplicaKey, Response, Standing};
 use wire::Str;
 
+use crate::network::LogLimit;
+
 /// Who asks, or is asked.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
@@ -32,7 +34,20 @@ impl Member {
     /// A request that names no cluster is for any.
     fn is_of(&self, cluster_id: Option<&Str>) -> Result<(), ErrorCode> {
         match cluster_id {
-            Some(other) if **other != *self.cluster_id => Err(ErrorCode::InconsistentClusterId),
+            Some(other) if **other != *self.cluster_id => {
+                static STRANGERS: LogLimit = LogLimit::new();
+                if let Some(left_out) = STRANGERS.permit() {
+                    // Anybody may send any text.
+                    let other: String = other.chars().take(64).collect();
+                    tracing::warn!(
+                        left_out,
+                        "a node of cluster {other:?} asks this one, which is of cluster {:?}, and is refused: every node \
+                         of a cluster is formatted with the same --cluster-id; `gracchus storage info` shows a node's",
+                        self.cluster_id
+                    );
+                }
+                Err(ErrorCode::InconsistentClusterId)
+            }
             _ => Ok(()),
         }
     }

@@ -1,0 +1,49 @@
+//! How the directories of a new node are formatted: the one command that fits its configuration. It formats nothing.
+
+use std::path::Path;
+
+use crate::config::NodeConfig;
+
+/// What the format of a node has to be told.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recipe {
+    /// It is the only controller, and no voters are named.
+    Standalone,
+    /// It is the only voter that is named.
+    OnlyVoter,
+    /// It is one of several nodes, and is told who votes or does not vote.
+    OneOfSeveral,
+    /// It is one of several controllers of a quorum that keeps its voters itself.
+    InitialController,
+}
+
+impl Recipe {
+    /// That of a configuration.
+    pub fn of(config: &NodeConfig) -> Recipe {
+        match (config.quorum.voters.len(), config.quorum.bootstrap_servers.len()) {
+            _ if !config.roles.is_controller() => Recipe::OneOfSeveral,
+            (0, 0 | 1) => Recipe::Standalone,
+            (0, _) => Recipe::InitialController,
+            (1, _) => Recipe::OnlyVoter,
+            _ => Recipe::OneOfSeveral,
+        }
+    }
+
+    /// The command for the node of a file, and what has to be known of it.
+    pub fn words(self, file: &Path) -> String {
+        const NEW: &str = "--cluster-id \"$(gracchus storage random-uuid)\"";
+        const SAME: &str =
+            "with the same id on every node: `gracchus storage random-uuid` makes one, once for the cluster";
+        let command = |flags: &str| format!("`gracchus storage format {flags} --config {}`", file.display());
+        match self {
+            Recipe::Standalone => command(&format!("--standalone {NEW}")),
+            Recipe::OnlyVoter => command(NEW),
+            Recipe::OneOfSeveral => format!("{} {SAME}", command("--cluster-id ID")),
+            Recipe::InitialController => format!(
+                "{} {SAME}; the list is the same on every controller too, and one that joins later takes \
+                 --no-initial-controllers instead",
+                command("--cluster-id ID --initial-controllers NODE@HOST:PORT:DIRECTORY_ID,..")
+            ),
+        }
+    }
+}
