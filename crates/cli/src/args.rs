@@ -61,7 +61,7 @@ enum Command {
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(group::GroupCommand),
-    /// List transactions, and abort those that hold readers up
+    /// List transactions, find those that hang, and abort those that hold readers up
     #[command(subcommand)]
     Txn(transaction::TransactionCommand),
     /// Watch topics and groups at work
@@ -104,15 +104,10 @@ pub(crate) enum Format {
 /// How a tool reaches a cluster.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Connect {
-    /// Brokers to ask first, as host:port, separated by commas
-    #[arg(
-        short,
-        long,
-        value_name = "SERVERS",
-        env = "GRACCHUS_BOOTSTRAP_SERVER",
-        default_value = DEFAULT_SERVER
-    )]
-    pub(crate) bootstrap_server: String,
+    /// Brokers to ask first, as host:port, separated by commas [default: localhost:9092, with the other brokers of a
+    /// ./gracchus-cluster that has it]
+    #[arg(short, long, value_name = "SERVERS", env = "GRACCHUS_BOOTSTRAP_SERVER")]
+    pub(crate) bootstrap_server: Option<String>,
     /// A client setting under Kafka's name; may be given several times
     #[arg(short = 'X', long = "setting", value_name = "KEY=VALUE", value_parser = key_value)]
     pub(crate) settings: Vec<(String, String)>,
@@ -122,6 +117,21 @@ pub(crate) struct Connect {
 const DEFAULT_SERVER: &str = "localhost:9092";
 
 impl Connect {
+    /// The brokers that were named, and no others. Where none was: the usual address may be that of a node of the cluster
+    /// that `cluster up` runs `here`, and killed to try it out.
+    fn servers(&self, here: impl FnOnce() -> Option<String>) -> String {
+        let has_default = |servers: &String| {
+            servers
+                .split(',')
+                .any(|server| [DEFAULT_SERVER, "127.0.0.1:9092"].contains(&server))
+        };
+        let servers = self
+            .bootstrap_server
+            .clone()
+            .or_else(|| here().filter(has_default));
+        servers.unwrap_or_else(|| DEFAULT_SERVER.to_owned())
+    }
+
     /// The client, and `target`, with the settings that were given.
     pub(crate) async fn client_with<'a>(
         &self,
@@ -131,19 +141,7 @@ impl Connect {
             client_id: "gracchus-cli".to_owned(),
             ..ClientConfig::default()
         };
-        // One address of a cluster that `cluster up` runs here may be that of a node that was killed to try it out.
-        let here = Some(&self.bootstrap_server)
-            .filter(|server| *server == DEFAULT_SERVER)
-            .and_then(|_| servers_here())
-            .filter(|servers| {
-                servers
-                    .split(',')
-                    .any(|server| [DEFAULT_SERVER, "127.0.0.1:9092"].contains(&server))
-            });
-        config.set(
-            "bootstrap.servers",
-            here.as_ref().unwrap_or(&self.bootstrap_server),
-        )?;
+        config.set("bootstrap.servers", &self.servers(servers_here))?;
         let settings = self
             .settings
             .iter()
@@ -253,5 +251,19 @@ mod tests {
         assert_eq!(key_value("a=b=c"), Ok(("a".to_owned(), "b=c".to_owned())));
         assert!(key_value("=b").is_err());
         assert!(key_value("a").is_err());
+    }
+
+    #[test]
+    fn a_cluster_in_this_folder_is_asked_only_where_no_server_is_named() {
+        let here = "localhost:9092,localhost:9093";
+        let servers = |named: Option<&str>| {
+            let connect = Connect {
+                bootstrap_server: named.map(str::to_owned),
+                settings: Vec::new(),
+            };
+            connect.servers(|| Some(here.to_owned()))
+        };
+        assert_eq!(servers(None), here);
+        assert_eq!(servers(Some(DEFAULT_SERVER)), DEFAULT_SERVER);
     }
 }

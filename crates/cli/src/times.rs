@@ -7,10 +7,15 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
 /// What [`parse`] takes, for messages.
-pub(crate) const EXPECTED: &str = "-15m, 14:30, 2026-12-17T14:30, with or without a zone such as Z or +01:00, or seconds or milliseconds since 1970";
+pub(crate) const EXPECTED: &str = "-15m, 14:30, 2026-12-17T14:30, with or without a zone such as Z or +01:00, or @SECONDS or @MILLISECONDS since 1970";
 
 /// Below this a number counts seconds, from it on milliseconds: 1973 as the one, 5138 as the other.
 const MILLISECONDS_FROM: i64 = 100_000_000_000;
+
+/// What to add where an offset is too high, if it is high enough for a time since 2001 that lacks its `@`.
+pub(crate) fn hint_for_offset(offset: i64) -> Option<String> {
+    (offset >= 1_000_000_000).then(|| format!("a time is written with @, as @{offset}"))
+}
 
 /// A moment in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

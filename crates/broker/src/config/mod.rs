@@ -36,7 +36,7 @@ pub use node::{
 };
 pub use of_listener::ListenerConfig;
 pub use reader::ConfigErrors;
-pub use review::{Lonely, Review, UnknownKey};
+pub use review::{Lonely, Review, UnknownKey, nearest_key};
 pub use scrubber::ScrubberConfig;
 pub use topic::TopicConfig;
 pub use transactions::TransactionsConfig;

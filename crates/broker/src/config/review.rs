@@ -211,15 +211,15 @@ fn hint(name: &str) -> Option<String> {
         let variable = key.name.to_uppercase().replace('.', "_");
         return Some(format!("did you mean KAFKA_{variable}?"));
     }
-    nearest_key(name).map(|nearest| format!("did you mean {nearest}?"))
+    nearest_key(name, broker_keys().map(|key| key.name)).map(|nearest| format!("did you mean {nearest}?"))
 }
 
 /// How alike two names must be (0 to 1) for one to be a suggestion for the other.
 const ALIKE: f64 = 0.8;
 
-fn nearest_key(name: &str) -> Option<&'static str> {
-    broker_keys()
-        .map(|key| (strsim::normalized_damerau_levenshtein(name, key.name), key.name))
+/// The one of some keys that a name is most likely a slip for.
+pub fn nearest_key<'a>(name: &str, keys: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    keys.map(|key| (strsim::normalized_damerau_levenshtein(name, key), key))
         .filter(|(alike, _)| *alike >= ALIKE)
         .max_by(|(a, _), (b, _)| a.total_cmp(b))
         .map(|(_, nearest)| nearest)

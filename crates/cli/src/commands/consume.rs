@@ -395,7 +395,10 @@ fn within(
         from.insert(partition.clone(), nearest);
     }
     if end.values().all(|end| wanted > *end) {
-        anyhow::bail!("there is no offset {wanted} yet: {}", notes.join(", "));
+        let hint = times::hint_for_offset(wanted)
+            .map(|hint| format!("; {hint}"))
+            .unwrap_or_default();
+        anyhow::bail!("there is no offset {wanted} yet: {}{hint}", notes.join(", "));
     }
     for note in notes {
         eprintln!("note: {note}; it is read from the nearest");

@@ -56,7 +56,8 @@ pub(crate) struct DescribeArgs {
 pub(crate) struct ResetArgs {
     /// The group's id
     group: String,
-    /// A topic, or some of its partitions as TOPIC:0,1; may be given several times [default: all that it has offsets of]
+    /// A topic, or some of its partitions as TOPIC:0,1; may be given several times [default: all partitions of the
+    /// topics that it has offsets of]
     #[arg(short, long)]
     topic: Vec<String>,
     /// earliest, latest, an offset, +N or -N to move, or a time: -15m, 14:30, 2026-12-17T14:30, @SECONDS
@@ -141,8 +142,8 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
     )
 }
 
-/// How many records each group has still to read, of the partitions that it committed an offset of. The ends of all
-/// partitions are asked for once, however many groups read them.
+/// How many records each group has still to read, of the topics that it committed an offset of: of a partition without
+/// an offset, all there are. The ends of all partitions are asked for once, however many groups read them.
 pub(super) async fn lags(client: &Client, groups: Vec<String>) -> Result<BTreeMap<String, i64>, ClientError> {
     let mut committed = client.committed_offsets_of(&groups).await?;
     committed.retain(|_, offsets| !offsets.is_empty());
@@ -152,9 +153,19 @@ pub(super) async fn lags(client: &Client, groups: Vec<String>) -> Result<BTreeMa
     let lag = |(partition, committed): (&TopicPartition, &CommittedOffset)| {
         Some(partitions::offset(&ends, partition)? - committed.offset)
     };
-    let lags = committed
-        .iter()
-        .map(|(group, offsets)| (group.clone(), offsets.iter().filter_map(lag).sum()));
+    let mut unread = Vec::new();
+    for offsets in committed.values() {
+        unread.push(partitions::others(client, offsets.keys()).await?);
+    }
+    let bounds = partitions::bounds(client, &Vec::from_iter(BTreeSet::from_iter(unread.concat()))).await?;
+    let held = |partition: &TopicPartition| bounds.get(partition).map(|(start, end)| end - start);
+    let lags = committed.iter().zip(&unread).map(|((group, offsets), unread)| {
+        let lags = offsets
+            .iter()
+            .filter_map(lag)
+            .chain(unread.iter().filter_map(held));
+        (group.clone(), lags.sum())
+    });
     Ok(lags.collect())
 }
 
@@ -185,8 +196,35 @@ async fn describe_one(
     id: &str,
 ) -> Result<(GroupDescription, Vec<PartitionState>), ClientError> {
     let group = client.describe_group(id).await.and_then(existing)?;
-    let states = partition_states(client, &group).await?;
+    let mut states = partition_states(client, &group).await?;
+    add_unread(client, &mut states).await?;
     Ok((group, states))
+}
+
+/// Adds the partitions without an offset of the topics that a group has offsets of, such as a topic got since.
+async fn add_unread(client: &Client, states: &mut Vec<PartitionState>) -> Result<(), ClientError> {
+    let read = states.iter().filter(|state| state.committed.is_some());
+    let unread = partitions::others(client, read.map(|state| &state.partition)).await?;
+    let bounds = partitions::bounds(client, &unread).await?;
+    let assigned: BTreeSet<TopicPartition> = states.iter().map(|state| state.partition.clone()).collect();
+    for partition in unread
+        .into_iter()
+        .filter(|partition| !assigned.contains(partition))
+    {
+        states.push(PartitionState {
+            partition,
+            committed: None,
+            start: None,
+            end: None,
+            member: None,
+        });
+    }
+    for state in states {
+        if let Some((start, end)) = bounds.get(&state.partition) {
+            (state.start, state.end) = (Some(*start), Some(*end));
+        }
+    }
+    Ok(())
 }
 
 /// A classic group that does not exist is answered as a dead one.
@@ -283,7 +321,10 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let committed = client.committed_offsets(&args.group).await?;
     let partitions = match args.topic.is_empty() {
-        true => committed.keys().cloned().collect(),
+        true => {
+            let others = partitions::others(&client, committed.keys()).await?;
+            committed.keys().cloned().chain(others).collect()
+        }
         false => reset::scope(&client, &args.topic).await?,
     };
     if partitions.is_empty() {
@@ -299,8 +340,9 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     for note in plan.notes.iter().chain(&plan.doubt) {
         eprintln!("note: {note}");
     }
+    let needs_yes = !args.yes && (plan.doubt.is_some() || plan.is_adjusted);
     if args.execute {
-        if !args.yes && (plan.doubt.is_some() || plan.is_adjusted) {
+        if needs_yes {
             confirm(&args.group)?;
         }
         reset::execute(&client, &args.group, &plan.offsets)
@@ -327,8 +369,10 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
         if args.execute { "NOW" } else { "WOULD BE" },
     ];
     output::found(args.cluster.output, &columns, rows.collect(), &values.collect())?;
-    if !args.execute {
-        say_not_executed();
+    match (args.execute, needs_yes) {
+        (true, _) => {}
+        (false, true) => eprintln!("nothing was changed; the same command with --execute --yes does it"),
+        (false, false) => say_not_executed(),
     }
     Ok(())
 }
@@ -354,6 +398,8 @@ fn confirm(group: &str) -> anyhow::Result<()> {
 pub(crate) struct PartitionState {
     pub(crate) partition: TopicPartition,
     pub(crate) committed: Option<CommittedOffset>,
+    /// The first offset of a partition without a committed one, where its records count as unread.
+    pub(crate) start: Option<i64>,
     /// The end of the partition; `None` where it could not be found out.
     pub(crate) end: Option<i64>,
     pub(crate) member: Option<GroupMember>,
@@ -362,7 +408,8 @@ pub(crate) struct PartitionState {
 impl PartitionState {
     /// How many records are still to be read.
     pub(crate) fn lag(&self) -> Option<i64> {
-        Some(self.end? - self.committed.as_ref()?.offset)
+        let committed = self.committed.as_ref().map(|committed| committed.offset);
+        Some(self.end? - committed.or(self.start)?)
     }
 }
 
@@ -380,6 +427,7 @@ pub(crate) async fn partition_states(
             states.push(PartitionState {
                 committed: committed.remove(partition),
                 partition: partition.clone(),
+                start: None,
                 end: None,
                 member: Some(member.clone()),
             });
@@ -390,6 +438,7 @@ pub(crate) async fn partition_states(
         .map(|(partition, committed)| PartitionState {
             partition,
             committed: Some(committed),
+            start: None,
             end: None,
             member: None,
         });

@@ -1,9 +1,9 @@
 //! What partitions hold, for people: offsets, records, bytes. A few requests, however many partitions there are.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, ClientError, FoundOffsets, IsolationLevel, OffsetSpec, TopicDescription};
-use model::TopicPartition;
+use client::{Client, ClientError, FoundOffsets, IsolationLevel, OffsetSpec, TopicDescription, WhenMissing};
+use model::{ErrorCode, TopicPartition};
 
 /// What a partition holds; `None` where its leader does not tell.
 #[derive(Clone, Copy, Debug, Default)]
@@ -57,6 +57,39 @@ pub(super) async fn contents(
         };
     }
     Ok(contents)
+}
+
+/// The other partitions of the topics that some are of. A topic that is gone has none.
+pub(super) async fn others<'a>(
+    client: &Client,
+    some: impl IntoIterator<Item = &'a TopicPartition>,
+) -> Result<Vec<TopicPartition>, ClientError> {
+    let some: BTreeSet<&TopicPartition> = some.into_iter().collect();
+    let names: BTreeSet<&str> = some.iter().map(|partition| &*partition.topic).collect();
+    let mut others = Vec::new();
+    for name in names {
+        let topic = match client.topic(name, WhenMissing::Fail).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
+            found => found?,
+        };
+        let all = topic
+            .partitions
+            .iter()
+            .map(|it| TopicPartition::new(topic.name.clone(), it.index));
+        others.extend(all.filter(|partition| !some.contains(partition)));
+    }
+    Ok(others)
+}
+
+/// The first offset and the end of each partition whose leader tells them.
+pub(super) async fn bounds(
+    client: &Client,
+    partitions: &[TopicPartition],
+) -> Result<BTreeMap<TopicPartition, (i64, i64)>, ClientError> {
+    let starts = offsets(client, partitions, OffsetSpec::Earliest).await?;
+    let ends = offsets(client, partitions, OffsetSpec::Latest).await?;
+    let bounds = |it: &TopicPartition| Some((it.clone(), (offset(&starts, it)?, offset(&ends, it)?)));
+    Ok(partitions.iter().filter_map(bounds).collect())
 }
 
 /// The same offset of many partitions, in one request a leader.

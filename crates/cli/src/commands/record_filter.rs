@@ -10,8 +10,8 @@ pub(crate) struct FilterArgs {
     /// Only records with a match of this regular expression in the key, the value or a header
     #[arg(short = 'G', long, value_name = "REGEX")]
     grep: Option<String>,
-    /// Only records whose key matches
-    #[arg(long, value_name = "REGEX")]
+    /// Only records with exactly this key; behind `~`, with a match of a regular expression in the key, as in '~^user-'
+    #[arg(long, value_name = "TEXT|~REGEX")]
     key: Option<String>,
     /// Only records with this header, and a match in its value; may be given several times
     #[arg(long, value_name = "NAME[=REGEX]")]
@@ -65,6 +65,10 @@ impl FilterArgs {
             let built = RegexBuilder::new(text).case_insensitive(self.ignore_case).build();
             built.map_err(|error| format!("`{text}` is no regular expression: {error}"))
         };
+        let key = |text: &str| match text.strip_prefix('~') {
+            Some(pattern) => regex(pattern),
+            None => regex(&format!("^{}$", regex::escape(text))),
+        };
         let header = |text: &String| {
             let (name, wanted) = match text.split_once('=') {
                 Some((name, wanted)) => (name, Some(regex(wanted)?)),
@@ -85,7 +89,7 @@ impl FilterArgs {
         };
         Ok(Filter {
             anywhere: self.grep.as_deref().map(regex).transpose()?,
-            key: self.key.as_deref().map(regex).transpose()?,
+            key: self.key.as_deref().map(key).transpose()?,
             headers: self.header.iter().map(header).collect::<Result<_, _>>()?,
             fields: self.fields.iter().map(field).collect::<Result<_, _>>()?,
         })
@@ -161,7 +165,7 @@ impl Filter {
         };
         self.key
             .as_ref()
-            .is_none_or(|regex| matches(regex, record.key.as_deref()))
+            .is_none_or(|regex| record.key.as_deref().is_some_and(|key| regex.is_match(key)))
             && self.anywhere.as_ref().is_none_or(is_somewhere)
             && self.headers.iter().all(has_header)
             && (self.fields.is_empty() || has_fields())
@@ -209,7 +213,7 @@ mod tests {
         let fits = |line: &[&str]| filter(line).unwrap().fits(&record());
         for line in [
             &[][..],
-            &["--key", "^order-1"],
+            &["--key", "~^order-1"],
             &["-G", "axe"],
             &["-G", "ANN", "-i"],
             &["-G", "^abc$"],
@@ -222,7 +226,7 @@ mod tests {
             assert!(fits(line), "{line:?}");
         }
         for line in [
-            &["--key", "^12"][..],
+            &["--key", "~^12"][..],
             &["-G", "ANN"],
             &["--header", "span"],
             &["--header", "trace=x"],
@@ -237,12 +241,25 @@ mod tests {
     #[test]
     fn what_can_fit_nothing_is_refused() {
         for (line, words) in [
-            (["--key", "("], "no regular expression"),
+            (["--key", "~("], "no regular expression"),
             (["--where", "a..b=1"], "no path"),
             (["--where", "a[x]"], "no path"),
         ] {
             let error = filter(&line).unwrap_err();
             assert!(error.contains(words), "{error}");
         }
+    }
+
+    #[test]
+    fn a_key_is_taken_as_it_is_written() {
+        let fits = |wanted: &str, key: Option<&'static str>| {
+            let record = ConsumerRecord {
+                key: key.map(Bytes::from),
+                ..record()
+            };
+            filter(&["--key", wanted]).unwrap().fits(&record)
+        };
+        assert!(fits("a+b@x.com", Some("a+b@x.com")) && fits("~user-1", Some("user-10")));
+        assert!(!fits("user-1", Some("user-10")) && !fits("", None));
     }
 }

@@ -133,6 +133,11 @@ pub(crate) async fn plan(
         plan.offsets
             .insert(partition.clone(), wanted.clamp(first, end.max(first)));
     }
+    if let Target::Offset(offset) = target
+        && latest.values().all(|end| offset > end)
+    {
+        plan.notes.extend(times::hint_for_offset(*offset));
+    }
     Ok(plan)
 }
 

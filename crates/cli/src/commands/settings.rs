@@ -3,7 +3,7 @@
 use clap::Args;
 use client::{Client, ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource, CreateMode};
 use model::config::{
-    ConfigKey, Kind, Synonyms, Update, client_metrics_key, group_key, named_broker_key, topic_key,
+    ConfigKey, Kind, Synonyms, Update, client_metrics_key, group_key, named_broker_key, topic_key, topic_keys,
 };
 use serde_json::{Value, json};
 
@@ -181,6 +181,7 @@ pub(super) async fn set(args: SetArgs) -> anyhow::Result<()> {
             .iter_mut()
             .for_each(|(_, change)| *change = as_level(change));
     }
+    refuse_unknown(&client, &resource, &changes).await?;
     client.alter_configs(&resource, &changes, mode).await?;
     let names: Vec<&str> = changes.iter().map(|(name, _)| name.as_str()).collect();
     names.iter().for_each(|name| warn(&resource, name));
@@ -204,6 +205,7 @@ pub(super) async fn unset(args: UnsetArgs) -> anyhow::Result<()> {
         .iter()
         .map(|name| (name.clone(), ConfigChange::Delete))
         .collect();
+    refuse_unknown(&client, &resource, &changes).await?;
     client
         .alter_configs(&resource, &changes, CreateMode::Create)
         .await?;
@@ -216,6 +218,41 @@ pub(super) async fn unset(args: UnsetArgs) -> anyhow::Result<()> {
         );
     }
     tell(&args.cluster, &resource, &names, "not set any more")
+}
+
+/// Refuses changes of settings that no topic has: a broker takes back whatever it is told to, without a word.
+pub(super) async fn refuse_unknown(
+    client: &Client,
+    resource: &ConfigResource,
+    changes: &[(String, ConfigChange)],
+) -> anyhow::Result<()> {
+    let names = changes.iter().map(|(name, _)| name);
+    let mut unknown: Vec<&String> = names.filter(|name| topic_key(name).is_none()).collect();
+    if unknown.is_empty() || !matches!(resource, ConfigResource::Topic(_)) {
+        return Ok(());
+    }
+    // Another broker may know more of them than this program.
+    let known = entries(client, resource, ConfigDetail::Values).await?;
+    unknown.retain(|name| known.iter().all(|entry| entry.name != **name));
+    let told = unknown
+        .iter()
+        .map(|name| format!("no topic has a setting {name}{}", topic_hint(name)));
+    let told: Vec<String> = told.collect();
+    anyhow::ensure!(
+        told.is_empty(),
+        "{resource} was not changed: {}",
+        told.join("\n  ")
+    );
+    Ok(())
+}
+
+/// What may have been meant by a name that is no setting of topics, as the end of a sentence; else nothing.
+pub(super) fn topic_hint(name: &str) -> String {
+    let nearest = broker::config::nearest_key(name, topic_keys().iter().map(|key| key.name));
+    let nearest = nearest.filter(|nearest| *nearest != name);
+    nearest
+        .map(|nearest| format!("; did you mean {nearest}?"))
+        .unwrap_or_default()
 }
 
 fn tell(cluster: &ClusterArgs, resource: &ConfigResource, names: &[&str], done: &str) -> anyhow::Result<()> {
@@ -357,7 +394,7 @@ fn kind(key: &ConfigKey) -> String {
 /// How it changes, and from when on a change holds.
 fn changes(key: &ConfigKey) -> &'static str {
     match key.update {
-        Update::ReadOnly => "changes with a restart: it stands in the broker's file",
+        Update::ReadOnly => "changes with a restart: it stands in the broker's file or environment",
         Update::PerListener => "changes while the broker runs, for one listener: as listener.name.NAME.KEY",
         Update::PerBroker => "changes while the broker runs, for one at a time; holds at once",
         Update::ClusterWide => "changes while brokers run, for one or for all; holds at once",

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use client::{
     BrokerError, Client, ClientError, ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, CreateMode,
     NewTopic, PartitionDescription, TopicDescription,
@@ -12,7 +12,7 @@ use model::{ErrorCode, TopicPartition};
 use serde_json::json;
 
 use super::partitions::{Content, contents, shown};
-use super::settings::change;
+use super::settings::{change, refuse_unknown, topic_hint};
 use crate::args::{Connect, Format, PATIENCE, key_value};
 use crate::output;
 
@@ -77,11 +77,12 @@ pub(crate) struct DescribeArgs {
 }
 
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["partitions", "config", "unset"]))]
 pub(crate) struct AlterArgs {
     /// The topic's name
     name: String,
     /// How many partitions it shall have in all
-    #[arg(short, long, required_unless_present_any = ["config", "unset"])]
+    #[arg(short, long)]
     partitions: Option<i32>,
     /// A setting of the topic; `KEY+=ITEM` adds to a list, `KEY-=ITEM` takes out of it; may be given several times
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = change)]
@@ -154,14 +155,19 @@ async fn create_command(args: CreateArgs) -> anyhow::Result<()> {
     )
 }
 
-/// A broker names the first wrong setting; who has several wrong ones wants to hear of all.
+/// A broker names the first wrong setting; who has several wrong ones wants to hear of all, and what may be meant.
 fn every_mistake(topic: &NewTopic, error: ClientError) -> anyhow::Error {
     let wrong = |(name, value): &(String, String)| {
         let setting = (name.as_str(), Some(value.as_str()));
-        Some(validate_topic_configs([setting]).err()?.to_string())
+        Some(format!(
+            "{}{}",
+            validate_topic_configs([setting]).err()?,
+            topic_hint(name)
+        ))
     };
     let wrong: Vec<String> = topic.configs.iter().filter_map(wrong).collect();
-    match error.code() == Some(ErrorCode::InvalidConfig) && wrong.len() > 1 {
+    let has_hint = topic.configs.iter().any(|(name, _)| !topic_hint(name).is_empty());
+    match error.code() == Some(ErrorCode::InvalidConfig) && (wrong.len() > 1 || has_hint) {
         true => anyhow::anyhow!("topic {} was not created:\n  {}", topic.name, wrong.join("\n  ")),
         false => error.into(),
     }
@@ -271,6 +277,7 @@ async fn alter_command(args: AlterArgs) -> anyhow::Result<()> {
     let mut done = Vec::new();
     // Neither is done where the other is refused.
     let topic = ConfigResource::Topic(args.name.clone());
+    refuse_unknown(&client, &topic, &changes).await?;
     if let Some(partitions) = args.partitions {
         if !changes.is_empty() {
             client

@@ -126,7 +126,7 @@ impl ConfigSource {
             ConfigSource::Topic => "topic",
             ConfigSource::Broker => "broker, set while it ran",
             ConfigSource::AllBrokers => "all brokers, set while they ran",
-            ConfigSource::File => "broker's file",
+            ConfigSource::File => "broker's file or environment",
             ConfigSource::Default => "built in",
             ConfigSource::Logger => "broker's log",
             ConfigSource::ClientMetrics => "client metrics",

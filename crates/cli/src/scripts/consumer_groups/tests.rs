@@ -54,6 +54,7 @@ fn states() -> Vec<PartitionState> {
     let group = group();
     let state = |index: i32, offset: Option<(i64, i32)>, end: i64, member: Option<usize>| PartitionState {
         partition: TopicPartition::new("t1", index),
+        start: None,
         committed: offset.map(|(offset, leader_epoch)| CommittedOffset {
             offset,
             leader_epoch,
