@@ -1,10 +1,13 @@
 //! `gracchus txn`: transactions, and what holds readers up.
 
+use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use client::TransactionDescription;
+use client::{ActiveProducer, Client, ClientError, TransactionDescription, WhenMissing};
+use model::TopicPartition;
 use serde_json::{Value, json};
 
 use super::dev::now_ms;
+use super::partitions::shown;
 use super::topic::ClusterArgs;
 use crate::args::Format;
 use crate::output;
@@ -13,8 +16,10 @@ use crate::output;
 pub(crate) enum TransactionCommand {
     /// List transactional ids: who has them, how far they are, since when
     List(ListArgs),
-    /// Abort the open transaction of an id, so that readers go on; its producer can write no more
+    /// Abort the open transaction of an id, so that readers go on; its producer can write no more. Or one that hangs
     Abort(AbortArgs),
+    /// Find transactions that are open in a partition and that no coordinator will end: readers wait for them for ever
+    FindHanging(FindArgs),
 }
 
 #[derive(Debug, Args)]
@@ -22,6 +27,9 @@ pub(crate) struct ListArgs {
     /// Only transactions that are open, the oldest first: readers of what is committed wait for them
     #[arg(long)]
     open: bool,
+    /// Only transactions that hang, as `txn find-hanging` shows them
+    #[arg(long, conflicts_with = "open")]
+    hanging: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -29,24 +37,166 @@ pub(crate) struct ListArgs {
 #[derive(Debug, Args)]
 pub(crate) struct AbortArgs {
     /// The transactional id
-    id: String,
+    #[arg(required_unless_present = "topic", conflicts_with_all = ["topic", "partition", "start_offset"])]
+    id: Option<String>,
+    /// Instead of an id: the topic in which a transaction hangs
+    #[arg(short, long, requires_all = ["partition", "start_offset"])]
+    topic: Option<String>,
+    /// Its partition
+    #[arg(short, long)]
+    partition: Option<i32>,
+    /// Where it begins, as `txn find-hanging` shows it
+    #[arg(long, value_name = "OFFSET")]
+    start_offset: Option<i64>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Kafka's `transaction.max.timeout.ms`, in minutes: no transaction is open for longer unless that was raised.
+pub(crate) const IDLE_MINUTES: u32 = 15;
+
+#[derive(Debug, Args)]
+pub(crate) struct FindArgs {
+    /// Only in this topic [default: all]
+    #[arg(short, long)]
+    topic: Option<String>,
+    /// Only those that were last written to more than so many minutes ago
+    #[arg(long, value_name = "MINUTES", default_value_t = IDLE_MINUTES)]
+    idle: u32,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
 
 pub(crate) async fn run(command: TransactionCommand) -> anyhow::Result<()> {
     match command {
+        TransactionCommand::List(args) if args.hanging => {
+            find_hanging(&args.cluster, None, IDLE_MINUTES).await
+        }
         TransactionCommand::List(args) => list(args).await,
-        TransactionCommand::Abort(args) => {
-            let client = args.cluster.connect.client().await?;
-            client.abort_transaction(&args.id).await?;
-            let sentence = format!(
-                "whatever {} had open is aborted, and its producer shut out",
-                args.id
-            );
-            output::done(args.cluster.output, &sentence, &json!({ "aborted": args.id }))
+        TransactionCommand::Abort(args) => abort(args).await,
+        TransactionCommand::FindHanging(args) => {
+            find_hanging(&args.cluster, args.topic.as_deref(), args.idle).await
         }
     }
+}
+
+async fn abort(args: AbortArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let (Some(topic), Some(index), Some(offset)) = (args.topic, args.partition, args.start_offset) else {
+        let id = args.id.unwrap_or_default();
+        client.abort_transaction(&id).await?;
+        let sentence = format!("whatever {id} had open is aborted, and its producer shut out");
+        return output::done(args.cluster.output, &sentence, &json!({ "aborted": id }));
+    };
+    let partition = TopicPartition::new(topic.as_str(), index);
+    let absent = || format!("no open transaction begins at offset {offset} of {partition}");
+    let producer = open_at(&client, &partition, offset).await?.with_context(absent)?;
+    if let Some(known) = client
+        .transactions()
+        .await?
+        .iter()
+        .find(|known| producer.is_in(known))
+    {
+        let id = output::harmless(&known.id);
+        anyhow::bail!(
+            "that transaction does not hang, and would be torn by an abort in one partition; `gracchus txn abort {id}` \
+             aborts it whole"
+        );
+    }
+    // It may have ended while its coordinator was asked, and the marker would hit the next.
+    let producer = open_at(&client, &partition, offset).await?.with_context(absent)?;
+    client
+        .abort_in_partition(&partition, producer.abort_marker())
+        .await?;
+    let sentence = format!("the transaction at offset {offset} of {partition} is aborted");
+    output::done(
+        args.cluster.output,
+        &sentence,
+        &json!({ "aborted": hanging_value(&producer) }),
+    )
+}
+
+/// The producer whose open transaction begins at an offset.
+pub(crate) async fn open_at(
+    client: &Client,
+    partition: &TopicPartition,
+    offset: i64,
+) -> Result<Option<ActiveProducer>, ClientError> {
+    let producers = client
+        .describe_producers(std::slice::from_ref(partition), None)
+        .await?;
+    Ok(producers
+        .into_iter()
+        .find(|producer| producer.open_from == Some(offset)))
+}
+
+/// The partitions of a topic, or of all; with a broker, those that it has a replica of.
+pub(crate) async fn searched(
+    client: &Client,
+    topic: Option<&str>,
+    broker: Option<i32>,
+) -> Result<Vec<TopicPartition>, ClientError> {
+    let topics = match topic {
+        Some(name) => vec![client.topic(name, WhenMissing::Fail).await?],
+        None => client.refresh_all().await?.topics().cloned().collect(),
+    };
+    let partitions = topics.iter().flat_map(|topic| {
+        let all = topic.partitions.iter();
+        all.filter(|partition| broker.is_none_or(|broker| partition.replicas.contains(&broker)))
+            .map(|partition| TopicPartition::new(topic.name.clone(), partition.index))
+    });
+    Ok(partitions.collect())
+}
+
+async fn find_hanging(cluster: &ClusterArgs, topic: Option<&str>, idle_minutes: u32) -> anyhow::Result<()> {
+    let client = cluster.connect.client().await?;
+    let partitions = searched(&client, topic, None).await?;
+    let now_ms = now_ms();
+    let before_ms = now_ms - i64::from(idle_minutes) * 60_000;
+    let hanging = client.hanging_transactions(&partitions, None, before_ms).await?;
+    if cluster.output == Format::Json {
+        return hanging
+            .iter()
+            .try_for_each(|producer| output::line(&hanging_value(producer).to_string()));
+    }
+    if hanging.is_empty() {
+        return output::line(&format!(
+            "no transaction hangs that is idle for more than {idle_minutes} minutes"
+        ));
+    }
+    let rows = hanging.iter().map(|producer| {
+        vec![
+            producer.partition.topic.to_string(),
+            producer.partition.partition.to_string(),
+            shown(producer.open_from),
+            producer.producer_id.to_string(),
+            producer.producer_epoch.to_string(),
+            format!("{} s", now_ms.saturating_sub(producer.last_timestamp) / 1_000),
+        ]
+    });
+    let heads = [
+        "TOPIC",
+        "PARTITION",
+        "START OFFSET",
+        "PRODUCER",
+        "EPOCH",
+        "IDLE FOR",
+    ];
+    output::text(&output::table(&heads, rows.collect()))?;
+    eprintln!("`gracchus txn abort --topic TOPIC --partition N --start-offset OFFSET` aborts one");
+    Ok(())
+}
+
+fn hanging_value(producer: &ActiveProducer) -> Value {
+    json!({
+        "topic": &*producer.partition.topic,
+        "partition": producer.partition.partition,
+        "start_offset": producer.open_from,
+        "producer_id": producer.producer_id,
+        "producer_epoch": producer.producer_epoch,
+        "coordinator_epoch": producer.coordinator_epoch,
+        "last_timestamp": producer.last_timestamp,
+    })
 }
 
 async fn list(args: ListArgs) -> anyhow::Result<()> {

@@ -30,6 +30,7 @@ mod perf_output;
 mod producer_perf;
 mod server_stop;
 mod topics;
+mod transactions;
 
 use options::{Misuse, Parsed, Script};
 
@@ -63,10 +64,11 @@ enum Name {
     ClientMetrics,
     GetOffsets,
     LogDirs,
+    Transactions,
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 21] = [
+const NAMES: [(&str, Name); 22] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
@@ -88,6 +90,7 @@ const NAMES: [(&str, Name); 21] = [
     ("kafka-client-metrics", Name::ClientMetrics),
     ("kafka-get-offsets", Name::GetOffsets),
     ("kafka-log-dirs", Name::LogDirs),
+    ("kafka-transactions", Name::Transactions),
 ];
 
 /// The other scripts of Apache Kafka 4.4.0.
@@ -95,7 +98,7 @@ const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugi
     kafka-console-share-consumer kafka-delegation-tokens kafka-groups kafka-jmx \
     kafka-metadata-shell kafka-reassign-partitions \
     kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test kafka-share-groups \
-    kafka-streams-application-reset kafka-streams-groups kafka-transactions kafka-verifiable-consumer \
+    kafka-streams-application-reset kafka-streams-groups kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
 
 impl Name {
@@ -155,6 +158,7 @@ impl Invocation {
             Name::ClientMetrics => run(&client_metrics::SCRIPT, &self.arguments, client_metrics::run),
             Name::GetOffsets => run(&get_offsets::SCRIPT, &self.arguments, get_offsets::run),
             Name::LogDirs => run(&log_dirs::SCRIPT, &self.arguments, log_dirs::run),
+            Name::Transactions => node::run("kafka-transactions", &self.arguments, transactions::run),
             Name::NotServed(script) => crate::failure::exit_code_of_script(Err(not_served(script))),
         }
     }

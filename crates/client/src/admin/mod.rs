@@ -10,6 +10,7 @@ mod group_description;
 mod groups;
 mod log_dirs;
 mod offsets;
+mod producers;
 mod quorum;
 mod quotas;
 mod records;
@@ -25,11 +26,12 @@ pub(crate) use groups::Committer;
 pub use groups::{CommittedOffset, ListedGroup};
 pub use log_dirs::{LogDirDescription, ReplicaOnDisk};
 pub use offsets::{FoundOffset, FoundOffsets, OffsetSpec};
+pub use producers::{AbortMarker, ActiveProducer};
 pub use quorum::{QuorumDescription, QuorumReplica};
 pub use quotas::{QuotaEntity, QuotaMatch};
 pub use records::{DeletedRecords, RecordsToDelete};
 pub use topics::{CreateMode, NewTopic, PartitionDescription, TopicDescription};
-pub use transactions::TransactionDescription;
+pub use transactions::{TransactionDescription, TransactionFilter};
 
 use crate::error::BrokerError;
 

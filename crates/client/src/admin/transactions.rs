@@ -31,19 +31,42 @@ pub struct TransactionDescription {
     pub coordinator: i32,
 }
 
+/// Which transactional ids are listed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TransactionFilter {
+    /// Only those whose transaction began longer ago than so many milliseconds.
+    pub longer_than_ms: Option<i64>,
+    /// Only those that this regular expression matches whole.
+    pub pattern: Option<String>,
+    /// Only those of these producers; of all where it names none.
+    pub producer_ids: Vec<i64>,
+}
+
 impl Client {
     /// All transactional ids of the cluster, by id.
     pub async fn transactions(&self) -> Result<Vec<TransactionDescription>, ClientError> {
+        self.transactions_of(&TransactionFilter::default()).await
+    }
+
+    /// The transactional ids that a filter lets through, by id.
+    pub async fn transactions_of(
+        &self,
+        filter: &TransactionFilter,
+    ) -> Result<Vec<TransactionDescription>, ClientError> {
         const WHAT: &str = "listing transactions";
+        let listing = ListTransactionsRequest {
+            state_filters: Vec::new(),
+            producer_id_filters: filter.producer_ids.clone(),
+            duration_filter: filter.longer_than_ms.unwrap_or(-1).max(-1),
+            transactional_id_pattern: filter.pattern.as_deref().map(Into::into),
+        };
         let mut found = BTreeMap::new();
         for broker in self.brokers().await?.into_keys() {
             let described = self
                 .retry(WHAT, || async {
                     let connection = self.to_broker(broker, Use::Calls).await?;
                     let timeout = self.config().request_timeout;
-                    let listed = connection
-                        .call(&ListTransactionsRequest::default(), timeout)
-                        .await?;
+                    let listed = connection.call(&listing, timeout).await?;
                     if let Some(error) = BrokerError::from_code(listed.error_code, None) {
                         return Err(ClientError::broker(WHAT, error));
                     }
@@ -52,7 +75,15 @@ impl Client {
                         transactional_ids: ids.map(|listed| listed.transactional_id).collect(),
                     };
                     let described = connection.call(&request, timeout).await?;
-                    Ok(described.transaction_states)
+                    // One whose coordinator has just moved must not pass for one that nobody knows.
+                    let states = described.transaction_states;
+                    let mut errors = states
+                        .iter()
+                        .filter_map(|it| BrokerError::from_code(it.error_code, None));
+                    match errors.find(|error| error.code.is_retriable()) {
+                        Some(error) => Err(ClientError::broker(WHAT, error)),
+                        None => Ok(states),
+                    }
                 })
                 .await?;
             // One that is gone since it was listed has an error instead.

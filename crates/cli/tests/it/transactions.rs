@@ -1,0 +1,115 @@
+//! A transaction that is open and one that hangs, as `gracchus txn` and `kafka-transactions` see and end them.
+
+use model::{ProducerEpoch, ProducerId};
+use testkit::Client;
+use wire::Records;
+use wire::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use wire::messages::find_coordinator::FindCoordinatorRequest;
+use wire::messages::init_producer_id::InitProducerIdRequest;
+use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use wire::records::{BatchBuilder, Producer};
+
+use crate::gracchus::Dev;
+
+/// Has `orders` write to three partitions of `t`, of which its coordinator hears of the first alone.
+fn begin_transaction(dev: &Dev) {
+    let mut client = Client::connect(dev.server.parse().unwrap());
+    let find = FindCoordinatorRequest {
+        key: "orders".into(),
+        key_type: 1,
+        ..FindCoordinatorRequest::default()
+    };
+    let init = InitProducerIdRequest {
+        transactional_id: Some("orders".into()),
+        transaction_timeout_ms: 600_000,
+        ..InitProducerIdRequest::default()
+    };
+    let mut tries = (0..400).map(|_| {
+        std::thread::sleep(std::time::Duration::from_millis(50));
+        client.call(3, &find);
+        client.call(4, &init)
+    });
+    let given = tries.find(|given| given.error_code == 0).unwrap();
+    let add = AddPartitionsToTxnRequest {
+        v3_and_below_transactional_id: "orders".into(),
+        v3_and_below_producer_id: given.producer_id,
+        v3_and_below_producer_epoch: given.producer_epoch,
+        v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+            name: "t".into(),
+            partitions: vec![0],
+        }],
+        ..AddPartitionsToTxnRequest::default()
+    };
+    client.call(3, &add);
+    for index in 0..3 {
+        let producer = Producer {
+            id: ProducerId(given.producer_id),
+            epoch: ProducerEpoch(given.producer_epoch),
+            base_sequence: 0,
+        };
+        let mut batch = BatchBuilder::new().with_producer(producer).transactional();
+        batch.append(1_000, None, Some(b"a"), &[]).unwrap();
+        let records = Some(Records::from(batch.build().unwrap()));
+        let request = ProduceRequest {
+            transactional_id: Some("orders".into()),
+            acks: -1,
+            timeout_ms: 10_000,
+            topic_data: vec![TopicProduceData {
+                name: "t".into(),
+                partition_data: vec![PartitionProduceData { index, records }],
+                ..TopicProduceData::default()
+            }],
+        };
+        assert_eq!(
+            client.call(9, &request).responses[0].partition_responses[0].error_code,
+            0
+        );
+    }
+}
+
+#[test]
+fn a_transaction_that_hangs_is_told_from_an_open_one_and_aborted() {
+    let dev = Dev::start_with_variable("KAFKA_TRANSACTION_PARTITION_VERIFICATION_ENABLE", "false", &[]);
+    let run = |line: &str| dev.script(&line.split(' ').collect::<Vec<_>>(), "");
+    let script = |line: &str| run(&format!("kafka-transactions {line}"));
+    let column = |line: &str, at: usize| -> Vec<String> {
+        let cell = |row: &str| row.split('\t').nth(at).unwrap().trim().to_owned();
+        script(line).ok().lines().map(cell).collect()
+    };
+    run("topic create t -p 3 -c retention.ms=-1").ok();
+    begin_transaction(&dev);
+    assert!(
+        script("list")
+            .ok()
+            .starts_with("TransactionalId\tCoordinator\tProducerId\tTransactionState\t\norders         \t1 ")
+    );
+    assert_eq!(
+        column("list --transactional-id-pattern x.*", 0),
+        ["TransactionalId"]
+    );
+    assert_eq!(
+        column("describe --transactional-id orders", 8),
+        ["TopicPartitions", "t-0"]
+    );
+    assert_eq!(script("describe --transactional-id nobody").code, 1);
+    assert_eq!(
+        column("describe-producers --topic t --partition 1", 5),
+        ["CurrentTransactionStartOffset", "0"]
+    );
+    assert_eq!(script("describe-producers --topic t --partition 9").code, 1);
+    assert_eq!(column("find-hanging --broker-id 1", 1), ["Partition", "1", "2"]);
+    assert_eq!(run("txn list --hanging -o json").ok().lines().count(), 2);
+
+    let torn = run("txn abort -t t -p 0 --start-offset 0");
+    assert!(
+        torn.code == 1 && torn.err.contains("txn abort orders"),
+        "{torn:?}"
+    );
+    run("txn abort -t t -p 1 --start-offset 0").ok();
+    assert_eq!(column("find-hanging --topic t", 1), ["Partition", "2"]);
+    assert_eq!(script("abort --topic t --partition 2 --start-offset 5").code, 1);
+    script("abort --topic t --partition 2 --start-offset 0").ok();
+    assert!(run("txn find-hanging").ok().starts_with("no transaction hangs"));
+    script("forceTerminateTransaction --transactionalId orders").ok();
+    assert_eq!(column("describe-producers --topic t --partition 0", 5)[1], "None");
+}
