@@ -21,12 +21,20 @@ pub enum RoleByImage {
 }
 
 impl RoleByImage {
-    /// The role of `broker` in a partition of `topic` that it has a replica of.
-    pub fn of(image: &Image, topic: &str, partition: &Partition, broker: BrokerId) -> RoleByImage {
+    /// The role of `broker` in a partition of `topic` that it has a replica of. `own_minimum` is `min.insync.replicas` by the
+    /// broker's own configuration.
+    pub fn of(
+        image: &Image,
+        topic: &str,
+        partition: &Partition,
+        broker: BrokerId,
+        own_minimum: usize,
+    ) -> RoleByImage {
         match partition.leader {
             None => RoleByImage::Waits,
             Some(leader) if leader == broker => {
-                RoleByImage::Leads(leadership(image, topic, partition, broker))
+                let minimum = min_in_sync(image, topic).unwrap_or(own_minimum);
+                RoleByImage::Leads(leadership(image, partition, broker, minimum))
             }
             Some(leader) => RoleByImage::Follows(Following {
                 leader,
@@ -36,14 +44,15 @@ impl RoleByImage {
     }
 }
 
-fn leadership(image: &Image, topic: &str, partition: &Partition, leader: BrokerId) -> Leadership {
+fn leadership(image: &Image, partition: &Partition, leader: BrokerId, min_in_sync: usize) -> Leadership {
     let member = |id: &BrokerId| {
         let registered = image.cluster.broker(*id);
         Member {
             id: *id,
             broker_epoch: registered.map(|broker| broker.epoch),
             in_sync: partition.isr.contains(id),
-            is_active: registered.is_some_and(|broker| broker.is_active()),
+            is_active: registered
+                .is_some_and(|broker| broker.is_active() && broker.has_directory_of(partition)),
         }
     };
     Leadership {
@@ -51,15 +60,15 @@ fn leadership(image: &Image, topic: &str, partition: &Partition, leader: BrokerI
         leader_epoch: partition.leader_epoch,
         partition_epoch: partition.partition_epoch,
         members: partition.replicas.iter().map(member).collect(),
-        min_in_sync: min_in_sync(image, topic),
+        min_in_sync,
         is_recovering: partition.leader_recovery == LeaderRecovery::Recovering,
     }
 }
 
-/// `min.insync.replicas` as the metadata log has it, for the topic or for all brokers. No broker's own file counts: two
-/// opinions about it lose records (KAFKA-16540).
-fn min_in_sync(image: &Image, topic: &str) -> usize {
+/// `min.insync.replicas` as the metadata log has it, for the topic or for all brokers. Where replicas can be eligible it
+/// always has, so that no broker's own file counts: two opinions about it lose records there (KAFKA-16540).
+fn min_in_sync(image: &Image, topic: &str) -> Option<usize> {
     let of_topic = image.configs.topic(topic).get(MIN_IN_SYNC);
     let given = of_topic.or_else(|| image.configs.of(ConfigKind::BROKER, "").get(MIN_IN_SYNC));
-    given.and_then(|given| given.trim().parse().ok()).unwrap_or(1)
+    given.and_then(|given| given.trim().parse().ok())
 }

@@ -360,7 +360,8 @@ impl Opened {
             return Ok(me.map_or(Ok(()), |me| register_controller(&node, me))?);
         }
         let image = wait_for_quorum(&node)?;
-        node.running.become_as(&image);
+        // Only the loader sets what runs: from here an older image could overwrite a newer one.
+        self.parts.controller.loader.settle();
         self.progress.reached(Step::Opens);
         let begun = Instant::now();
         let replicas = Replicas::open(OpenReplicas {

@@ -65,7 +65,7 @@ impl Running {
     }
 
     /// Takes what an image says as a whole.
-    pub(crate) fn become_as(&self, image: &Image) {
+    fn become_as(&self, image: &Image) {
         let (now, left_out) = self.as_far_as_possible(self.settings(image));
         // Set where another broker was asked, whose own settings they fit; or by another controller.
         for (name, mistakes) in left_out {

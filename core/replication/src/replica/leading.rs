@@ -17,7 +17,7 @@ pub struct Member {
     pub broker_epoch: Option<BrokerEpoch>,
     /// Whether it is in the in-sync set.
     pub in_sync: bool,
-    /// Whether it may come into the in-sync set: neither fenced nor about to stop.
+    /// Whether it may come into the in-sync set: neither fenced nor about to stop, and in a directory that works.
     pub is_active: bool,
 }
 

@@ -162,7 +162,8 @@ fn tell_refusal(error: Option<ErrorCode>) {
     match error {
         Some(ErrorCode::DuplicateBrokerRegistration) => tracing::info!(
             left_out,
-            "the session of this node's last process has not run out yet: registering again until it has"
+            "the session of this node's last process, or of brokers that ended with it, has not run out yet: registering \
+             again until it has"
         ),
         error => tracing::warn!(left_out, "the registration is put off: {error:?}"),
     }
@@ -299,6 +300,9 @@ impl Beating {
                 self.hand_over().await;
             }
             if wish != Wish::Serve {
+                if self.is_unregistered() {
+                    return;
+                }
                 let since = *leaves_since.get_or_insert_with(Instant::now);
                 if since.elapsed() > LEAVE || (since.elapsed().min(heard_at.elapsed()) > LEAVE_ALONE) {
                     tracing::warn!("no controller took over what this broker leads; it stops all the same");
@@ -362,6 +366,12 @@ impl Beating {
         registered.is_some_and(|broker| broker.epoch > self.epoch)
     }
 
+    /// Whether somebody has had the cluster forget this broker. The node goes on: it may be a controller too.
+    fn is_unregistered(&self) -> bool {
+        let image = self.node.metadata.image();
+        image.cluster.broker(self.node.config.node_id).is_none()
+    }
+
     fn interval(&self) -> Duration {
         Duration::from_millis(self.node.config.sessions.heartbeat_interval_ms.unsigned_abs())
     }
@@ -391,6 +401,10 @@ impl Beating {
         let response = answer.map_err(|error| error.to_string())?;
         match ErrorCode::from_code(response.error_code) {
             Some(ErrorCode::None) => Ok(response),
+            Some(ErrorCode::StaleBrokerEpoch) => Err(
+                "this broker is not registered any more, and leads nothing until it is started again"
+                    .to_owned(),
+            ),
             Some(error) => Err(error.name().to_owned()),
             None => Err(format!("error {}", response.error_code)),
         }

@@ -180,6 +180,9 @@ fn append(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: Parti
         Ok(records) => records.unwrap_or_else(Bytes::new),
         Err(_) => return Next::PutOff,
     };
+    // The marks are taken all the same: they let retention make room.
+    let lacks_room = !records.is_empty() && partition.lacks_room();
+    let records = if lacks_room { Bytes::new() } else { records };
     let marks = LeadersMarks {
         high_watermark: Offset(data.high_watermark),
         log_start_offset: Offset(data.log_start_offset),
@@ -194,6 +197,7 @@ fn append(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: Parti
     }
     match appended {
         Ok(()) if !is_told => Next::BeginsLater,
+        Ok(()) if lacks_room => Next::PutOff,
         Ok(()) if records.is_empty() => Next::Same,
         Ok(()) | Err(FollowRefused::Overtaken) => Next::Changed,
         Err(FollowRefused::EmptyEpoch { .. }) => {

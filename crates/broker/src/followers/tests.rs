@@ -11,10 +11,11 @@ use wire::messages::delete_records::{DeleteRecordsPartition, DeleteRecordsReques
 use wire::messages::fetch::{FetchResponse, FetchableTopicResponse, PartitionData};
 
 use self::cluster::*;
+use super::answer::Next;
 use crate::dispatch::now_ms;
 use crate::handlers::data::delete_records::delete_records;
-use crate::replicas::fixture::answer;
-use crate::replicas::tests::{append, commit};
+use crate::replicas::fixture::{Fixture, answer};
+use crate::replicas::tests::{append, commit, run_out_of_room};
 
 /// The end of a replica's log, what of it is durable, and its watermark.
 fn marks(cluster: &Cluster, id: usize) -> (i64, i64, i64) {
@@ -273,4 +274,52 @@ fn a_replica_that_is_out_of_use_is_told_of_while_others_wait_for_it() {
     );
     cluster.apply(&[change_isr(&[1])]);
     assert_eq!(lost(&cluster.nodes[1]), []);
+}
+
+#[test]
+fn where_the_metadata_names_no_minimum_a_leader_goes_by_its_own() {
+    let mut cluster = Cluster::new(2, Kind::Ours, &[("min.insync.replicas", "2")]);
+    let topic = cluster.topic(1, &[1]);
+    cluster.apply(&topic);
+    let refused = append(&cluster.partition(1), Acks::All).unwrap_err();
+    assert_eq!(refused.code(), ErrorCode::NotEnoughReplicas);
+}
+
+#[test]
+fn a_follower_whose_directory_has_failed_is_not_proposed_by_what_it_told_before() {
+    let mut cluster = Cluster::new(2, Kind::Ours, &[]);
+    let topic = cluster.topic(1, &[1, 2]);
+    cluster.apply(&topic);
+    commit(&cluster.partition(1), b"x");
+    let mut without = cluster.nodes[1].registration(Kind::Ours);
+    if let metadata::MetadataRecord::RegisterBroker(record) = &mut without {
+        record.log_dirs = vec![model::Uuid([2; 16])];
+    }
+    cluster.nodes[0].apply(vec![without, change_isr(&[1])]);
+    cluster.nodes[1].followers.stop();
+    // Were it proposed, the watermark would wait for it.
+    commit(&cluster.partition(1), b"y");
+}
+
+#[test]
+fn rule_110_a_follower_leaves_what_a_full_directory_has_left_to_coordinators() {
+    // Nobody finds room on this disk by looking.
+    let mut fixture = Fixture::on(std::sync::Arc::new(storage::SimDisk::new(1)), &[]);
+    for (topic, next, end) in [
+        ("orders", Next::PutOff, 0),
+        ("__consumer_offsets", Next::Changed, 1),
+    ] {
+        let id = fixture.topic(topic, 1, &[]);
+        fixture.lead(id, 0, 2);
+        let follower = fixture.replicas().partition(topic, 0).unwrap();
+        run_out_of_room(&follower);
+        let sent = PartitionData {
+            records: Some(crate::replicas::tests::batch(b"y").into()),
+            ..PartitionData::default()
+        };
+        let take = || super::answer::judge(&follower, &follower.follower_position().unwrap(), sent.clone());
+        // The first answer that is taken only cuts the epoch in which it led.
+        assert_eq!([take(), take()], [next; 2]);
+        assert_eq!(follower.follower_position().unwrap().log_end_offset, Offset(end));
+    }
 }

@@ -216,6 +216,14 @@ impl Fixture {
             .used(usize::MAX);
     }
 
+    /// The same as [`Fixture::set`] for a broker that has opened its logs and acts on nothing yet.
+    pub(crate) fn set_while_starting(&mut self, topic: &str, setting: &str, value: &str) {
+        let replicas = self.replicas.take();
+        self.set(topic, setting, value);
+        self.replicas = replicas;
+        self.replicas().become_as(&self.image);
+    }
+
     pub(crate) fn set(&mut self, topic: &str, setting: &str, value: &str) {
         self.apply([MetadataRecord::Config(ConfigRecord {
             resource_type: 2,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{Offset, Uuid};
+use model::{Offset, Uuid, is_internal};
 use replication::{CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
 use storage::{AppendError, EpochEnd, ReadError};
 
@@ -58,6 +58,12 @@ impl HostedPartition {
     /// Where its log stands; `None` when it does not follow.
     pub(crate) fn follower_position(&self) -> Option<FollowerPosition> {
         self.with(|replica, _| replica.follower_position()).flatten()
+    }
+
+    /// Whether what a leader sends has to wait for room. What a full directory has left is for coordinators, the metadata
+    /// and deletions (rule 110).
+    pub(crate) fn lacks_room(&self) -> bool {
+        self.dir().is_full() && !is_internal(&self.topic_partition().topic)
     }
 
     /// Appends what the leader sent in answer to a fetch from `asked_from`.

@@ -40,7 +40,9 @@ impl Replicas {
     /// the loader, one change at a time, before anybody else is shown the image. What is older than this
     /// broker's registration is left to [`Replicas::become_as`].
     pub(crate) fn apply(self: &Arc<Self>, image: &Image, delta: &Delta) {
-        if !self.is_acted_on(image) {
+        // With its registration a broker loses all that it leads, and has to know.
+        let is_unregistered = image.cluster.broker(self.config.node_id).is_none();
+        if !self.is_acted_on(image) && !is_unregistered {
             return;
         }
         let deleted = delta
@@ -75,6 +77,16 @@ impl Replicas {
         self.delete_topics(gone.map(|topic| topic.id).collect());
         self.leave_hidden(image);
         self.racks.store(Arc::new(racks(image)));
+        // The logs were opened by an older image.
+        for topic in self.topics().iter() {
+            let config = topic_config(image, &self.config, &topic.name);
+            for hosted in topic.partitions.values() {
+                match hosted {
+                    Hosted::Online(hosted) if hosted.config() != config => hosted.set_config(&config),
+                    Hosted::Online(_) | Hosted::Offline => {}
+                }
+            }
+        }
         self.host(image, image.topics.partitions().collect());
     }
 
@@ -180,28 +192,28 @@ impl Replicas {
                 }
                 continue;
             }
+            let config = configs
+                .entry(topic.id)
+                .or_insert_with(|| topic_config(image, &self.config, &topic.name))
+                .clone();
             let hosted = match hosted {
                 // Out of use until the broker starts anew, but for want of room.
                 Some(Hosted::Offline)
                     if !self.unhosted.lock().contains(&(topic.id, index))
-                        && !self.is_made_anew(partition) =>
+                        && !self.is_made_anew(partition, &config) =>
                 {
                     continue;
                 }
                 Some(Hosted::Online(hosted)) => Some(hosted),
                 Some(Hosted::Offline) | None => None,
             };
-            let config = configs
-                .entry(topic.id)
-                .or_insert_with(|| topic_config(image, &self.config, &topic.name))
-                .clone();
             jobs.push(Job {
                 topic,
                 index,
                 partition,
                 hosted,
+                role: self.role(image, &topic.name, partition, &config),
                 config,
-                role: RoleByImage::of(image, &topic.name, partition, self.config.node_id),
             });
         }
         let made = self.run(jobs);
@@ -212,6 +224,16 @@ impl Replicas {
                 }
             });
         }
+    }
+
+    fn role(&self, image: &Image, topic: &str, partition: &Partition, config: &TopicConfig) -> RoleByImage {
+        RoleByImage::of(
+            image,
+            topic,
+            partition,
+            self.config.node_id,
+            config.min_insync_replicas,
+        )
     }
 
     /// Runs the jobs, several at a time, and returns the partitions that are new to the table.
@@ -316,20 +338,37 @@ impl Replicas {
         let fewest = || working().min_by_key(|dir| (cordoned.contains(&dir.id()), dir.member_count()));
         match assigned_dir(job.partition, self.config.node_id) {
             None => fewest(),
-            Some(_) if self.is_made_anew(job.partition) => fewest(),
+            Some(_) if self.is_made_anew(job.partition, &job.config) => fewest(),
+            Some(_) if self.has_lost_dir(job.partition) => {
+                let (topic, index) = (&job.topic.name, job.index);
+                tracing::warn!(
+                    "the directory of {topic}-{index} is gone: it is copied once another broker leads. If none has it any \
+                     more, `gracchus config set --topic {topic} unclean.leader.election.enable=true` begins it empty"
+                );
+                None
+            }
             Some(id) => working().find(|dir| dir.id() == id),
         }
     }
 
-    /// Whether the directory of a replica is gone for good, as after a change of the disk, and others have the records: then
-    /// it is copied again. Where this broker would have to lead, or a directory is only out of use, records may come back.
-    fn is_made_anew(&self, partition: &Partition) -> bool {
-        let node = self.config.node_id;
-        let is_led_elsewhere = partition.leader.is_some_and(|leader| leader != node);
+    /// Whether a replica begins empty in place of one whose directory is gone: where another broker leads, to copy from it.
+    /// Without a leader it may be elected, and the others would give up their records: only where there are no others, or the
+    /// topic says so.
+    fn is_made_anew(&self, partition: &Partition, config: &TopicConfig) -> bool {
+        let may_be_empty = match partition.leader {
+            Some(leader) => leader != self.config.node_id,
+            None => partition.replicas.len() == 1 || config.unclean_election,
+        };
+        may_be_empty && self.has_lost_dir(partition)
+    }
+
+    /// Whether the directory of a replica is gone for good, as after a change of the disk. One that is only out of use may
+    /// come back with its records.
+    fn has_lost_dir(&self, partition: &Partition) -> bool {
         let works = |dir: &&Arc<HostedDir>| !dir.is_failed();
         let all_work = self.dirs.iter().filter(works).count() == self.config.log_dirs.len();
-        let assigned = assigned_dir(partition, node);
-        is_led_elsewhere && all_work && assigned.is_some_and(|id| self.dirs.iter().all(|dir| dir.id() != id))
+        let assigned = assigned_dir(partition, self.config.node_id);
+        all_work && assigned.is_some_and(|id| self.dirs.iter().all(|dir| dir.id() != id))
     }
 
     /// Remembers where a replica lies for the controller, if that believes something else.
@@ -491,9 +530,14 @@ impl Replicas {
                 hosted.set_config(&config);
                 // With the least that must be in sync comes who is.
                 if let Some(partition) = known.and_then(|known| known.partition(*index)) {
-                    let role = RoleByImage::of(image, name, partition, self.config.node_id);
+                    let role = self.role(image, name, partition, &config);
                     self.take_role(hosted, &role, partition.partition_epoch);
                 }
+            }
+            if let Some(known) = known.filter(|_| config.unclean_election) {
+                let all = (topic.partitions.keys())
+                    .filter_map(|index| Some((known, *index, known.partition(*index)?)));
+                self.host(image, all.filter(|(_, _, it)| it.leader.is_none()).collect());
             }
         };
         if all {

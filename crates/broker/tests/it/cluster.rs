@@ -4,7 +4,12 @@ use model::ErrorCode;
 use wire::ApiKey;
 use wire::messages::api_versions::ApiVersionsRequest;
 use wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
+use wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
 
+use crate::compaction::fetch;
+use crate::scrubbing::{fill, wait_until};
 use crate::support::{Client, Node, api_versions_request};
 
 fn describe(client: &mut Client, version: i16, endpoint_type: i8) -> DescribeClusterResponse {
@@ -133,4 +138,58 @@ fn a_client_that_reached_another_broker_than_it_meant_is_told_to_begin_anew() {
             assert_eq!(answer.finalized_features.is_empty(), !is_told);
         }
     }
+}
+
+#[test]
+fn three_initial_controllers_are_a_quorum_that_goes_on_without_each_of_them() {
+    let mut nodes = Node::quorum::<3>();
+    fill(&nodes[0], &[1, 2, 3]);
+    for node in &mut nodes {
+        // It serves once a majority has taken its registration.
+        node.restart();
+    }
+    wait_until(|| {
+        let mut answers = nodes.iter().map(|node| fetch(&mut node.connect(), "t", 0));
+        answers.any(|answer| answer.error_code == 0 && answer.high_watermark == 12)
+    });
+    // The last ones find no controller to take leave of: they wait for one together.
+    std::thread::scope(|scope| {
+        for node in &mut nodes {
+            scope.spawn(|| node.stop());
+        }
+    });
+}
+
+#[test]
+fn the_only_replica_of_a_partition_begins_empty_on_a_new_disk() {
+    let controller = Node::start(&[]);
+    let mut broker = controller.another_broker("2", &[]);
+    fill(&broker, &[2]);
+    broker.replace_disk();
+    wait_until(|| fetch(&mut broker.connect(), "t", 0).error_code == 0);
+    assert_eq!(fetch(&mut broker.connect(), "t", 0).high_watermark, 0);
+}
+
+#[test]
+fn an_empty_replica_leads_in_place_of_others_only_where_its_topic_says_so() {
+    let controller = Node::start(&[]);
+    let [mut last, mut other] = ["2", "3"].map(|id| controller.another_broker(id, &[]));
+    fill(&last, &[2, 3]);
+    other.stop();
+    last.replace_disk();
+    assert!(!last.dir().join("data/t-0").exists());
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![AlterConfigsResource {
+            resource_type: 2,
+            resource_name: "t".into(),
+            configs: vec![AlterableConfig {
+                name: "unclean.leader.election.enable".into(),
+                config_operation: 0,
+                value: Some("true".into()),
+            }],
+        }],
+        validate_only: false,
+    };
+    assert_eq!(controller.connect().call(1, &request).responses[0].error_code, 0);
+    wait_until(|| fetch(&mut last.connect(), "t", 0).error_code == 0);
 }

@@ -1,6 +1,6 @@
 //! A broker on a folder and a port of its own.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -16,6 +16,15 @@ pub(crate) struct Node {
     broker: Option<Broker>,
     config: NodeConfig,
     dir: TempDir,
+}
+
+fn format_for(config: &NodeConfig, initial_controllers: InitialControllers) {
+    let options = FormatOptions {
+        initial_controllers,
+        ..FormatOptions::standalone("test-cluster-of-one")
+    };
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    format(&disk, config, &options, broker::dispatch::now_ms()).unwrap();
 }
 
 impl Node {
@@ -36,16 +45,31 @@ impl Node {
         Node::formatted(&[&own, more].concat(), InitialControllers::None)
     }
 
+    /// Nodes that are formatted with `--initial-controllers`, and know of each other by nothing else.
+    pub(crate) fn quorum<const N: usize>() -> [Node; N] {
+        // An address that no connection of another test comes from.
+        let free = [(); N].map(|()| TcpListener::bind("127.0.0.10:0").unwrap());
+        let addresses = free.map(|socket| socket.local_addr().unwrap());
+        let voter = |(id, address): (u8, SocketAddr)| format!("{id}@{address}:{}", model::Uuid([id; 16]));
+        let voters: Vec<String> = (1..).zip(addresses).map(voter).collect();
+        let start = |place: usize| {
+            let listeners = format!("PLAINTEXT://127.0.0.1:0,CONTROLLER://{}", addresses[place]);
+            let id = (place + 1).to_string();
+            let own = [("node.id", &*id), ("listeners", &*listeners)];
+            Node::formatted(&own, InitialControllers::Given(voters.join(",")))
+        };
+        // Each waits for a majority.
+        std::thread::scope(|scope| {
+            let starting: [_; N] = std::array::from_fn(|place| scope.spawn(move || start(place)));
+            starting.map(|node| node.join().unwrap())
+        })
+    }
+
     fn formatted(more: &[(&str, &str)], initial_controllers: InitialControllers) -> Node {
         let dir = tempfile::tempdir().unwrap();
         let settings = testkit::settings_in(&dir.path().join("data"), more);
         let config = NodeConfig::from_properties(settings).unwrap();
-        let options = FormatOptions {
-            initial_controllers,
-            ..FormatOptions::standalone("test-cluster-of-one")
-        };
-        let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-        format(&disk, &config, &options, broker::dispatch::now_ms()).unwrap();
+        format_for(&config, initial_controllers);
         Node {
             broker: Some(Broker::start(config.clone()).unwrap()),
             config,
@@ -57,6 +81,14 @@ impl Node {
     pub(crate) fn restart(&mut self) {
         self.stop();
         self.broker = Some(Broker::start(self.config.clone()).unwrap());
+    }
+
+    /// Stops a broker that is no controller, and starts it on an empty disk.
+    pub(crate) fn replace_disk(&mut self) {
+        self.stop();
+        std::fs::remove_dir_all(self.dir.path().join("data")).unwrap();
+        format_for(&self.config, InitialControllers::None);
+        self.restart();
     }
 
     pub(crate) fn broker(&self) -> &Broker {

@@ -464,7 +464,8 @@ impl Node {
         }
         let tp = TopicPartition::new(topic.name.clone(), index);
         self.logs.make(&tp, id, image, now_ms)?;
-        let mut role = RoleByImage::of(image, &topic.name, partition, self.id);
+        let own_minimum = usize::try_from(self.config.min_insync_replicas).unwrap_or(1);
+        let mut role = RoleByImage::of(image, &topic.name, partition, self.id, own_minimum);
         self.plant_in(&tp, &mut role, now_ms)?;
         let Logs {
             partitions, woken, ..
