@@ -7,6 +7,9 @@ use crate::consumer::ConsumerGroup;
 use crate::group::Group;
 use crate::ledger::Ledger;
 
+/// What a consumer group takes by itself, about: unlike a classic one it stays in the room without members.
+const CONSUMER_GROUP_BYTES: usize = 2 << 10;
+
 /// A group of any kind.
 pub(crate) trait Occupant {
     fn id(&self) -> &Arc<str>;
@@ -39,7 +42,7 @@ impl Occupant for ConsumerGroup {
     }
 
     fn held_bytes(&self) -> usize {
-        ConsumerGroup::held_bytes(self)
+        CONSUMER_GROUP_BYTES + self.id.len() + ConsumerGroup::held_bytes(self)
     }
 }
 

@@ -427,6 +427,16 @@ fn ten_thousand_members_are_assigned_off_the_shard_and_expire_together() {
     let members = host.shard.describe_consumers("g").unwrap().members;
     assert!(members.iter().all(|it| it.target.len() == 2));
     host.pass(SESSION_MS.into());
+    assert_eq!(host.shard.held_bytes(), 2_048 + "g".len());
+}
+
+#[test]
+fn a_group_without_members_counts_until_it_is_deleted() {
+    let mut host = host();
+    host.expect(joins("a"), "2 [0, 1, 2, 3]");
+    host.pass(SESSION_MS.into());
+    assert!(host.shard.held_bytes() > 0);
+    host.decide(|shard, now| shard.delete(now, &"g".into(), 0));
     assert_eq!(host.shard.held_bytes(), 0);
 }
 
