@@ -25,6 +25,12 @@ use crate::{Context, Decision, Mode};
 pub(crate) const RECORDS_MAX: usize = 10_000;
 /// The bytes of their names and values together: every node keeps them in memory.
 pub(crate) const BYTES_MAX: usize = 4 << 20;
+/// The name of a group, a subscription, or whoever has a quota. Nothing else bounds them: they need not exist.
+pub(crate) const NAME_BYTES_MAX: usize = 1024;
+/// What all quotas may take, and all settings of groups, of subscriptions and of brokers: each of the four by itself.
+pub(crate) const HELD_BYTES_MAX: usize = 64 << 20;
+/// What one setting or one entity with quotas takes in memory beside its texts, about.
+pub(crate) const ENTRY_BYTES: usize = 512;
 /// The setting by which partitions may be led by replicas that lack records.
 const UNCLEAN: &str = "unclean.leader.election.enable";
 
@@ -115,6 +121,11 @@ pub enum AlterConfigsError {
         bytes = BYTES_MAX
     )]
     Limit,
+    /// Too much in all.
+    #[error(
+        "The settings of this type of resource take all the {HELD_BYTES_MAX} bytes they may: delete some."
+    )]
+    Full,
     /// A value would not fit into an answer.
     #[error("The value of {0} would be longer than 32767 bytes.")]
     TooLong(Arc<str>),
@@ -130,7 +141,7 @@ impl AlterConfigsError {
             AlterConfigsError::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
             AlterConfigsError::UnknownNode(_) => ErrorCode::BrokerIdNotRegistered,
             AlterConfigsError::TooLong(_) => ErrorCode::InvalidConfig,
-            AlterConfigsError::Limit => ErrorCode::PolicyViolation,
+            AlterConfigsError::Limit | AlterConfigsError::Full => ErrorCode::PolicyViolation,
         }
     }
 }
@@ -177,11 +188,14 @@ pub fn alter_configs(
         *named.entry((change.kind, &change.name)).or_default() += 1;
     }
     let mut settings = Vec::new();
+    let mut held = BTreeMap::new();
     let mut alter = |change: &AlterConfigs| {
         if named.get(&(change.kind, &*change.name)) != Some(&1) {
             return Err(AlterConfigsError::Twice);
         }
-        settings.extend(context.altered(change)?);
+        let records = context.altered(change)?;
+        context.take_room(change, &records, &mut held)?;
+        settings.extend(records);
         Ok(())
     };
     let reply: AlterConfigsReply = changes.iter().map(&mut alter).collect();
@@ -219,6 +233,10 @@ impl Context<'_> {
             ConfigChange::Amend(amendments) => self.amended(change, now, amendments)?,
         };
         change.check_name()?;
+        // What is there under such a name can still be deleted.
+        if changed.iter().any(|(_, value)| value.is_some()) {
+            change.check_name_to_keep()?;
+        }
         self.check_values(change, now, &changed)?;
         self.check_existence(change)?;
         let mut records = Vec::new();
@@ -244,6 +262,46 @@ impl Context<'_> {
             records.push(record);
         }
         Ok(records)
+    }
+
+    /// Counts what records add to `held`, the bytes of each kind of resource. What adds nothing always has room.
+    fn take_room(
+        &self,
+        change: &AlterConfigs,
+        records: &[ConfigRecord],
+        held: &mut BTreeMap<ConfigKind, usize>,
+    ) -> Result<(), AlterConfigsError> {
+        let weight =
+            |resource: &str, name: &str, value: &str| ENTRY_BYTES + resource.len() + name.len() + value.len();
+        let (configs, resource) = (&self.image.configs, &*change.name);
+        let now = configs.of(change.kind, resource);
+        let (mut before, mut after) = (0, 0);
+        for record in records {
+            before += now
+                .get(&*record.name)
+                .map_or(0, |value| weight(resource, &record.name, value));
+            after += record
+                .value
+                .as_ref()
+                .map_or(0, |value| weight(resource, &record.name, value));
+        }
+        // Topics are counted when they are made, and have no settings but the known ones.
+        if after <= before || change.kind == ConfigKind::TOPIC {
+            return Ok(());
+        }
+        let held = held.entry(change.kind).or_insert_with(|| {
+            let each = configs.resources(change.kind).flat_map(|(resource, settings)| {
+                settings
+                    .iter()
+                    .map(move |(name, value)| weight(resource, name, value))
+            });
+            each.sum()
+        });
+        if *held + (after - before) > HELD_BYTES_MAX {
+            return Err(AlterConfigsError::Full);
+        }
+        *held += after - before;
+        Ok(())
     }
 
     fn amended<'a>(
@@ -458,6 +516,21 @@ impl AlterConfigs {
             return Err(AlterConfigsError::Request(text));
         }
         Ok(())
+    }
+
+    /// Settings are looked up by the name as a node spells it: those of broker `01` would be nobody's.
+    fn check_name_to_keep(&self) -> Result<(), AlterConfigsError> {
+        let name = &*self.name;
+        let wrong = match name.parse::<i32>() {
+            _ if name.len() > NAME_BYTES_MAX => {
+                format!("A resource name has {NAME_BYTES_MAX} bytes at most.")
+            }
+            Ok(id) if self.kind == ConfigKind::BROKER && id.to_string() != name => {
+                format!("Broker {id} has to be named {id}, not {name}.")
+            }
+            _ => return Ok(()),
+        };
+        Err(AlterConfigsError::Request(wrong))
     }
 
     fn check_name(&self) -> Result<(), AlterConfigsError> {

@@ -8,7 +8,7 @@ use metadata::MetadataRecord;
 use metadata::image::QuotaEntity;
 use wire::internal::metadata_log::{ClientQuotaRecord, EntityData};
 
-use crate::alter_configs::{BYTES_MAX, RECORDS_MAX};
+use crate::alter_configs::{BYTES_MAX, ENTRY_BYTES, HELD_BYTES_MAX, NAME_BYTES_MAX, RECORDS_MAX};
 use crate::{Context, Decision, Mode};
 
 /// The kind of entity that stands for an authenticated user.
@@ -102,6 +102,12 @@ pub enum QuotaError {
     /// More than one request may change.
     #[error("Too many quotas, or too long names, for one request")]
     Limit,
+    /// A name that nobody has.
+    #[error("The name of a quota entity has {NAME_BYTES_MAX} bytes at most")]
+    LongName,
+    /// More than the cluster keeps.
+    #[error("Quotas take all the {HELD_BYTES_MAX} bytes they may: remove some")]
+    Full,
 }
 
 /// Decides on quotas, for each entity by itself.
@@ -112,7 +118,7 @@ pub fn alter_client_quotas(
 ) -> Decision<Vec<Result<(), QuotaError>>> {
     let mut decision = Decision::without_records(Vec::new());
     let mut seen = BTreeSet::new();
-    let mut bytes = 0;
+    let (mut bytes, mut held) = (0, None);
     for alteration in alterations {
         let result = entity_of(&alteration.entity).and_then(|entity| {
             bytes += entity.values().flatten().map(|name| name.len()).sum::<usize>();
@@ -122,7 +128,11 @@ pub fn alter_client_quotas(
             if !seen.insert(entity.clone()) {
                 return Err(QuotaError::EntityTwice);
             }
-            changed(context, &entity, &alteration.changes)
+            let records = changed(context, &entity, &alteration.changes)?;
+            if !records.is_empty() && context.image.quotas.of(&entity).is_empty() {
+                take_room(context, &entity, &mut held)?;
+            }
+            Ok(records)
         });
         decision
             .reply
@@ -132,6 +142,32 @@ pub fn alter_client_quotas(
         decision.records.clear();
     }
     decision
+}
+
+/// Counts an entity that had no quota yet to `held`, the bytes of all. Those that are there can always be changed.
+fn take_room(
+    context: &Context<'_>,
+    entity: &QuotaEntity,
+    held: &mut Option<usize>,
+) -> Result<(), QuotaError> {
+    if entity.values().flatten().any(|name| name.len() > NAME_BYTES_MAX) {
+        return Err(QuotaError::LongName);
+    }
+    let weight =
+        |entity: &QuotaEntity| ENTRY_BYTES + entity.values().flatten().map(|name| name.len()).sum::<usize>();
+    let held = held.get_or_insert_with(|| {
+        context
+            .image
+            .quotas
+            .iter()
+            .map(|(entity, _)| weight(entity))
+            .sum()
+    });
+    if *held + weight(entity) > HELD_BYTES_MAX {
+        return Err(QuotaError::Full);
+    }
+    *held += weight(entity);
+    Ok(())
 }
 
 fn entity_of(parts: &[(Arc<str>, Option<Arc<str>>)]) -> Result<QuotaEntity, QuotaError> {

@@ -171,11 +171,9 @@ impl Context<'_> {
 
     fn newly_cordoned(&self, broker: &Broker, told: Option<&[Uuid]>) -> Option<Vec<Uuid>> {
         let told = told.filter(|_| self.image.features.has_cordons())?;
-        let cordoned: Vec<Uuid> = told
-            .iter()
-            .copied()
-            .filter(|dir| broker.log_dirs.contains(dir))
-            .collect();
+        // Each once: the record is no larger than the registration.
+        let mut left: std::collections::BTreeSet<&Uuid> = broker.log_dirs.iter().collect();
+        let cordoned: Vec<Uuid> = told.iter().filter(|dir| left.remove(dir)).copied().collect();
         (cordoned != broker.cordoned_log_dirs).then_some(cordoned)
     }
 }

@@ -349,3 +349,41 @@ fn an_impossible_operation_is_told_before_an_impossible_name() {
     let codes: Vec<_> = told.map(|result| result.unwrap_err().code()).collect();
     assert_eq!(codes, [ErrorCode::InvalidConfig; 2]);
 }
+
+#[test]
+fn nothing_is_set_under_a_name_that_is_too_long_or_that_no_broker_looks_up() {
+    let mut cluster = cluster();
+    let long = "n".repeat(1_025);
+    for (kind, name, key) in [
+        (GROUP, &*long, "consumer.session.timeout.ms"),
+        (METRICS, &*long, "interval.ms"),
+        (BROKER, "01", "log.retention.ms"),
+        (BROKER, "+1", "log.retention.ms"),
+    ] {
+        let set = alter(
+            &mut cluster,
+            &[amend(kind, name, &format!("{key}=50000"))],
+            Mode::Commit,
+        );
+        assert_eq!(set[0].as_ref().unwrap_err().code(), ErrorCode::InvalidRequest);
+        assert_eq!(after(&mut cluster, amend(kind, name, &format!("-{key}"))), "");
+    }
+}
+
+#[test]
+fn the_settings_of_a_kind_are_bounded_in_all_and_can_always_shrink() {
+    let mut cluster = cluster();
+    let words = format!("metrics={}", "m".repeat(32_000));
+    let mut fill = |round: usize| {
+        let each = (0..100).map(|it| amend(METRICS, &format!("{round}-{it}"), &words));
+        let reply = alter(&mut cluster, &each.collect::<Vec<_>>(), Mode::Commit);
+        reply.into_iter().find_map(Result::err)
+    };
+    let refused = (0..22).find_map(|round| Some((round, fill(round)?.code())));
+    assert_eq!(refused, Some((20, ErrorCode::PolicyViolation)));
+    assert_eq!(
+        after(&mut cluster, amend(METRICS, "0-0", "metrics=m")),
+        "metrics=m"
+    );
+    after(&mut cluster, amend(BROKER, "", "log.retention.ms=50000"));
+}

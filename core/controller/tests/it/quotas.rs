@@ -114,3 +114,25 @@ fn what_can_be_no_quota_is_refused_by_itself() {
         (expected.into_iter().map(str::to_owned).collect(), 1)
     );
 }
+
+#[test]
+fn names_of_entities_are_bounded_and_so_are_all_quotas_together() {
+    let mut cluster = Cluster::of(1);
+    let rate = |name: &str, value| {
+        let entity = [("user", Some(name)), ("client-id", Some(name))];
+        alteration(&entity, &[("producer_byte_rate", value)])
+    };
+    let (told, written) = alter(&mut cluster, &[rate(&"n".repeat(1_025), Some(1.0))]);
+    assert!(written == 0 && told[0].contains("1024 bytes"), "{told:?}");
+    let name = |number: usize| format!("{number:-<1024}");
+    let mut written = 0;
+    for round in 0..14 {
+        let each = (0..2_000).map(|it| rate(&name(round * 2_000 + it), Some(1.0)));
+        written += alter(&mut cluster, &each.collect::<Vec<_>>()).1;
+    }
+    assert_eq!(written, (64 << 20) / (512 + 2 * 1_024));
+    assert_eq!(
+        alter(&mut cluster, &[rate(&name(0), Some(2.0)), rate(&name(1), None)]).1,
+        2
+    );
+}

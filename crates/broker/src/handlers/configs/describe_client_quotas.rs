@@ -12,7 +12,7 @@ use wire::messages::describe_client_quotas::{
 
 use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
-/// What the texts of an entry take, about.
+/// What the texts of an entry take beside its names, about.
 const TEXT: usize = 200;
 
 /// The handler.
@@ -39,7 +39,8 @@ impl Handler for DescribeClientQuotas {
                 return Reply::Now(refused(full.code(), full.to_string()));
             }
             let entry = entry(entity, quotas);
-            budget.take(std::slice::from_ref(&entry), TEXT);
+            let names: usize = entity.values().flatten().map(|name| name.len()).sum();
+            budget.take(std::slice::from_ref(&entry), TEXT + names);
             entries.push(entry);
         }
         Reply::Now(DescribeClientQuotasResponse {
