@@ -5,9 +5,15 @@ use std::sync::Arc;
 use model::Offset;
 use replication::{Deleted, DeletionRefused, LeaderRefusal};
 
+use super::dir::HostedDir;
 use super::partition::HostedPartition;
 use super::waiting::ProduceToken;
 use crate::dispatch::now_ms;
+
+/// The directories whose checkpoint was written since records were deleted, and whether that was possible. Each write looks
+/// at all partitions of its directory.
+#[derive(Default)]
+pub(crate) struct NotedStarts(Vec<(Arc<HostedDir>, bool)>);
 
 impl HostedPartition {
     /// Has the log begin at an offset, or where records are not committed yet. Where followers have to be waited for, `park`
@@ -34,9 +40,15 @@ impl HostedPartition {
 
     /// Writes down where logs begin by now: after a crash the records would be back. One write serves all partitions of a
     /// directory that have moved. Then what is not needed any more makes room. Whether it was possible.
-    pub(crate) fn note_log_start(self: &Arc<Self>) -> bool {
+    pub(crate) fn note_log_start(self: &Arc<Self>, so_far: &mut NotedStarts) -> bool {
         let dir = self.dir();
-        let noted = dir.checkpoint_log_starts();
+        let earlier = so_far.0.iter().find(|(other, _)| Arc::ptr_eq(other, dir));
+        let earlier = earlier.map(|(_, is_noted)| *is_noted);
+        let mut noted = Ok(());
+        if earlier.is_none() {
+            noted = dir.checkpoint_log_starts();
+            so_far.0.push((Arc::clone(dir), noted.is_ok()));
+        }
         // Also where that found no room: the next attempt finds what these leave.
         let deleted = match self.with(|replica, _| replica.log().count_below_start()) {
             // Retention keeps its own times: who deletes one old record expects to find the next.
@@ -44,7 +56,7 @@ impl HostedPartition {
             Some(_) => dir.delete_old_segments_of(self, now_ms()),
         };
         match noted.and(deleted) {
-            Ok(()) => !dir.is_failed(),
+            Ok(()) => earlier != Some(false) && !dir.is_failed(),
             Err(error) => {
                 dir.write_failed(self.topic_partition(), &error);
                 false

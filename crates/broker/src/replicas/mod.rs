@@ -82,6 +82,7 @@ use crate::metrics::Metrics;
 use crate::probes::Opening;
 use crate::running::Reconfigured;
 use crate::storage_dirs::OpenedDir;
+pub(crate) use deletion::NotedStarts;
 use dir::HostedDir;
 use fetch::{FetchSession, Lasting, Tells};
 use table::Table;

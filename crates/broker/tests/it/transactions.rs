@@ -297,6 +297,26 @@ fn readers_of_what_is_committed_see_whole_transactions_and_no_others() {
 }
 
 #[test]
+fn a_partition_that_a_marker_names_again_is_marked_once() {
+    let (_node, mut client, _) = start();
+    let topic = WritableTxnMarkerTopic {
+        name: "t".into(),
+        partition_indexes: vec![0; 50],
+    };
+    let markers = vec![WritableTxnMarker {
+        producer_id: 7,
+        topics: vec![topic; 2],
+        ..WritableTxnMarker::default()
+    }];
+    let answer = client.call(1, &WriteTxnMarkersRequest { markers });
+    let told = answer.markers[0]
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions);
+    assert_eq!(told.count(), 1);
+}
+
+#[test]
 fn an_older_producer_adds_its_partitions_first() {
     let (node, _client, topic) = start();
     let mut writer = Writer::new(&node, topic, "old");

@@ -254,6 +254,21 @@ fn a_quorum_is_described_as_it_was_configured() {
 }
 
 #[test]
+fn a_great_many_partitions_without_a_quorum_get_one_error() {
+    let (parts, _dir) = start();
+    let topics = vec![DescribeQuorumRequestTopicData {
+        topic_name: model::CLUSTER_METADATA.into(),
+        partitions: vec![DescribeQuorumRequestPartitionData::default(); 1_000],
+    }];
+    let answer = ask::<DescribeQuorum>(&parts.node, DescribeQuorumRequest { topics });
+    assert_eq!(
+        (code(answer.error_code), answer.topics.len()),
+        (ErrorCode::UnknownTopicOrPartition, 0)
+    );
+    parts.stop_all();
+}
+
+#[test]
 fn an_election_whose_errors_would_repeat_a_long_name_without_end_is_refused() {
     let (parts, _dir) = start();
     let named = wire::messages::elect_leaders::TopicPartitions {

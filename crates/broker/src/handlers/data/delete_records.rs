@@ -4,6 +4,7 @@
 //! begins later is on stable storage before the answer, and the room is free after `file.delete.delay.ms`, not with the next
 //! look at retention.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::Image;
@@ -16,7 +17,7 @@ use wire::messages::delete_records::{
 };
 
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, steady_ms};
-use crate::replicas::{Hosted, HostedPartition, ProduceToken, Replicas, SlotEnd, Waits};
+use crate::replicas::{Hosted, HostedPartition, NotedStarts, ProduceToken, Replicas, SlotEnd, Waits};
 
 /// Everything that is committed.
 const HIGH_WATERMARK: i64 = -1;
@@ -53,10 +54,11 @@ pub(crate) fn delete_records(
 ) -> Reply<DeleteRecordsResponse> {
     let waits = Waits::default();
     let mut all = Vec::new();
-    for topic in &request.topics {
-        for asked in &topic.partitions {
+    let topics = distinct(request);
+    for (name, partitions) in &topics {
+        for asked in partitions {
             let slot = all.len();
-            let deleted = find(replicas, image, &topic.name, asked.partition_index)
+            let deleted = find(replicas, image, name, asked.partition_index)
                 .and_then(|partition| delete(partition, asked, (&waits, slot)));
             all.push(match deleted {
                 Ok((partition, low_watermark)) => Asked {
@@ -70,9 +72,10 @@ pub(crate) fn delete_records(
             });
         }
     }
+    let mut noted = NotedStarts::default();
     for asked in &mut all {
         if let Some(partition) = &asked.partition
-            && !partition.note_log_start()
+            && !partition.note_log_start(&mut noted)
         {
             *asked = Asked {
                 partition: None,
@@ -80,10 +83,9 @@ pub(crate) fn delete_records(
             };
         }
     }
-    let names: Vec<(Str, usize)> = request
-        .topics
+    let names: Vec<(Str, usize)> = topics
         .iter()
-        .map(|topic| (Str::from(&*topic.name), topic.partitions.len()))
+        .map(|(name, partitions)| (Str::from(*name), partitions.len()))
         .collect();
     let timeout_ms = i64::from(request.timeout_ms).clamp(0, TIMEOUT_MAX_MS);
     let deadline_ms = steady_ms().saturating_add(timeout_ms);
@@ -93,6 +95,21 @@ pub(crate) fn delete_records(
         drop(waits);
         Reply::Now(answer(names, all, ends))
     })
+}
+
+/// What is asked, by topics. Of a partition that is named again the last counts, as in Apache Kafka.
+fn distinct(request: &DeleteRecordsRequest) -> Vec<(&str, Vec<&DeleteRecordsPartition>)> {
+    let mut named = BTreeMap::<&str, BTreeSet<i32>>::new();
+    let mut topics = Vec::new();
+    for topic in request.topics.iter().rev() {
+        let named = named.entry(&topic.name).or_default();
+        let from_last = topic.partitions.iter().rev();
+        let mut partitions: Vec<_> = from_last.filter(|it| named.insert(it.partition_index)).collect();
+        partitions.reverse();
+        topics.push((&*topic.name, partitions));
+    }
+    topics.reverse();
+    topics
 }
 
 /// The partition, where this broker may lead it.

@@ -17,6 +17,10 @@ use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContex
 /// Apache Kafka says it with an empty text here, and its tools expect one.
 const NOTHING_WRONG: Option<Str> = Some(Str::from_static(""));
 
+const ONLY_ONE: &str = "only partition 0 of __cluster_metadata has a quorum";
+/// So many topics and partitions without a quorum are refused one by one; more, by one error for all.
+const REFUSED_MAX: usize = 100;
+
 /// The handler.
 pub struct DescribeQuorum;
 
@@ -44,12 +48,24 @@ impl Handler for DescribeQuorum {
 }
 
 fn unknown(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
+    let named: usize = request
+        .topics
+        .iter()
+        .map(|topic| 1 + topic.partitions.len())
+        .sum();
+    if named > REFUSED_MAX {
+        return DescribeQuorumResponse {
+            error_code: ErrorCode::UnknownTopicOrPartition.code(),
+            error_message: Some(ONLY_ONE.into()),
+            ..DescribeQuorumResponse::default()
+        };
+    }
     let partitions = |topic: &DescribeQuorumRequestTopicData| {
         let partitions = topic.partitions.iter();
         let refused = partitions.map(|partition| DescribeQuorumResponsePartitionData {
             partition_index: partition.partition_index,
             error_code: ErrorCode::UnknownTopicOrPartition.code(),
-            error_message: Some("only partition 0 of __cluster_metadata has a quorum".into()),
+            error_message: Some(ONLY_ONE.into()),
             ..DescribeQuorumResponsePartitionData::default()
         });
         refused.collect()

@@ -2,6 +2,7 @@
 //! its marker is as durable as records with acks=all, or with REQUEST_TIMED_OUT. Markers are appended as they come, while
 //! earlier ones of the connection still wait.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use coordinator::{Answer, GroupError, ProducerIdentity, TransactionVersion, WriteError};
@@ -17,7 +18,9 @@ use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
 
 use super::identity;
 use crate::coordinators::Waiter;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms};
+use crate::dispatch::{
+    ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
+};
 use crate::handlers::groups;
 use crate::replicas::{Hosted, HostedPartition};
 
@@ -31,6 +34,10 @@ pub struct WriteTxnMarkers;
 impl Handler for WriteTxnMarkers {
     type Request = WriteTxnMarkersRequest;
     const SPEC: ApiSpec = ApiSpec::of::<WriteTxnMarkersRequest>(Place::InlineWhileFast).pipelined();
+
+    fn charge(_: &WriteTxnMarkersRequest) -> Charge {
+        Charge::Exempt
+    }
 
     fn handle(
         node: &Arc<Node>,
@@ -98,9 +105,16 @@ fn write(node: &Node, marker: &WritableTxnMarker, fates: &mut Vec<Fate>) -> Writ
         _ => TransactionVersion::V2,
     };
     let hosted = node.replicas().topics();
+    // A partition that is named again gets no second marker, and no second answer.
+    let mut named = BTreeMap::<&str, BTreeSet<i32>>::new();
     let topics = marker.topics.iter().map(|topic| {
         let found = hosted.by_name(&topic.name);
-        let partitions = topic.partition_indexes.iter().map(|index| {
+        let named = named.entry(&topic.name).or_default();
+        let distinct = topic
+            .partition_indexes
+            .iter()
+            .filter(|index| named.insert(**index));
+        let partitions = distinct.map(|index| {
             let partition = found.and_then(|found| found.partitions.get(index));
             fates.push(match partition {
                 None => Err(ErrorCode::UnknownTopicOrPartition),

@@ -132,6 +132,26 @@ fn a_request_for_several_partitions_answers_each_in_its_place() {
 }
 
 #[test]
+fn of_a_partition_that_is_named_again_the_last_offset_counts() {
+    let fixture = orders(&[]);
+    send(&fixture, batch(3));
+    let upto = |offset| DeleteRecordsPartition {
+        partition_index: 0,
+        offset,
+    };
+    let request = DeleteRecordsRequest {
+        topics: vec![DeleteRecordsTopic {
+            name: "orders".into(),
+            partitions: [3, 1, 2].map(upto).into(),
+        }],
+        timeout_ms: 10_000,
+    };
+    let response = answer(delete_records(fixture.replicas(), &fixture.image, &request));
+    let told: Vec<_> = response.topics[0].partitions.iter().map(outcome).collect();
+    assert_eq!(told, [(ErrorCode::None, 2)]);
+}
+
+#[test]
 fn deleting_one_old_record_does_not_call_for_the_retention_of_the_others() {
     let fixture = orders(&[]);
     let mut old = BatchBuilder::new();
