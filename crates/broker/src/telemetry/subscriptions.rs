@@ -8,10 +8,22 @@ use model::java_string_hash;
 use regex::bytes::Regex;
 
 use super::Sender;
-use crate::pattern::whole;
+use crate::pattern::{Limits, whole_within};
 
 /// Subscriptions that have an effect, the first by name: each request is compared with all of them.
 const SUBSCRIPTIONS_MAX: usize = 1024;
+/// One pattern, of which there may be thousands.
+const PATTERN_LIMITS: Limits = Limits {
+    text_bytes: 1 << 10,
+    compiled_bytes: 32 << 10,
+    width: 64,
+};
+/// What a pattern costs beside its width.
+const PATTERN_COST: usize = 2;
+/// What the patterns of the subscriptions that have an effect cost together.
+const COST_MAX: usize = 4096;
+/// A label that is longer matches no pattern.
+const LABEL_BYTES_MAX: usize = 256;
 /// When a client that no subscription selects asks again.
 const IDLE_INTERVAL_MS: i32 = 300_000;
 /// The prefix that stands for all metrics.
@@ -35,19 +47,36 @@ pub(super) struct Subscriptions {
 }
 
 struct Rule {
-    patterns: Vec<(String, Regex)>,
+    patterns: Vec<Selector>,
     interval_ms: i32,
     metrics: Vec<String>,
+}
+
+/// A pattern, and the label that it is for.
+struct Selector {
+    label: String,
+    pattern: Regex,
+    cost: usize,
 }
 
 impl Subscriptions {
     pub(super) fn of(configs: &Configs) -> Subscriptions {
         let mut all = Subscriptions::default();
         let mut resources = configs.resources(ConfigKind::CLIENT_METRICS);
+        let mut cost = 0;
         for (name, settings) in resources.by_ref().take(SUBSCRIPTIONS_MAX) {
             all.source.push(settings.clone());
+            if cost >= COST_MAX && settings.contains_key("match") {
+                tracing::warn!(
+                    "the subscription {name:?} selects no client: those before it have too many patterns; delete some"
+                );
+                continue;
+            }
             match Rule::of(settings) {
-                Ok(rule) => all.rules.push(rule),
+                Ok(rule) => {
+                    cost += rule.patterns.iter().map(|it| it.cost).sum::<usize>();
+                    all.rules.push(rule);
+                }
                 // Apache Kafka takes patterns that are refused here, and may have written this metadata.
                 Err(why) => tracing::warn!("the subscription {name:?} selects no client: {why}"),
             }
@@ -117,9 +146,11 @@ impl Rule {
     }
 
     fn selects(&self, sender: &Sender) -> bool {
-        self.patterns.iter().all(|(selector, pattern)| {
-            let mut labels = sender.labels.iter();
-            labels.any(|(name, value)| name == selector && pattern.is_match(value.as_bytes()))
+        self.patterns.iter().all(|selector| {
+            let mut labels = sender.labels.iter().filter(|(name, _)| *name == selector.label);
+            labels.any(|(_, value)| {
+                value.len() <= LABEL_BYTES_MAX && selector.pattern.is_match(value.as_bytes())
+            })
         })
     }
 }
@@ -133,17 +164,52 @@ pub(crate) fn check_patterns(text: &str) -> Result<(), String> {
 }
 
 /// Of a selector that is named twice the last counts, so there are six patterns at most.
-fn patterns(text: &str) -> Result<Vec<(String, Regex)>, String> {
+fn patterns(text: &str) -> Result<Vec<Selector>, String> {
     let mut texts = BTreeMap::new();
     for (name, pattern) in text.split(',').filter_map(|item| item.split_once('=')) {
         texts.insert(name.trim(), pattern.trim());
     }
-    let compiled = |(name, pattern): (&str, &str)| match whole(pattern) {
-        Some(pattern) => Ok((name.to_owned(), pattern)),
+    let compiled = |(name, pattern): (&str, &str)| match whole_within(pattern, &PATTERN_LIMITS) {
+        Some((pattern, width)) => Ok(Selector {
+            label: name.to_owned(),
+            pattern,
+            cost: PATTERN_COST + width,
+        }),
         None => Err(format!(
             "Illegal client matching pattern: {name}={pattern:.200}; it must be a regular expression of moderate size, \
              without look-around or back references"
         )),
     };
     texts.into_iter().map(compiled).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::{Delta, Image};
+    use wire::internal::metadata_log::ConfigRecord;
+
+    use super::*;
+
+    #[test]
+    fn what_a_client_is_compared_with_is_bounded_in_each_pattern_in_all_and_in_its_labels() {
+        assert!(check_patterns("client_id=[ab]*a[ab]{100}c").is_err());
+        let mut image = Image::default();
+        for number in 0..100 {
+            let record = ConfigRecord {
+                resource_type: ConfigKind::CLIENT_METRICS.0,
+                resource_name: number.to_string().into(),
+                name: "match".into(),
+                value: Some("client_id=.*.{61}".into()),
+            };
+            image.apply(&record.into(), &mut Delta::default()).unwrap();
+        }
+        let rules = Subscriptions::of(&image.configs).rules;
+        assert_eq!(rules.len(), COST_MAX / 64);
+        let named = |bytes| Sender {
+            instance_id: model::Uuid::ZERO,
+            connection: 0,
+            labels: vec![("client_id", "a".repeat(bytes))],
+        };
+        assert!(rules[0].selects(&named(256)) && !rules[0].selects(&named(257)));
+    }
 }

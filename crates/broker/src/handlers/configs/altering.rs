@@ -22,6 +22,9 @@ use crate::handlers::topics::controller_code;
 use crate::log_levels::{self, LevelError};
 use crate::telemetry::check_patterns;
 
+/// The subscriptions whose patterns are compiled for one request.
+const COMPILED_MAX: usize = 256;
+
 /// What one of the two APIs says of its messages.
 pub(super) trait Altering: Handler {
     /// What is asked for, a resource after the other.
@@ -172,7 +175,11 @@ fn log(change: &AlterConfigs) {
         ConfigChange::Replace(all) => all.iter().map(|(name, _)| &**name).collect(),
         ConfigChange::Amend(amendments) => amendments.iter().map(|it| &*it.name).collect(),
     };
-    tracing::info!("settings of {what} {} changed: {}", change.name, names.join(", "));
+    tracing::info!(
+        "settings of {what} {:.1024} changed: {:.4096}",
+        change.name,
+        names.join(", ")
+    );
 }
 
 /// What this node has to say of each resource: that it is refused, or done where no controller is needed.
@@ -187,7 +194,8 @@ fn part_of_node(
         *named.entry((change.kind, &change.name)).or_default() += 1;
     }
     let of_client = context.listener().used_by == ListenerUse::Broker;
-    let part = |change: &AlterConfigs| {
+    let mut compiled = 0;
+    let mut part = |change: &AlterConfigs| {
         authorize(context, change.kind, &change.name, Access::Alter)?;
         if named.get(&(change.kind, &*change.name)) != Some(&1) {
             let text = "Each resource must appear at most once.";
@@ -202,7 +210,7 @@ fn part_of_node(
             }
             // Whoever asks a controller asks for any broker.
             (ConfigKind::BROKER, _) if of_client => check_broker(node, change).map(|()| false),
-            (ConfigKind::CLIENT_METRICS, _) => check_subscription(change).map(|()| false),
+            (ConfigKind::CLIENT_METRICS, _) => check_subscription(change, &mut compiled).map(|()| false),
             _ => Ok(false),
         }
     };
@@ -239,11 +247,16 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
 }
 
 /// The controller's decisions know no regular expressions.
-fn check_subscription(change: &AlterConfigs) -> Result<(), Refusal> {
+fn check_subscription(change: &AlterConfigs, compiled: &mut usize) -> Result<(), Refusal> {
     // A key that is named twice is refused anyway.
     let selectors = wanted(change).into_iter().find(|(name, _)| *name == "match");
-    let checked = selectors.map_or(Ok(()), |(_, text)| check_patterns(text));
-    checked.map_err(|why| (ErrorCode::InvalidConfig, why))
+    let Some((_, text)) = selectors else { return Ok(()) };
+    *compiled += 1;
+    if *compiled > COMPILED_MAX {
+        let why = format!("One request may set the match of {COMPILED_MAX} subscriptions at most.");
+        return Err((ErrorCode::PolicyViolation, why));
+    }
+    check_patterns(text).map_err(|why| (ErrorCode::InvalidConfig, why))
 }
 
 /// The values that a change sets or adds, by name.
