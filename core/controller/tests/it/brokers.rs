@@ -467,3 +467,20 @@ fn a_failed_directory_leaves_the_registration_with_all_that_it_holds() {
     register(&mut cluster);
     assert_eq!(led(&cluster), all, "it is back");
 }
+
+#[test]
+fn a_node_that_says_more_of_itself_than_any_has_to_is_not_registered() {
+    let mut cluster = Cluster::of(1);
+    let mut broker = registration(2);
+    broker.endpoints[0].host = "h".repeat(30_000).into();
+    broker.endpoints = vec![broker.endpoints[0].clone(); 3];
+    assert!(matches!(cluster.join(&broker), Err(BrokerError::TooLarge(_))));
+    let voter = controller::ControllerRegistration {
+        id: 9,
+        incarnation_id: broker.incarnation_id,
+        endpoints: broker.endpoints,
+        features: broker.features,
+    };
+    let joined = cluster.decide(|context, _| controller::register_controller(context, &voter));
+    assert!(matches!(joined, Err(BrokerError::TooLarge(_))));
+}
