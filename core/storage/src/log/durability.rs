@@ -296,10 +296,12 @@ impl Durability {
         Arc::clone(&self.written)
     }
 
-    /// Nothing of the log is left that would be written beside its segments.
-    pub(super) fn forget_unwritten(&mut self) {
+    /// The log is empty, durably, and goes on at `offset`: nothing is left that would be written beside its segments.
+    pub(super) fn begun_at(&mut self, offset: Offset) {
         self.forget_written(self.change);
         self.snapshot = None;
+        self.synced_offset = offset;
+        self.flushed_offset = offset;
     }
 
     fn forget_written(&mut self, change: u64) {

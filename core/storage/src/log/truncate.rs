@@ -183,7 +183,7 @@ impl Log {
         segment.log_file()?.sync_data()?;
         disk.sync_dir(&self.place.dir)?;
         self.retired.clear();
-        self.durability.forget_unwritten();
+        self.durability.begun_at(offset);
         *Arc::make_mut(&mut self.view.segments) = vec![Arc::new(segment)];
         self.view.epochs = Arc::new(epochs);
         self.view.log_start_offset = offset;

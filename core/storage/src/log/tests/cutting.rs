@@ -120,6 +120,11 @@ fn rule_70_a_log_starts_again_at_another_offset() {
         (Offset(1000), Offset(1000), 0)
     );
     assert!(log.active_producers().is_empty() && log.latest_epoch().is_none());
+    assert_eq!(
+        log.synced_offset(),
+        Offset(1000),
+        "a follower counts for it at once"
+    );
     disk.crash();
     let (mut log, _) = reopen(&disk, small(), Shutdown::Unclean, 1000);
     assert_eq!(
