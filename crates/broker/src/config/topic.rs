@@ -20,6 +20,8 @@ pub struct TopicConfig {
     pub flush_ms: i64,
     /// The in-sync replicas that acks=all needs.
     pub min_insync_replicas: usize,
+    /// Whether a leader without all records is better than none.
+    pub unclean_election: bool,
 }
 
 impl TopicConfig {
@@ -35,6 +37,7 @@ impl TopicConfig {
             flush_messages: reader.number("flush.messages"),
             flush_ms: reader.number("flush.ms"),
             min_insync_replicas: reader.number("min.insync.replicas"),
+            unclean_election: reader.optional("unclean.leader.election.enable") == Some(Value::Boolean(true)),
         }
     }
 }

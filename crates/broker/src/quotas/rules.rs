@@ -89,9 +89,18 @@ pub(super) fn of_client(quotas: &ClientQuotas, resource: Resource, client: &Clie
 }
 
 pub(super) fn of_address(quotas: &ClientQuotas, ip: IpAddr) -> Option<Limit> {
+    let ip = ip.to_canonical();
     let name: Arc<str> = ip.to_string().into();
     let resource = Resource::Connections;
-    [Some(name.clone()), None].into_iter().find_map(|named| {
+    let given = match ip {
+        IpAddr::V4(_) => Some(name.clone()),
+        // There are many ways to spell one, and Java's is not ours.
+        IpAddr::V6(_) => {
+            let mut names = quotas.iter().filter_map(|(entity, _)| entity.get(IP)?.as_ref());
+            names.find(|name| name.parse() == Ok(ip)).cloned()
+        }
+    };
+    [given, None].into_iter().find_map(|named| {
         let entity = QuotaEntity::from([(Arc::from(IP), named)]);
         Some(Limit {
             a_second: *quotas.of(&entity).get(resource.key())?,
@@ -122,13 +131,29 @@ mod tests {
             };
             let record = MetadataRecord::ClientQuota(ClientQuotaRecord {
                 entity: entity.iter().map(part).collect(),
-                key: "producer_byte_rate".into(),
+                key: match entity[0].0 {
+                    IP => "connection_creation_rate".into(),
+                    _ => "producer_byte_rate".into(),
+                },
                 value: *value,
                 remove: false,
             });
             image.apply(&record, &mut Delta::default()).unwrap();
         }
         ClientQuotas::clone(&image.quotas)
+    }
+
+    #[test]
+    fn an_address_is_bounded_however_it_is_spelled() {
+        let quotas = quotas(&[
+            (&[(IP, Some("0:0:0:0:0:0:0:1"))], 1.0),
+            (&[(IP, Some("127.0.0.1"))], 2.0),
+        ]);
+        let rate = |ip: &str| of_address(&quotas, ip.parse().unwrap()).map(|limit| limit.a_second);
+        assert_eq!(
+            ["::1", "::ffff:127.0.0.1", "::2"].map(rate),
+            [Some(1.0), Some(2.0), None]
+        );
     }
 
     #[test]

@@ -53,11 +53,16 @@ pub(crate) fn produce(client: &mut Client, records: Bytes) {
 
 /// Yields the error code.
 pub(crate) fn try_produce(client: &mut Client, records: Bytes) -> i16 {
+    let produced = client.call(12, &produce_request(records));
+    produced.responses[0].partition_responses[0].error_code
+}
+
+pub(crate) fn produce_request(records: Bytes) -> ProduceRequest {
     let data = PartitionProduceData {
         index: 0,
         records: Some(records.into()),
     };
-    let request = ProduceRequest {
+    ProduceRequest {
         acks: -1,
         timeout_ms: 10_000,
         topic_data: vec![TopicProduceData {
@@ -66,9 +71,7 @@ pub(crate) fn try_produce(client: &mut Client, records: Bytes) -> i16 {
             ..TopicProduceData::default()
         }],
         ..ProduceRequest::default()
-    };
-    let produced = client.call(12, &request);
-    produced.responses[0].partition_responses[0].error_code
+    }
 }
 
 pub(crate) fn fetch(client: &mut Client, topic: &str, offset: i64) -> PartitionData {

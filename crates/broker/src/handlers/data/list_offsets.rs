@@ -15,7 +15,7 @@ use wire::messages::list_offsets::{
 };
 
 use super::guide::{Guide, Named};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{ApiSpec, Charge, Handler, Node, Place, Reply, RequestContext};
 use crate::replicas::{Hosted, HostedPartition, Topics, sync_now};
 
 /// `isolation_level` of those who read committed records only.
@@ -30,6 +30,13 @@ impl Handler for ListOffsets {
     type Request = ListOffsetsRequest;
 
     const SPEC: ApiSpec = ApiSpec::of::<ListOffsetsRequest>(Place::Inline);
+
+    fn charge(request: &ListOffsetsRequest) -> Charge {
+        match request.replica_id >= 0 {
+            true => Charge::Exempt,
+            false => Charge::Time,
+        }
+    }
 
     fn handle(
         node: &Arc<Node>,

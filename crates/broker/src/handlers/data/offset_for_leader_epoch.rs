@@ -14,7 +14,7 @@ use wire::messages::offset_for_leader_epoch::{
 };
 
 use super::guide::{Guide, Named};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::replicas::{Hosted, Topics};
 
 /// For how long a client that has heard of a newer leader waits until this broker has too: clients ask right after a change, and
@@ -28,6 +28,13 @@ impl Handler for OffsetForLeaderEpoch {
     type Request = OffsetForLeaderEpochRequest;
 
     const SPEC: ApiSpec = ApiSpec::of::<OffsetForLeaderEpochRequest>(Place::Inline);
+
+    fn charge(request: &OffsetForLeaderEpochRequest) -> Charge {
+        match request.replica_id >= 0 {
+            true => Charge::Exempt,
+            false => Charge::Time,
+        }
+    }
 
     fn handle(
         node: &Arc<Node>,

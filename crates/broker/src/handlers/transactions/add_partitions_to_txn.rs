@@ -19,7 +19,7 @@ use wire::messages::add_partitions_to_txn::{
 };
 
 use super::{Refused, answer_of, identity, submit};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct AddPartitionsToTxn;
@@ -27,6 +27,13 @@ pub struct AddPartitionsToTxn;
 impl Handler for AddPartitionsToTxn {
     type Request = AddPartitionsToTxnRequest;
     const SPEC: ApiSpec = ApiSpec::of::<AddPartitionsToTxnRequest>(Place::InlineWhileFast).pipelined();
+
+    fn charge(request: &AddPartitionsToTxnRequest) -> Charge {
+        match !request.transactions.is_empty() {
+            true => Charge::Exempt,
+            false => Charge::Time,
+        }
+    }
 
     fn handle(
         node: &Arc<Node>,
