@@ -521,7 +521,12 @@ mod tests {
         for now_ms in times_ms.step_by(50) {
             let mut inputs: VecDeque<_> = (0..nodes.len()).map(|place| (place, Input::Tick)).collect();
             while let Some((place, input)) = inputs.pop_front() {
-                for happening in nodes[place].step(now_ms, input).unwrap() {
+                let happenings = match nodes[place].step(now_ms, input) {
+                    // It waits for room, as in a broker.
+                    Err(broken) if broken.shortage().is_some() => continue,
+                    stepped => stepped.unwrap(),
+                };
+                for happening in happenings {
                     inputs.push_back(match happening {
                         Happening::Send(Flight(flight), to, request) => {
                             let ticket = Ticket(flight * 10 + place as u64);
