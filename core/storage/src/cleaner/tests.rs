@@ -574,13 +574,14 @@ fn rule_121_aborted_records_that_their_index_has_lost_supersede_nothing() {
     topic.add_of((7, 0), true, &["a=2"]);
     topic.end(7, ControlRecordType::Abort).roll();
     sync(&mut topic.log);
-    let restart_without = |topic: &mut Topic, name: &str| {
+    let index = path("00000000000000000002.txnindex");
+    let restart_after = |topic: &mut Topic, change: &dyn Fn(&SimDisk)| {
         let other = create(&SimDisk::new(2), config());
         std::mem::replace(&mut topic.log, other).close().unwrap();
-        topic.disk.remove_file(&path(name)).unwrap();
+        change(&topic.disk);
         topic.log = reopen(&topic.disk, config(), Shutdown::Clean, 4).0;
     };
-    restart_without(&mut topic, "00000000000000000002.txnindex");
+    restart_after(&mut topic, &|disk| disk.remove_file(&index).unwrap());
     let cleaning = topic.begin(LIMITS);
     let told = topic.run(cleaning).unwrap_err().to_string();
     assert!(
@@ -589,7 +590,7 @@ fn rule_121_aborted_records_that_their_index_has_lost_supersede_nothing() {
     );
     assert_eq!(topic.content()[0], "0..0 0:a=1");
     // The way out that the operator is told.
-    restart_without(&mut topic, "00000000000000000002.index");
+    restart_after(&mut topic, &|disk| disk.write(&index, b"x").unwrap());
     assert_eq!(topic.clean().content()[0], "0..0 0:a=1");
 }
 

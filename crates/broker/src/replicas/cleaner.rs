@@ -412,7 +412,7 @@ fn give_up(partition: &HostedPartition, error: &ReadError) {
             "if its records are larger than the topic allows by now, raise max.decompressed.message.bytes"
         }
         ReadError::UnlistedAbort { .. } => {
-            "stop this broker and remove the .index of that segment: a start then makes its indexes anew"
+            "stop this broker and write a file of one byte under that name: a start then makes the index anew"
         }
         _ => "where other brokers have the partition, it is repaired from them and compaction goes on",
     };
