@@ -590,7 +590,7 @@ fn rule_121_aborted_records_that_their_index_has_lost_supersede_nothing() {
     );
     assert_eq!(topic.content()[0], "0..0 0:a=1");
     // The way out that the operator is told.
-    restart_after(&mut topic, &|disk| disk.write(&index, b"x").unwrap());
+    restart_after(&mut topic, &|disk| drop(disk.write(&index, b"x").unwrap()));
     assert_eq!(topic.clean().content()[0], "0..0 0:a=1");
 }
 
