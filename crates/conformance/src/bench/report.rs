@@ -26,7 +26,7 @@ Every broker took the same rows in one run on one machine, in turns, a different
 
 `ceiling` is a broker that does only what none can leave out: it checks the CRC32C, writes, sends and wakes (`bench/ceiling`). `ceiling-durable` syncs before each acknowledgement of acks=all, in groups. They are the limits that our two modes are held to: `gracchus-durable` (the default, `log.durability=fsync`) to the second, `gracchus-pagecache` (`log.durability=pagecache`) to the first. Under acks=1 both durable ones acknowledge before the sync, as acks=1 promises no more. A durable figure of ours beside Apache Kafka's is a sync before each acknowledgement beside none, unless it is beside `kafka-flush`.
 
-A goal has two bounds: what must be, and what is aimed at. Their numbers are those of the plan (G7 is about three nodes and comes with them). They were set by the figures of another day, so a must may lie beyond what the ceiling itself does here. The wire is what went over the network, compressed or not; \"seed\" is the shape of load the design began with.
+A goal has two bounds: what must be, and what is aimed at. Their numbers are those of the plan; those of three nodes and of large logs have [a page of their own](performance/three-nodes.md). They were set by the figures of another day, so a must may lie beyond what the ceiling itself does here. The wire is what went over the network, compressed or not; \"seed\" is the shape of load the design began with.
 ";
 
 const AGAIN: &str = "## To measure again
