@@ -142,8 +142,20 @@ pub enum DecodeRecordError {
 pub type RecordBytes = (Bytes, Option<Bytes>);
 
 impl Record {
-    pub(crate) fn is_of_consumers(&self) -> bool {
+    /// Whether its group applied it when it was decided, and not only once it is committed (ADR 0043).
+    pub(crate) fn is_decided_ahead(&self) -> bool {
         matches!(self, Record::Consumer { .. })
+    }
+
+    /// The group of which this is the last tombstone, unless that is a classic one.
+    pub(crate) fn ends_group(&self) -> Option<&Arc<str>> {
+        match self {
+            Record::Consumer {
+                group,
+                fact: ConsumerFact::Epoch(None),
+            } => Some(group),
+            _ => None,
+        }
     }
 
     /// The record as it is written into the log.

@@ -48,10 +48,15 @@ impl<T> GroupShard<T> {
     }
 
     fn no_consumers(&self, id: &str) -> GroupError {
-        match self.room.get(id).is_some() || self.ledger.group(id).is_some() {
+        match self.is_known(id) {
             true => GroupError::NoConsumerGroup,
             false => GroupError::GroupNotFound,
         }
+    }
+
+    /// Whether there is a group of that name, of any kind.
+    pub(super) fn is_known(&self, id: &str) -> bool {
+        self.room.get(id).is_some() || self.recorded(id).is_some() || self.ledger.group(id).is_some()
     }
 
     /// The first member makes the group: of nothing, or of a classic one. If it is refused, all stays as it was.
@@ -63,6 +68,9 @@ impl<T> GroupShard<T> {
     ) -> Result<Membership, GroupError> {
         let id = &request.group;
         check_name(id)?;
+        if self.recorded(id).is_some() {
+            return Err(GroupError::NoConsumerGroup);
+        }
         let entry = self.ledger.group(id);
         if request.epoch != ConsumerHeartbeat::JOINS || entry.is_some_and(|entry| entry.foreign.is_some()) {
             return Err(self.no_consumers(id));
@@ -132,7 +140,7 @@ impl<T> GroupShard<T> {
     pub(super) fn tell(&mut self, id: &str, token: T, answer: Answer, decision: &mut Decision<T>) {
         let last = match decision.writes.last_mut() {
             Some(Proposal { completion, .. }) => Some(Some(completion)),
-            None => self.flights.last_of_consumers(id),
+            None => self.flights.last_decided_ahead(id),
         };
         match last {
             Some(Some(Completion::Told(answers))) => answers.push((token, answer)),
@@ -144,7 +152,7 @@ impl<T> GroupShard<T> {
         }
     }
 
-    /// The log did not take records of a consumer group. What was decided on top of them never was either, and the group is
+    /// The log did not take records that a group has applied. What was decided on top of them never was either, and the group is
     /// again what the log says: as after a failover.
     pub(super) fn roll_back(
         &mut self,
@@ -162,10 +170,15 @@ impl<T> GroupShard<T> {
             };
             classic.dissolve(context, error.into());
         }
-        let failed = self.consumers.remove(id);
         while let Some(withdrawn) = self.flights.withdraw(id) {
             self.complete(now, withdrawn, Err(error), decision);
         }
+        self.reseat(now, id);
+    }
+
+    /// Makes a group anew, of whichever kind, from the ledger and the writes that the log has.
+    fn reseat(&mut self, now: Now, id: &Arc<str>) {
+        let failed = self.consumers.remove(id);
         let entry = self.ledger.group(id);
         let mut classic = entry.and_then(|entry| entry.classic.as_ref());
         let mut facts = entry.and_then(|entry| entry.consumer.clone()).unwrap_or_default();

@@ -85,7 +85,7 @@ impl<T> GroupShard<T> {
                     metadata: None,
                 });
             }
-            if let Some(group) = self.consumers.get(id) {
+            if let Some(group) = self.recorded(id) {
                 tombstones.extend(group.tombstones());
             }
             if let Some(foreign) = &entry.foreign {

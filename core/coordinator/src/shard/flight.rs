@@ -115,11 +115,11 @@ impl<T> Flights<T> {
         self.take(self.flights.iter().position(is_next)?)
     }
 
-    /// What follows the last write under way that changes a consumer group; `Some(None)` where that was given up.
-    pub(super) fn last_of_consumers(&mut self, group: &str) -> Option<Option<&mut Completion<T>>> {
+    /// What follows the last write under way that a group has applied already; `Some(None)` where that was given up.
+    pub(super) fn last_decided_ahead(&mut self, group: &str) -> Option<Option<&mut Completion<T>>> {
         self.groups.get(group)?;
         let changes =
-            |it: &&mut Flight<T>| *it.group == *group && it.records.iter().any(Record::is_of_consumers);
+            |it: &&mut Flight<T>| *it.group == *group && it.records.iter().any(Record::is_decided_ahead);
         Some(self.flights.iter_mut().rfind(changes)?.completion.as_mut())
     }
 

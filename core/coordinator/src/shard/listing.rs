@@ -6,7 +6,6 @@ use std::sync::Arc;
 use model::TopicPartition;
 
 use super::GroupShard;
-use crate::consumer::ConsumerGroup;
 use crate::group::Group;
 use crate::ledger::{GroupType, LedgerGroup};
 use crate::request::{DescribedGroup, GroupFilter, GroupStanding, ListedGroup};
@@ -38,14 +37,14 @@ impl<T> GroupShard<T> {
             };
             groups.insert(id, listed);
         }
-        for (id, group) in self.consumers.iter() {
+        for group in self.all_recorded() {
             let listed = ListedGroup {
-                group: Arc::clone(id),
-                protocol_type: GroupType::Consumer.protocol_type().into(),
+                group: Arc::clone(group.id()),
+                protocol_type: group.group_type().protocol_type().into(),
                 state: group.state(),
-                group_type: GroupType::Consumer,
+                group_type: group.group_type(),
             };
-            groups.insert(id, listed);
+            groups.insert(group.id(), listed);
         }
         groups
             .into_values()
@@ -65,7 +64,7 @@ impl<T> GroupShard<T> {
             GroupStanding {
                 group: Arc::clone(id),
                 members: self.room.get(id).map_or(0, Group::members)
-                    + self.consumers.get(id).map_or(0, ConsumerGroup::members),
+                    + self.recorded(id).map_or(0, |group| group.members()),
                 offsets: offsets.collect(),
             }
         };
@@ -80,7 +79,7 @@ impl<T> GroupShard<T> {
         let entry = self
             .ledger
             .group(group)
-            .filter(|entry| entry.foreign.is_none() && self.consumers.get(group).is_none())?;
+            .filter(|entry| entry.foreign.is_none() && self.recorded(group).is_none())?;
         Some(DescribedGroup {
             state: "Empty",
             protocol_type: protocol_type(entry),

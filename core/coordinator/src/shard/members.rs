@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Completion, Context, Decision, GroupShard, Proposal, Step, refused_join};
+use super::{Completion, Context, Decision, GroupShard, Proposal, Recorded, Step, refused_join};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
 use crate::error::GroupError;
@@ -94,6 +94,11 @@ impl<T> GroupShard<T> {
 
     /// A JoinGroup to a group that nobody is in, or that does not exist.
     fn join_from_outside(&mut self, now: Now, request: JoinGroup, token: T) -> Decision<T> {
+        let recorded = self.recorded(&request.group);
+        // A share group has state elsewhere, which only its deletion removes.
+        if recorded.is_some_and(|group| group.members() > 0 || group.group_type() == GroupType::Share) {
+            return refuse_join(token, GroupError::InconsistentProtocol, &Arc::default());
+        }
         let entry = self.ledger.group(&request.group);
         let foreign = entry.and_then(|entry| entry.foreign.as_ref());
         if foreign.is_some_and(|foreign| !foreign.is_empty() || foreign.group_type == GroupType::Share) {
@@ -103,14 +108,13 @@ impl<T> GroupShard<T> {
             return refuse_join(token, GroupError::UnknownMember, &request.member);
         }
         let id = Arc::clone(&request.group);
-        let consumers = self.consumers.get(&id);
         // Members that the ledger has and the room has not went into a consumer group, by a write that is under way.
         let classic = entry.and_then(|entry| entry.classic.as_ref());
         let mut group = match classic.filter(|metadata| metadata.members.is_empty()) {
             Some(metadata) => Group::restore(Arc::clone(&id), metadata, now),
             None => Group::new(Arc::clone(&id), now),
         };
-        let founding = founding_records(&id, entry, consumers, now);
+        let founding = founding_records(&id, entry, recorded, now);
         let mut decision = Decision::new();
         group.join(
             &mut Context {
@@ -243,14 +247,14 @@ pub(super) fn check_name(group: &str) -> Result<(), GroupError> {
 fn founding_records(
     id: &Arc<str>,
     entry: Option<&LedgerGroup>,
-    consumers: Option<&ConsumerGroup>,
+    recorded: Option<&dyn Recorded>,
     now: Now,
 ) -> Vec<Record> {
     let mut records = Vec::new();
     if let Some(foreign) = entry.and_then(|entry| entry.foreign.as_ref()) {
         records.extend(super::expiry::foreign_tombstones(id, foreign));
-    } else if let Some(consumers) = consumers {
-        records.extend(consumers.tombstones());
+    } else if let Some(recorded) = recorded {
+        records.extend(recorded.tombstones());
     } else if entry.is_some() {
         return records; // Known, if only by its offsets.
     }

@@ -8,6 +8,7 @@ mod listing;
 mod machine;
 mod members;
 mod offsets;
+mod recorded;
 mod removal;
 mod room;
 mod step;
@@ -18,14 +19,16 @@ use wire::records::{ControlRecordType, EndTransactionMarker};
 
 use expiry::Doomed;
 use flight::Flights;
+pub(crate) use recorded::Recorded;
 use removal::Removals;
+pub(crate) use room::Occupant;
 use room::Room;
 pub(crate) use step::{Completion, Context, Decision, Proposal};
 pub use step::{GroupEvent, Happening, Step, Write};
 use step::{refuse_all, refused_join};
 
 use crate::config::GroupConfig;
-use crate::consumer::{ConsumerFact, ConsumerGroup};
+use crate::consumer::ConsumerGroup;
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
 use crate::ledger::Ledger;
@@ -222,7 +225,7 @@ impl<T> GroupShard<T> {
     pub fn append_failed(&mut self, now: Now, write: Write, error: WriteError) -> Step<T> {
         let mut decision = Decision::new();
         if let Some(failed) = self.flights.failed(&write) {
-            if write.records.iter().any(Record::is_of_consumers) {
+            if write.records.iter().any(Record::is_decided_ahead) {
                 self.roll_back(now, &failed.0, error, &mut decision);
             }
             // Tombstones that the log does not take wait for the next sweep.
@@ -265,12 +268,8 @@ impl<T> GroupShard<T> {
     fn depart(&mut self, now: Now, decision: Decision<T>) -> Step<T> {
         let deadline = now.after(self.config.commit_timeout_ms);
         for record in decision.writes.iter().flat_map(|write| &write.records) {
-            if let Record::Consumer {
-                group,
-                fact: ConsumerFact::Epoch(None),
-            } = record
-            {
-                self.consumers.remove(group);
+            if let Some(group) = record.ends_group() {
+                self.unseat(group);
             }
         }
         let flights = &mut self.flights;

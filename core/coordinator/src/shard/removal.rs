@@ -77,10 +77,10 @@ impl<T> GroupShard<T> {
                     .collect();
                 let entry = self.ledger.group(group);
                 match (
-                    self.consumers.get(group),
+                    self.recorded(group),
                     entry.and_then(|entry| entry.foreign.as_ref()),
                 ) {
-                    (Some(consumers), _) => tombstones.extend(consumers.tombstones()),
+                    (Some(recorded), _) => tombstones.extend(recorded.tombstones()),
                     (_, Some(foreign)) => tombstones.extend(foreign_tombstones(group, foreign)),
                     (None, None) => tombstones.push(Record::Group {
                         group: Arc::clone(group),
@@ -157,7 +157,7 @@ impl<T> GroupShard<T> {
         }
         let foreign = entry.and_then(|entry| entry.foreign.as_ref());
         let is_empty = present.is_none_or(|group| matches!(group.phase, Phase::Empty))
-            && self.consumers.get(id).is_none_or(|group| group.members() == 0)
+            && self.recorded(id).is_none_or(|group| group.members() == 0)
             && foreign.is_none_or(|foreign| foreign.is_empty());
         is_empty.then_some(()).ok_or(GroupError::NonEmptyGroup)
     }

@@ -1,0 +1,100 @@
+//! What the shard does alike for all kinds of groups that are whole in the log and decide on their newest state (ADR 0043).
+//! Each kind has a room of its own; a name is in one of them at most.
+
+use std::sync::Arc;
+
+use super::room::{Occupant, Room};
+use super::{Completion, Context, Decision, GroupShard};
+use crate::config::GroupConfig;
+use crate::consumer::ConsumerGroup;
+use crate::ledger::GroupType;
+use crate::record::Record;
+use crate::time::Now;
+
+/// A group that changes by recording.
+pub(crate) trait Recorded: Occupant {
+    fn group_type(&self) -> GroupType;
+    fn members(&self) -> usize;
+    /// The name of its state.
+    fn state(&self) -> &'static str;
+    /// The records that remove it.
+    fn tombstones(&self) -> Vec<Record>;
+    /// What was recorded since this was last asked for.
+    fn take_records(&mut self) -> Vec<Record>;
+}
+
+impl Recorded for ConsumerGroup {
+    fn group_type(&self) -> GroupType {
+        GroupType::Consumer
+    }
+
+    fn members(&self) -> usize {
+        ConsumerGroup::members(self)
+    }
+
+    fn state(&self) -> &'static str {
+        ConsumerGroup::state(self)
+    }
+
+    fn tombstones(&self) -> Vec<Record> {
+        ConsumerGroup::tombstones(self).collect()
+    }
+
+    fn take_records(&mut self) -> Vec<Record> {
+        ConsumerGroup::take_records(self)
+    }
+}
+
+impl<G: Recorded> Room<G> {
+    fn recorded(&self, id: &str) -> Option<&dyn Recorded> {
+        Some(self.get(id)?)
+    }
+
+    fn all_recorded(&self) -> impl Iterator<Item = &dyn Recorded> {
+        self.iter().map(|(_, group)| group as &dyn Recorded)
+    }
+}
+
+impl<T> GroupShard<T> {
+    /// The group of a name, unless it is classic.
+    pub(super) fn recorded(&self, id: &str) -> Option<&dyn Recorded> {
+        self.consumers.recorded(id)
+    }
+
+    /// All groups that are not classic.
+    pub(super) fn all_recorded(&self) -> impl Iterator<Item = &dyn Recorded> {
+        self.consumers.all_recorded()
+    }
+
+    /// The last tombstone of a group is decided.
+    pub(super) fn unseat(&mut self, id: &str) {
+        self.consumers.remove(id);
+    }
+
+    /// Lets a group act, and has written what it recorded. `None` where the room has no such group.
+    pub(super) fn with_recorded<G: Recorded, R>(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        decision: &mut Decision<T>,
+        room: impl FnOnce(&mut Self) -> (&mut Room<G>, &GroupConfig),
+        act: impl FnOnce(&mut G, &mut Context<'_, T>) -> R,
+    ) -> Option<R> {
+        let free_bytes = self.free_bytes();
+        let (room, config) = room(self);
+        let group = room.get_mut(id)?;
+        let context = &mut Context {
+            now,
+            config,
+            free_bytes,
+            decision,
+        };
+        let result = act(group, context);
+        let records = group.take_records();
+        if !records.is_empty() {
+            context.write(id, records, Completion::Told(Vec::new()));
+        }
+        room.arm(id);
+        Some(result)
+    }
+}
