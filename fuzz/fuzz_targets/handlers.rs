@@ -79,6 +79,7 @@ impl World {
             ("offsets.topic.num.partitions", "2"),
             ("offsets.topic.replication.factor", "1"),
             ("transaction.state.log.num.partitions", "2"),
+            ("share.coordinator.state.topic.replication.factor", "1"),
             ("transaction.state.log.replication.factor", "1"),
             ("transaction.state.log.min.isr", "1"),
             ("group.initial.rebalance.delay.ms", "0"),

@@ -53,6 +53,11 @@ pub trait Catalog: Debug + Send + Sync {
     fn timing(&self, _group: &str) -> Timing {
         Timing::default()
     }
+
+    /// What holds for a share group.
+    fn share_timing(&self, _group: &str) -> Timing {
+        Timing::default()
+    }
 }
 
 /// A cluster without topics.

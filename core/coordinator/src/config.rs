@@ -49,6 +49,8 @@ pub struct GroupConfig {
     pub commit_timeout_ms: i32,
     /// `group.consumer.max.size`, at most [`GroupConfig::MAX_CONSUMER_MEMBERS`] unless the operator says otherwise.
     pub max_consumer_members: usize,
+    /// `group.share.max.size`.
+    pub max_share_members: usize,
     /// `group.consumer.assignors`.
     pub assignors: Vec<Assignor>,
     /// `group.consumer.migration.policy`.
@@ -64,6 +66,8 @@ impl GroupConfig {
     pub const MAX_CONSUMER_MEMBERS: usize = 20_000;
     /// What one member of a consumer group may say: some 20,000 names. Each change of it is written whole.
     pub const MAX_MEMBER_BYTES: usize = 2 << 20;
+    /// Partitions that one share group has state of. They stand in one record.
+    pub const MAX_SHARE_PARTITIONS: usize = 100_000;
     /// Different regular expressions in one consumer group.
     pub const MAX_PATTERNS: usize = 256;
     /// Bytes of any other name in a group's record.
@@ -88,6 +92,7 @@ impl Default for GroupConfig {
             offsets_retention_check_interval_ms: 600_000,
             commit_timeout_ms: 5_000,
             max_consumer_members: GroupConfig::MAX_CONSUMER_MEMBERS,
+            max_share_members: 200,
             assignors: Assignor::ALL.into(),
             migration: MigrationPolicy::Bidirectional,
             catalog: Arc::new(NoTopics),

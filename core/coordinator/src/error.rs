@@ -48,6 +48,12 @@ pub enum GroupError {
     /// The group of that name is of another kind.
     #[error("the group is no consumer group")]
     NoConsumerGroup,
+    /// The same where a share group is asked for.
+    #[error("the group is no share group")]
+    NoShareGroup,
+    /// What was asked of the group before has to end first.
+    #[error("the group is being changed: ask again")]
+    Busy,
     /// A classic group cannot become a consumer group while it has members.
     #[error("the classic group stays one, because {0}")]
     NoUpgrade(#[from] NoUpgrade),

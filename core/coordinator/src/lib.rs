@@ -1,7 +1,7 @@
 //! Replicated state machines on a partition: the groups and committed offsets of `__consumer_offsets`, the transactions of
-//! `__transaction_state`.
+//! `__transaction_state`, how far share groups are in `__share_group_state`.
 //!
-//! [`GroupShard`] is the whole of the first, [`TransactionShard`] of the second; both are a [`Machine`]. A request is
+//! [`GroupShard`], [`TransactionShard`] and [`ShareShard`] are the whole of them; each is a [`Machine`]. A request is
 //! decided on what is committed, on what is under way, and on who is in the room; what comes out is data: records to
 //! append, and answers. Records change the state only when they are committed, and only then are the answers that depend
 //! on them given:
@@ -26,6 +26,8 @@ mod machine;
 mod record;
 mod request;
 mod shard;
+mod share;
+mod share_state;
 mod time;
 mod transaction;
 
@@ -49,6 +51,14 @@ pub use request::{
     UnstableOffset,
 };
 pub use shard::{GroupEvent, GroupShard, Happening, Marker, Step, Write};
+pub use share::{
+    DescribedShareGroup, Errand, SHARE_ASSIGNOR, Setback, ShareFact, ShareHeartbeat, StatePartitions,
+    StateTopic, StateTopics,
+};
+pub use share_state::{
+    NOT_BEGUN, ShareAnswer, ShareConfig, ShareKey, ShareRecord, ShareShard, ShareState, ShareStateError,
+    Snapshot, StateBatch, StateChange, StateEntry, StateRequest, Update,
+};
 pub use time::Now;
 pub use transaction::{
     AddPartitions, EndTransaction, Ending, InitProducer, ProducerIdentity, Transaction, TransactionAnswer,

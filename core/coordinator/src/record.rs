@@ -18,6 +18,7 @@ use wire::{DecodeError, EncodeError, Keyed, Message, Reader, Str};
 
 use crate::consumer::{self, ConsumerFact};
 use crate::ledger::{ForeignFact, GroupType};
+use crate::share::{self, ShareFact};
 
 const GROUP_METADATA_VERSION: i16 = 3;
 const OFFSET_VERSION: i16 = 4;
@@ -106,6 +107,13 @@ pub enum Record {
         /// What is said of it.
         fact: ConsumerFact,
     },
+    /// Something of a share group.
+    Share {
+        /// The group.
+        group: Arc<str>,
+        /// What is said of it.
+        fact: ShareFact,
+    },
     /// Something of a group of another protocol: known by its key, and by as much of its value as its state needs.
     Foreign {
         /// The group.
@@ -144,7 +152,7 @@ pub type RecordBytes = (Bytes, Option<Bytes>);
 impl Record {
     /// Whether its group applied it when it was decided, and not only once it is committed (ADR 0043).
     pub(crate) fn is_decided_ahead(&self) -> bool {
-        matches!(self, Record::Consumer { .. })
+        matches!(self, Record::Consumer { .. } | Record::Share { .. })
     }
 
     /// The group of which this is the last tombstone, unless that is a classic one.
@@ -153,6 +161,10 @@ impl Record {
             Record::Consumer {
                 group,
                 fact: ConsumerFact::Epoch(None),
+            }
+            | Record::Share {
+                group,
+                fact: ShareFact::Epoch(None),
             } => Some(group),
             _ => None,
         }
@@ -185,6 +197,7 @@ impl Record {
                 ))
             }
             Record::Consumer { group, fact } => consumer::record::encode(group, fact),
+            Record::Share { group, fact } => share::record::encode(group, fact),
             // This crate only ever removes such records.
             Record::Foreign { key, .. } => Ok((key.clone(), None)),
         }
@@ -219,6 +232,7 @@ impl Record {
                     metadata,
                 })
             }
+            kind @ 10..=15 => share::record::decode(kind, key, value),
             kind => consumer::record::decode(kind, key, value)?
                 .map_or_else(|| decode_foreign(kind, key, value), Ok),
         }
@@ -339,7 +353,6 @@ pub(crate) fn versioned<M: Message>(kind: i16, value: &Bytes) -> Result<M, Decod
 /// begins with the group's name, and every such value with the numbers that the group's state depends on.
 fn decode_foreign(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
     let group_type = match kind {
-        10..=15 => GroupType::Share,
         17..=23 => GroupType::Streams,
         _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
     };

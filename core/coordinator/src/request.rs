@@ -8,6 +8,7 @@ use model::{TopicPartition, Uuid};
 use crate::consumer::Membership;
 use crate::error::GroupError;
 use crate::ledger::GroupType;
+use crate::share::Errand;
 
 /// One way of assigning that a member offers, with what the leader needs to know of the member. Opaque to the group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -370,8 +371,10 @@ pub struct DescribedGroup {
 pub enum Answer {
     /// To [`JoinGroup`].
     Join(Result<Joined, JoinRefused>),
-    /// To [`ConsumerHeartbeat`](crate::ConsumerHeartbeat).
+    /// To [`ConsumerHeartbeat`](crate::ConsumerHeartbeat) and [`ShareHeartbeat`](crate::ShareHeartbeat).
     Membership(Result<Membership, GroupError>),
+    /// To what concerns the state of a share group: what the host has to do for it, if anything.
+    Errand(Result<Option<Errand>, GroupError>),
     /// To [`SyncGroup`].
     Sync(Result<Synced, GroupError>),
     /// To [`LeaveGroup`]: one entry a member, in order.
@@ -395,6 +398,7 @@ impl Answer {
             Answer::DeleteOffsets(_) => Answer::DeleteOffsets(Err(error)),
             Answer::Delete(_) => Answer::Delete(Err(error)),
             Answer::Membership(_) => Answer::Membership(Err(error)),
+            Answer::Errand(_) => Answer::Errand(Err(error)),
             Answer::Join(_) => Answer::Join(Err(JoinRefused {
                 error,
                 member: Arc::default(),

@@ -9,7 +9,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use metadata::Delta;
+use metadata::{Delta, Image};
 use model::{BrokerEpoch, Uuid};
 use rustix::io::Errno;
 use storage::{Disk, RealDisk};
@@ -20,7 +20,7 @@ use crate::cluster::{
 };
 use crate::config::{Endpoint, ListenerUse, NodeConfig};
 use crate::controller::{ControllerThread, OpenController, OpenControllerError};
-use crate::coordinators::{Groups, NodeCatalog, Transactions, carry_out_all};
+use crate::coordinators::{Groups, NodeCatalog, ShareErrands, ShareStates, Transactions, carry_out_all};
 use crate::descriptors::Descriptors;
 use crate::dispatch::{Api, BrokerParts, ListenerInfo, Node};
 use crate::followers::Followers;
@@ -183,6 +183,7 @@ impl Broker {
             network.drain();
             node.groups().begin_stop();
             node.transactions().begin_stop();
+            node.share_states().begin_stop();
             node.replicas().begin_stop();
             network.stop(DRAIN_PATIENCE);
         }
@@ -246,6 +247,7 @@ impl Parts {
         if let Some(broker) = self.node.broker.get() {
             broker.groups.begin_stop();
             broker.transactions.begin_stop();
+            broker.share_states.begin_stop();
             broker.replicas.begin_stop();
         }
         self.stop();
@@ -257,6 +259,7 @@ impl Parts {
             broker.followers.stop();
             broker.groups.stop();
             broker.transactions.stop();
+            broker.share_states.stop();
         }
         self.controller.stop();
         if let Some(broker) = self.node.broker.get() {
@@ -371,9 +374,43 @@ impl Opened {
             metrics: node.metrics.clone(),
         })?;
         replicas.log_start(&self.dirs.log_dirs, begun.elapsed());
-        let groups = Groups::of_replicas(&node.config, replicas.clone(), NodeCatalog::of(&node), &node.halt)?;
-        let (transactions, endings) = Transactions::of_replicas(&node.config, replicas.clone(), &node.halt)?;
-        let mut kept = self.dirs.kept(&node.config, &image, replicas.counted_early());
+        let (config, catalog, halt) = (&node.config, NodeCatalog::of(&node), &node.halt);
+        let (share_errands, errands_thread) = ShareErrands::new()?;
+        let due = share_errands.due.clone();
+        let groups = Groups::of_replicas(config, replicas.clone(), catalog.clone(), due, halt)?;
+        let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog, halt)?;
+        let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), halt)?;
+        let epoch = self.register_broker(&image, &replicas)?;
+        replicas.set_broker_epoch(epoch);
+        let followers = Followers::new(replicas.clone(), node.config.node_id, node.halt.clone());
+        node.running.attach(&replicas);
+        let parts = BrokerParts {
+            producer_ids: producer_ids(&node, epoch),
+            replicas,
+            followers,
+            groups,
+            transactions,
+            share_states,
+            share_errands,
+        };
+        let listeners = listeners(&node.running, &parts);
+        // Nobody else sets it.
+        let _ = node.broker.set(parts);
+        carry_out_all(&node, endings)?;
+        errands_thread.start(&node)?;
+        // The thread that acts ends after this one at the earliest.
+        let _ = self.parts.controller.loader.install(listeners).blocking_recv();
+        self.parts.lifecycle = Some(Lifecycle::start(&node, epoch, me)?);
+        Lifecycle::wait_until_serving(&node)?;
+        // The coordinators come last, and the first client may ask for one.
+        self.parts.controller.loader.settle();
+        Ok(node.replicas().start_scrubbing(&node)?)
+    }
+
+    /// Registers with what the disks have kept.
+    fn register_broker(&mut self, image: &Image, replicas: &Replicas) -> Result<BrokerEpoch, StartError> {
+        let node = self.node.clone();
+        let mut kept = self.dirs.kept(&node.config, image, replicas.counted_early());
         // What is damaged lacks records, however the directory was left.
         let repairs = replicas.repairs().iter();
         kept.doubtful.extend(repairs.flat_map(|repairs| &repairs.lacking));
@@ -391,58 +428,34 @@ impl Opened {
         let epoch = register(&node, &request)?;
         self.dirs.note_broker_epoch(epoch)?;
         self.parts.broker_epoch = epoch;
-        replicas.set_broker_epoch(epoch);
-        let followers = Followers::new(replicas.clone(), node.config.node_id, node.halt.clone());
-        node.running.attach(&replicas);
-        let listeners = listeners(&node.running, &replicas, &followers, (&groups, &transactions));
-        let parts = BrokerParts {
-            producer_ids: producer_ids(&node, epoch),
-            replicas,
-            followers,
-            groups,
-            transactions,
-        };
-        // Nobody else sets it.
-        let _ = node.broker.set(parts);
-        carry_out_all(&node, endings)?;
-        // The thread that acts ends after this one at the earliest.
-        let _ = self.parts.controller.loader.install(listeners).blocking_recv();
-        self.parts.lifecycle = Some(Lifecycle::start(&node, epoch, me)?);
-        Lifecycle::wait_until_serving(&node)?;
-        // The coordinators come last, and the first client may ask for one.
-        self.parts.controller.loader.settle();
-        Ok(node.replicas().start_scrubbing(&node)?)
+        Ok(epoch)
     }
 }
 
 /// Who acts on new metadata.
-fn listeners(
-    running: &Arc<Running>,
-    replicas: &Arc<Replicas>,
-    followers: &Arc<Followers>,
-    (groups, transactions): (&Arc<Groups>, &Arc<Transactions>),
-) -> Listeners {
-    let (unhosted, begun) = (
+fn listeners(running: &Arc<Running>, parts: &BrokerParts) -> Listeners {
+    let (groups, transactions) = (parts.groups.clone(), parts.transactions.clone());
+    let share_states = parts.share_states.clone();
+    let coordinate = move |image: &Image, delta: &Delta| {
+        groups.apply(image, delta);
+        transactions.apply(image, delta);
+        share_states.apply(image, delta);
+    };
+    let (running, replicas, followers) = (running.clone(), parts.replicas.clone(), parts.followers.clone());
+    let begun = (
+        running.clone(),
         replicas.clone(),
-        (
-            running.clone(),
-            replicas.clone(),
-            followers.clone(),
-            groups.clone(),
-            transactions.clone(),
-        ),
+        followers.clone(),
+        coordinate.clone(),
     );
-    let (running, replicas, followers) = (running.clone(), replicas.clone(), followers.clone());
-    let (groups, transactions) = (groups.clone(), transactions.clone());
+    let unhosted = replicas.clone();
     Listeners {
         begin: Box::new(move |image| {
-            let (running, replicas, followers, groups, transactions) = &begun;
+            let (running, replicas, followers, coordinate) = &begun;
             replicas.become_as(image);
             followers.resize(image, running.config().replication.fetchers);
             followers.follow_all(image);
-            let delta = Delta::of_whole(image);
-            groups.apply(image, &delta);
-            transactions.apply(image, &delta);
+            coordinate(image, &Delta::of_whole(image));
         }),
         unhosted: Box::new(move || unhosted.unhosted()),
         replicas: Box::new(move |image, delta| {
@@ -450,10 +463,7 @@ fn listeners(
             followers.apply(image, delta);
             followers.resize(image, running.config().replication.fetchers);
         }),
-        coordinators: Box::new(move |image, delta| {
-            groups.apply(image, delta);
-            transactions.apply(image, delta);
-        }),
+        coordinators: Box::new(move |image, delta| coordinate(image, delta)),
     }
 }
 

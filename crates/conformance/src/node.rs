@@ -55,6 +55,7 @@ impl Node {
              advertised.listeners=PLAINTEXT://127.0.0.1:{port}\n\
              listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n\
              offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\n\
+             share.coordinator.state.topic.replication.factor=1\n\
              group.initial.rebalance.delay.ms=0\nauto.create.topics.enable=true\nlog.dirs={}\n",
             data.display()
         );

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use model::{SharedMap, Uuid};
 
+use crate::config::GroupConfig;
 use crate::request::Protocol;
 
 /// A topic's id and an index.
@@ -15,7 +16,7 @@ pub type Partitions = BTreeSet<PartitionId>;
 pub type TopicNames = BTreeSet<Arc<str>>;
 
 /// About what an entry of a set takes in memory, beside its text.
-pub(super) const ENTRY_BYTES: usize = 48;
+pub(crate) const ENTRY_BYTES: usize = 48;
 
 /// What a member has said of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -128,17 +129,17 @@ pub enum ConsumerFact {
 /// their content.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Facts {
-    pub(super) epoch: Option<GroupEpoch>,
-    pub(super) target_epoch: Option<TargetEpoch>,
-    pub(super) members: SharedMap<Arc<str>, Arc<Subscriber>>,
-    pub(super) targets: SharedMap<Arc<str>, Arc<Partitions>>,
-    pub(super) holdings: SharedMap<Arc<str>, Arc<Holding>>,
-    pub(super) patterns: SharedMap<Arc<str>, Arc<Resolved>>,
+    pub(crate) epoch: Option<GroupEpoch>,
+    pub(crate) target_epoch: Option<TargetEpoch>,
+    pub(crate) members: SharedMap<Arc<str>, Arc<Subscriber>>,
+    pub(crate) targets: SharedMap<Arc<str>, Arc<Partitions>>,
+    pub(crate) holdings: SharedMap<Arc<str>, Arc<Holding>>,
+    pub(crate) patterns: SharedMap<Arc<str>, Arc<Resolved>>,
     /// Each set of names that members have, kept once, and how many have it.
-    pub(super) subscriptions: SharedMap<Arc<TopicNames>, (Arc<TopicNames>, usize)>,
+    pub(crate) subscriptions: SharedMap<Arc<TopicNames>, (Arc<TopicNames>, usize)>,
     topics: Option<()>,
     /// About what all that takes in memory.
-    pub(super) bytes: usize,
+    pub(crate) bytes: usize,
 }
 
 impl Facts {
@@ -190,34 +191,44 @@ impl Facts {
         );
     }
 
+    /// Whether a member may say this, where so many bytes are free. Topics that others name too take none.
+    pub(crate) fn has_room(&self, before: Option<&Subscriber>, member: &Subscriber, free: usize) -> bool {
+        let bytes = match self.subscriptions.contains_key(&member.topics) {
+            true => member.unshared_bytes(),
+            false => member.bytes(),
+        };
+        member.bytes() <= GroupConfig::MAX_MEMBER_BYTES
+            && bytes.saturating_sub(before.map_or(0, Subscriber::unshared_bytes)) <= free
+    }
+
     /// Whether no record is left.
     pub(crate) fn is_vacant(&self) -> bool {
         self.epoch.is_none() && self.target_epoch.is_none() && self.topics.is_none() && self.bytes == 0
     }
 
     /// Groups begin at 1: 0 is the epoch of those who join.
-    pub(super) fn group_epoch(&self) -> i32 {
+    pub(crate) fn group_epoch(&self) -> i32 {
         self.epoch.map_or(1, |it| it.epoch)
     }
 
-    pub(super) fn assignment_epoch(&self) -> i32 {
+    pub(crate) fn assignment_epoch(&self) -> i32 {
         self.target_epoch.map_or(1, |it| it.epoch)
     }
 
-    pub(super) fn topics_hash(&self) -> i64 {
+    pub(crate) fn topics_hash(&self) -> i64 {
         self.epoch.map_or(0, |it| it.topics_hash)
     }
 
-    pub(super) fn holding(&self, member: &str) -> Arc<Holding> {
+    pub(crate) fn holding(&self, member: &str) -> Arc<Holding> {
         self.holdings.get(member).cloned().unwrap_or_default()
     }
 
-    pub(super) fn target(&self, member: &str) -> Arc<Partitions> {
+    pub(crate) fn target(&self, member: &str) -> Arc<Partitions> {
         self.targets.get(member).cloned().unwrap_or_default()
     }
 
     /// What removes the group, in the order that Apache Kafka's loader insists on.
-    pub(super) fn tombstones(&self) -> Vec<ConsumerFact> {
+    pub(crate) fn tombstones(&self) -> Vec<ConsumerFact> {
         let mut all = Vec::new();
         all.extend(
             self.holdings
@@ -262,7 +273,7 @@ fn put<V>(
     });
 }
 
-pub(super) fn names_bytes(names: &TopicNames) -> usize {
+pub(crate) fn names_bytes(names: &TopicNames) -> usize {
     names.iter().map(|name| ENTRY_BYTES + name.len()).sum()
 }
 
@@ -272,7 +283,7 @@ impl Subscriber {
         self.unshared_bytes() + names_bytes(&self.topics)
     }
 
-    pub(super) fn unshared_bytes(&self) -> usize {
+    pub(crate) fn unshared_bytes(&self) -> usize {
         let texts = [&self.client_id, &self.pattern]
             .into_iter()
             .chain(&self.instance)
@@ -284,7 +295,7 @@ impl Subscriber {
         texts.map(|text| text.len()).chain(offered).sum()
     }
 
-    pub(super) fn protocols(&self) -> &[Protocol] {
+    pub(crate) fn protocols(&self) -> &[Protocol] {
         self.classic.as_ref().map_or(&[], |offer| &offer.protocols)
     }
 }

@@ -9,7 +9,7 @@ use crate::error::GroupError;
 use crate::shard::Context;
 
 /// How soon a member comes again that waits for something. At the usual interval every step of a rebalance would take seconds.
-const IMPATIENT_MS: i32 = 100;
+pub(crate) const IMPATIENT_MS: i32 = 100;
 
 /// A member joins, is alive, or leaves. What is `None` is as it was.
 #[derive(Clone, Debug, Default)]
@@ -223,18 +223,11 @@ impl ConsumerGroup {
     ) -> Result<(), GroupError> {
         let config = context.config;
         let free = self.free_bytes(context);
-        let is_known = self.facts.subscriptions.contains_key(&member.topics);
-        let bytes = if is_known {
-            member.unshared_bytes()
-        } else {
-            member.bytes()
-        };
         let is_crowded = before.is_none() && (free == 0 || self.members() >= config.max_consumer_members);
         let patterns = &self.index.patterns;
         let brings_pattern = !member.pattern.is_empty() && patterns.of(&member.pattern) == 0;
         if is_crowded
-            || member.bytes() > GroupConfig::MAX_MEMBER_BYTES
-            || bytes.saturating_sub(before.map_or(0, Subscriber::unshared_bytes)) > free
+            || !self.facts.has_room(before, member, free)
             || brings_pattern && patterns.0.len() >= GroupConfig::MAX_PATTERNS
         {
             return Err(GroupError::GroupFull);

@@ -19,12 +19,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use assignor::Assignor;
-pub(crate) use facts::Facts;
 pub use facts::{
     ClassicOffer, ConsumerFact, GroupEpoch, Holding, MemberState, PartitionId, Partitions, Resolved,
     Subscriber, TargetEpoch, TopicNames, by_topic,
 };
+pub(crate) use facts::{ENTRY_BYTES, Facts};
+pub(crate) use heartbeat::IMPATIENT_MS;
 pub use heartbeat::{ConsumerHeartbeat, Membership};
+pub(crate) use plan::{FULL_MS, hash};
 pub use plan::{Plan, Planning};
 pub use view::{DescribedConsumer, DescribedConsumerGroup};
 

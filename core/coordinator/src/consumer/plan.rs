@@ -15,7 +15,7 @@ use crate::shard::{Context, Happening};
 const SMALL: usize = 4_000;
 
 /// A plan for which there was no room is made again after this.
-const FULL_MS: i32 = 30_000;
+pub(crate) const FULL_MS: i32 = 30_000;
 
 /// What a group remembers of its plans.
 #[derive(Debug, Default)]
@@ -166,7 +166,7 @@ impl Planning {
 }
 
 /// FNV-1a. Apache Kafka hashes otherwise: whoever takes over from the other assigns once more, and nothing moves.
-fn hash(topic: &TopicShape) -> i64 {
+pub(crate) fn hash(topic: &TopicShape) -> i64 {
     let bytes = topic.partitions.to_be_bytes().into_iter().chain(topic.id.0);
     let mix = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
     bytes.fold(0xcbf2_9ce4_8422_2325, mix).cast_signed()

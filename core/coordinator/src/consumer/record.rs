@@ -25,12 +25,12 @@ use super::facts::{
 use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text, versioned};
 use crate::request::Protocol;
 
-fn write(key: &impl Keyed, value: Option<impl Message>) -> Result<RecordBytes, EncodeError> {
+pub(crate) fn write(key: &impl Keyed, value: Option<impl Message>) -> Result<RecordBytes, EncodeError> {
     let value = value.map(|value| to_versioned_bytes(&value, 0)).transpose()?;
     Ok((to_key_bytes(key)?, value))
 }
 
-fn read<K: Keyed, V: Message>(
+pub(crate) fn read<K: Keyed, V: Message>(
     key: &Bytes,
     value: Option<&Bytes>,
 ) -> Result<(K, Option<V>), DecodeRecordError> {

@@ -14,6 +14,7 @@ pub(crate) use offsets::{CommittedOffset, RetentionFrom};
 use crate::consumer::Facts;
 use crate::record::{GroupMetadata, Record};
 use crate::shard::Marker;
+use crate::share::ShareFacts;
 
 /// What the log knows of one group.
 #[derive(Debug, Default, PartialEq)]
@@ -22,6 +23,8 @@ pub(crate) struct LedgerGroup {
     pub(crate) classic: Option<GroupMetadata>,
     /// The consumer group of that name.
     pub(crate) consumer: Option<Box<Facts>>,
+    /// The share group of that name.
+    pub(crate) share: Option<Box<ShareFacts>>,
     /// The group of another protocol of that name.
     pub(crate) foreign: Option<ForeignGroup>,
     /// Topic to partition to offset.
@@ -62,6 +65,7 @@ impl LedgerGroup {
     fn is_vacant(&self) -> bool {
         self.classic.is_none()
             && self.consumer.is_none()
+            && self.share.is_none()
             && self.foreign.is_none()
             && self.offsets.is_empty()
             && self.open.is_empty()
@@ -108,6 +112,10 @@ impl Ledger {
             Record::Consumer { group, fact } => self.entry(group, |entry| {
                 entry.consumer.get_or_insert_default().apply(fact);
                 entry.consumer.take_if(|facts| facts.is_vacant());
+            }),
+            Record::Share { group, fact } => self.entry(group, |entry| {
+                entry.share.get_or_insert_default().apply(fact);
+                entry.share.take_if(|facts| facts.is_vacant());
             }),
             Record::Foreign {
                 group,

@@ -178,6 +178,7 @@ impl<T> GroupShard<T> {
 
     /// Makes a group anew, of whichever kind, from the ledger and the writes that the log has.
     fn reseat(&mut self, now: Now, id: &Arc<str>) {
+        self.reseat_shares(now, id);
         let failed = self.consumers.remove(id);
         let entry = self.ledger.group(id);
         let mut classic = entry.and_then(|entry| entry.classic.as_ref());

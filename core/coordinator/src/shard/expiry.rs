@@ -41,10 +41,10 @@ impl Doom {
 }
 
 impl<T> GroupShard<T> {
-    /// Looks at every group. One with records under way is left for the next time.
+    /// Looks at every group. One with records under way is left for the next time; a share group stays until it is deleted.
     pub(super) fn sweep(&self, now: Now, decision: &mut Decision<T>) {
         for (id, entry) in self.ledger.groups() {
-            if self.flights.concern(id) {
+            if self.flights.concern(id) || entry.share.is_some() {
                 continue;
             }
             let retention = match self.consumers.get(id) {
@@ -100,6 +100,7 @@ impl<T> GroupShard<T> {
     /// left to it, and goes later should the log not take that write.
     pub fn topic_deleted(&mut self, now: Now, topic: &Arc<str>, topic_id: Uuid) -> Step<T> {
         let mut decision = Decision::new();
+        self.forget_share_topic(now, topic_id, &mut decision);
         for (group, partitions) in self.newest_offsets_of(topic) {
             let is_gone = |kept: &Uuid| kept.is_zero() || topic_id.is_zero() || *kept == topic_id;
             for &partition in partitions.keys() {

@@ -11,6 +11,7 @@ mod offsets;
 mod recorded;
 mod removal;
 mod room;
+mod shares;
 mod step;
 
 use std::sync::Arc;
@@ -34,6 +35,7 @@ use crate::group::Group;
 use crate::ledger::Ledger;
 use crate::record::Record;
 use crate::request::Answer;
+use crate::share::ShareGroup;
 use crate::time::Now;
 
 /// How a transaction ended.
@@ -62,6 +64,8 @@ pub struct GroupShard<T> {
     room: Room<Group<T>>,
     /// Every consumer group, as decided last.
     consumers: Room<ConsumerGroup>,
+    /// Every share group, likewise.
+    shares: Room<ShareGroup>,
     flights: Flights<T>,
     removals: Removals<T>,
     /// Offsets of topics that are gone, until the log has been seen to have forgotten them.
@@ -84,6 +88,7 @@ impl<T> GroupShard<T> {
             ledger: Ledger::default(),
             room: Room::new(),
             consumers: Room::new(),
+            shares: Room::new(),
             flights: Flights::new(),
             removals: Removals::new(),
             doomed: Doomed::new(),
@@ -110,6 +115,11 @@ impl<T> GroupShard<T> {
     pub fn activate(&mut self, now: Now) -> Step<T> {
         let mut decision = Decision::new();
         for (id, entry) in self.ledger.groups() {
+            if let Some(facts) = &entry.share {
+                self.shares
+                    .insert(ShareGroup::restore(Arc::clone(id), facts, now, &self.config));
+                continue;
+            }
             if let Some(facts) = &entry.consumer {
                 self.consumers
                     .insert(ConsumerGroup::restore(Arc::clone(id), facts, now, &self.config));
@@ -161,7 +171,7 @@ impl<T> GroupShard<T> {
 
     /// What the members of all groups say and are assigned, in bytes.
     pub fn held_bytes(&self) -> usize {
-        self.room.held_bytes() + self.consumers.held_bytes()
+        self.room.held_bytes() + self.consumers.held_bytes() + self.shares.held_bytes()
     }
 
     /// The other shards of the node hold so much, as of now.
@@ -179,6 +189,7 @@ impl<T> GroupShard<T> {
         [
             self.room.next_alarm(),
             self.consumers.next_alarm(),
+            self.shares.next_alarm(),
             self.flights.next_deadline(),
             self.next_sweep,
         ]
@@ -195,6 +206,9 @@ impl<T> GroupShard<T> {
         }
         for group in self.consumers.due(now.steady_ms) {
             self.with_consumers(now, &group, &mut decision, |group, context| group.tick(context));
+        }
+        for group in self.shares.due(now.steady_ms) {
+            self.with_shares(now, &group, &mut decision, |group, context| group.tick(context));
         }
         while let Some(answer) = self.flights.expire_fetch(now.steady_ms) {
             decision.answers.push(answer);

@@ -144,6 +144,9 @@ impl<T> GroupShard<T> {
         if let Some(group) = self.consumers.get(&request.group) {
             return group.judge_commit(request, in_transaction);
         }
+        if self.shares.get(&request.group).is_some() {
+            return Err(GroupError::NoConsumerGroup);
+        }
         let from_outside = request.generation < 0;
         match self.ledger.group(&request.group) {
             None if from_outside => Ok(()),

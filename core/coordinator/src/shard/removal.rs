@@ -63,9 +63,15 @@ impl<T> Removals<T> {
 }
 
 impl<T> GroupShard<T> {
-    /// Forgets a group that nobody is in, with its offsets.
+    /// Forgets a group that nobody is in, with its offsets. For a share group that has state the answer is an errand: when
+    /// that is done, this is to be asked again.
     pub fn delete(&mut self, now: Now, group: &Arc<str>, token: T) -> Step<T> {
-        let decision = match self.judge_removal(group) {
+        let mut decision = Decision::new();
+        if let Some(answer) = self.before_removal(now, group, &mut decision) {
+            self.tell(group, token, answer, &mut decision);
+            return self.depart(now, decision);
+        }
+        let removal = match self.judge_removal(group) {
             Err(error) => Decision::answered(token, Answer::Delete(Err(error))),
             Ok(()) => {
                 if let Some(present) = self.room.get_mut(group) {
@@ -90,6 +96,8 @@ impl<T> GroupShard<T> {
                 self.remove(group, tombstones, (token, Answer::Delete(Ok(()))))
             }
         };
+        decision.writes.extend(removal.writes);
+        decision.answers.extend(removal.answers);
         self.depart(now, decision)
     }
 
@@ -166,6 +174,9 @@ impl<T> GroupShard<T> {
     fn subscribed_now(&self, id: &str) -> Result<Subscribed, GroupError> {
         if id.is_empty() {
             return Err(GroupError::InvalidGroupId);
+        }
+        if self.shares.get(id).is_some() {
+            return Err(GroupError::NoConsumerGroup);
         }
         if let Some(group) = self.consumers.get(id) {
             return Ok(group

@@ -64,12 +64,14 @@ pub enum Happening {
     Rebalances,
     /// A generation began, of so many members.
     Gathered(usize),
-    /// So many members of a consumer group have new targets.
+    /// So many members have new targets.
     Assigned(usize),
     /// They have not, for want of room.
     NotAssigned,
     /// The host is to run [`GroupShard::planning`](super::GroupShard::planning).
     PlanningDue,
+    /// The host is to fetch [`GroupShard::share_errand`](super::GroupShard::share_errand).
+    ErrandDue,
     /// Everybody has an assignment.
     Stable,
     /// The last member is gone.
@@ -92,6 +94,7 @@ impl fmt::Display for GroupEvent {
                  topics, or add brokers",
             ),
             Happening::PlanningDue => f.write_str("is to be assigned"),
+            Happening::ErrandDue => f.write_str("has state to begin or to delete"),
             Happening::OffsetsFull => GroupError::OffsetsFull.fmt(f),
             Happening::Stable => f.write_str("stable"),
             Happening::Empty => f.write_str("empty"),

@@ -426,7 +426,9 @@ impl World {
     fn hear(&mut self, token: &Token, answer: Answer) {
         let client = &mut self.clients[token.client];
         match answer {
-            Answer::Membership(_) => unreachable!("nobody here speaks the consumer protocol"),
+            Answer::Membership(_) | Answer::Errand(_) => {
+                unreachable!("everybody here speaks the classic protocol")
+            }
             Answer::Join(Err(refused)) if refused.error == GroupError::MemberIdRequired => {
                 client.member = refused.member
             }

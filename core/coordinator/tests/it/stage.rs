@@ -654,6 +654,7 @@ fn show_answer(answer: &Answer) -> String {
         }
         Answer::Fetch(Ok(topics)) if topics.is_empty() => "nothing".into(),
         Answer::Membership(result) => format!("{result:?}"),
+        Answer::Errand(result) => format!("{result:?}"),
         Answer::Marked(result) => format!("marked {result:?}"),
         Answer::Fetch(Ok(topics)) => topics.iter().map(show_fetched).collect::<Vec<_>>().join(" "),
         Answer::Delete(Ok(())) => "gone".into(),
@@ -757,6 +758,7 @@ fn show_record(record: &Record) -> String {
             None => format!("{group} {topic}-{partition} gone"),
         },
         Record::Consumer { group, fact } => format!("{group} {fact:?}"),
+        Record::Share { group, fact } => format!("{group} {fact:?}"),
         Record::Foreign {
             group,
             group_type,

@@ -55,7 +55,6 @@ const REASONS: &[(&str, Effect)] = &[
         "throttled replication.quota. alter.log.dirs",
         NotServedYet("moving replicas, and its throttles"),
     ),
-    ("share. deadletterqueue", NotServedYet("share groups")),
     ("streams.", NotServedYet("streams groups")),
     (
         "assignor.offload",

@@ -13,17 +13,28 @@ resource_keys! {
         "How often members of a consumer group send a heartbeat. Those that wait for partitions are told to come sooner.";
     "consumer.session.timeout.ms" Int "45000", at_least(1), same("group.consumer.session.timeout.ms"),
         "How long a member of a consumer group may be silent.";
-    "errors.deadletterqueue.copy.record.enable" Boolean "false", ANY, ALONE, LATER;
-    "errors.deadletterqueue.topic.name" String "", ANY, ALONE, LATER;
-    "share.assignment.interval.ms" Int "1000", at_least(0), same("group.share.assignment.interval.ms"), LATER;
-    "share.auto.offset.reset" String "latest", OFFSET_RESET, ALONE, LATER;
-    "share.delivery.count.limit" Int "5", at_least(2), same("group.share.delivery.count.limit"), LATER;
-    "share.heartbeat.interval.ms" Int "5000", at_least(1), same("group.share.heartbeat.interval.ms"), LATER;
-    "share.isolation.level" String "read_uncommitted", ONE_OF(&["read_committed", "read_uncommitted"]), ALONE, LATER;
-    "share.partition.max.record.locks" Int "2000", at_least(100), same("group.share.partition.max.record.locks"), LATER;
-    "share.record.lock.duration.ms" Int "30000", at_least(1_000), same("group.share.record.lock.duration.ms"), LATER;
-    "share.renew.acknowledge.enable" Boolean "true", ANY, ALONE, LATER;
-    "share.session.timeout.ms" Int "45000", at_least(1), same("group.share.session.timeout.ms"), LATER;
+    "errors.deadletterqueue.copy.record.enable" Boolean "false", ANY, ALONE,
+        "Whether dead letters carry the key and the value of their records, and not only where those lie.";
+    "errors.deadletterqueue.topic.name" String "", ANY, ALONE,
+        "The topic for records that a share group rejects or gives up.";
+    "share.assignment.interval.ms" Int "1000", at_least(0), same("group.share.assignment.interval.ms"),
+        "The least time between two assignments of a share group: who joins or leaves meanwhile is taken together.";
+    "share.auto.offset.reset" String "latest", OFFSET_RESET, ALONE,
+        "Where a share group begins in a partition that it has not read yet: `latest`, `earliest`, or `by_duration:PnDTnHnMnS`.";
+    "share.delivery.count.limit" Int "5", at_least(2), same("group.share.delivery.count.limit"),
+        "How often a record is handed to members of a share group before it is given up.";
+    "share.heartbeat.interval.ms" Int "5000", at_least(1), same("group.share.heartbeat.interval.ms"),
+        "How often members of a share group send a heartbeat. Those that wait for partitions are told to come sooner.";
+    "share.isolation.level" String "read_uncommitted", ONE_OF(&["read_committed", "read_uncommitted"]), ALONE,
+        "With `read_committed` a share group gets no records of transactions that are open or aborted.";
+    "share.partition.max.record.locks" Int "2000", at_least(100), same("group.share.partition.max.record.locks"),
+        "How many records of one partition a share group may have in flight.";
+    "share.record.lock.duration.ms" Int "30000", at_least(1_000), same("group.share.record.lock.duration.ms"),
+        "How long a member of a share group has a record to itself before another may get it.";
+    "share.renew.acknowledge.enable" Boolean "true", ANY, ALONE,
+        "Whether members of a share group may renew their locks on records.";
+    "share.session.timeout.ms" Int "45000", at_least(1), same("group.share.session.timeout.ms"),
+        "How long a member of a share group may be silent.";
     "streams.assignment.interval.ms" Int "1000", at_least(0), same("group.streams.assignment.interval.ms"), LATER;
     "streams.assignor.name" String "sticky", ANY, same("group.streams.assignors"), LATER;
     "streams.heartbeat.interval.ms" Int "5000", at_least(1), same("group.streams.heartbeat.interval.ms"), LATER;

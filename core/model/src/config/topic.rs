@@ -38,7 +38,8 @@ resource_keys! {
         "In a compacted topic, how long a record without a value stays once what it deletes is gone: a consumer that reads from the start within this time hears of the deletion.";
     "durability" String "fsync", ONE_OF(&["fsync", "pagecache"]), same("log.durability"),
         "What acks=all waits for: fsync means on stable storage, pagecache means handed to the operating system, as in Apache Kafka. Gracchus's own.";
-    "errors.deadletterqueue.group.enable" Boolean "false", ANY, ALONE, LATER;
+    "errors.deadletterqueue.group.enable" Boolean "false", ANY, ALONE,
+        "Whether share groups may write their dead letters to this topic.";
     "file.delete.delay.ms" Long "60000", at_least(0), same("log.segment.delete.delay.ms"),
         "How long the files of a deleted segment stay before they are removed.";
     "flush.messages" Long "9223372036854775807", at_least(1), same("log.flush.interval.messages"),

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE};
+use model::{CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use tokio::time::timeout;
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 
@@ -92,6 +92,7 @@ fn remedy(name: &str, error: ErrorCode) -> String {
     let key = match name {
         CONSUMER_OFFSETS => "offsets.topic.replication.factor",
         TRANSACTION_STATE => "transaction.state.log.replication.factor",
+        SHARE_GROUP_STATE => "share.coordinator.state.topic.replication.factor",
         _ => "default.replication.factor",
     };
     match error {
@@ -114,6 +115,7 @@ fn template(config: &NodeConfig, name: &Arc<str>) -> CreatableTopic {
         name: name.into(),
         value: Some(value.into()),
     };
+    let shares = &config.share_groups;
     match &**name {
         CONSUMER_OFFSETS => CreatableTopic {
             num_partitions: config.groups.offsets_topic_num_partitions,
@@ -146,13 +148,27 @@ fn template(config: &NodeConfig, name: &Arc<str>) -> CreatableTopic {
             ],
             ..plain
         },
+        SHARE_GROUP_STATE => CreatableTopic {
+            num_partitions: shares.topic_num_partitions,
+            replication_factor: shares.topic_replication_factor,
+            configs: vec![
+                setting("compression.type", "producer".to_owned()),
+                setting("cleanup.policy", "delete".to_owned()),
+                setting("min.insync.replicas", shares.topic_min_isr.to_string()),
+                setting("segment.bytes", shares.topic_segment_bytes.to_string()),
+                setting("retention.ms", "-1".to_owned()),
+                // A limit of the broker's would take state that is needed.
+                setting("retention.bytes", "-1".to_owned()),
+            ],
+            ..plain
+        },
         _ => plain,
     }
 }
 
-/// Whether clients may have a topic made by asking for it: a name a topic can have, and of the internal ones only that
-/// which this version coordinates.
+/// Whether clients may have a topic made by asking for it: a name a topic can have, and of the internal ones only those
+/// of coordinators.
 pub(crate) fn may_be_asked_for(name: &str) -> bool {
-    [CONSUMER_OFFSETS, TRANSACTION_STATE].contains(&name)
+    [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE].contains(&name)
         || (model::validate_topic_name(name).is_ok() && !model::is_internal(name))
 }

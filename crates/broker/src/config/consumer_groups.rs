@@ -19,22 +19,27 @@ pub struct ConsumerGroupsConfig {
     pub timing: Timing,
 }
 
-pub(super) fn consumer_groups(reader: &Reader<'_>) -> ConsumerGroupsConfig {
+/// The times of a kind of group, by the keys of its session, its heartbeats and its assignments.
+pub(super) fn timing(reader: &Reader<'_>, [session, heartbeat, assignment]: [&'static str; 3]) -> Timing {
     let timing = Timing {
-        session_timeout_ms: reader.number("group.consumer.session.timeout.ms"),
-        heartbeat_interval_ms: reader.number("group.consumer.heartbeat.interval.ms"),
-        assignment_interval_ms: reader.number("group.consumer.assignment.interval.ms"),
+        session_timeout_ms: reader.number(session),
+        heartbeat_interval_ms: reader.number(heartbeat),
+        assignment_interval_ms: reader.number(assignment),
     };
     if timing.heartbeat_interval_ms >= timing.session_timeout_ms {
-        reader.wrong(
-            "group.consumer.heartbeat.interval.ms",
-            &timing.heartbeat_interval_ms.to_string(),
-            format!(
-                "it must be less than group.consumer.session.timeout.ms={}",
-                timing.session_timeout_ms
-            ),
-        );
+        let expected = format!("it must be less than {session}={}", timing.session_timeout_ms);
+        reader.wrong(heartbeat, &timing.heartbeat_interval_ms.to_string(), expected);
     }
+    timing
+}
+
+pub(super) fn consumer_groups(reader: &Reader<'_>) -> ConsumerGroupsConfig {
+    let times = [
+        "group.consumer.session.timeout.ms",
+        "group.consumer.heartbeat.interval.ms",
+        "group.consumer.assignment.interval.ms",
+    ];
+    let timing = timing(reader, times);
     let protocols = reader
         .list("group.coordinator.rebalance.protocols")
         .unwrap_or_default();

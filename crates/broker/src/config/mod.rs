@@ -16,6 +16,7 @@ mod of_listener;
 mod reader;
 mod review;
 mod scrubber;
+mod share_groups;
 mod topic;
 mod transactions;
 
@@ -38,5 +39,6 @@ pub use of_listener::ListenerConfig;
 pub use reader::ConfigErrors;
 pub use review::{Lonely, Review, UnknownKey};
 pub use scrubber::ScrubberConfig;
+pub use share_groups::ShareGroupsConfig;
 pub use topic::TopicConfig;
 pub use transactions::TransactionsConfig;

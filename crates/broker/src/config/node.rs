@@ -9,6 +9,7 @@ use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
 use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::scrubber::ScrubberConfig;
+use super::share_groups::ShareGroupsConfig;
 use super::transactions::TransactionsConfig;
 use model::BrokerId;
 use model::config::{NOT_ENFORCED, Value};
@@ -66,6 +67,8 @@ pub struct NodeConfig {
     pub groups: GroupsConfig,
     /// Groups of the consumer protocol.
     pub consumer_groups: ConsumerGroupsConfig,
+    /// Share groups.
+    pub share_groups: ShareGroupsConfig,
     /// Transactions.
     pub transactions: TransactionsConfig,
     /// How quotas are reckoned.
@@ -285,6 +288,7 @@ impl NodeConfig {
             replication: ReplicationConfig::read(&reader),
             logs: logs(&reader),
             consumer_groups: consumer_groups(&reader),
+            share_groups: ShareGroupsConfig::read(&reader),
             scrubber: ScrubberConfig::read(&reader),
             cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
             ..self.clone()
@@ -339,6 +343,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         },
         groups: groups(reader),
         consumer_groups: consumer_groups(reader),
+        share_groups: ShareGroupsConfig::read(reader),
         transactions: TransactionsConfig::read(reader),
         quotas: quotas(reader),
         collector: CollectorConfig::read(reader),

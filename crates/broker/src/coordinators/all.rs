@@ -235,9 +235,12 @@ impl<K: Kind> Coordinators<K> {
         }
     }
 
+    pub(super) fn hosts(&self) -> Vec<Arc<Host<K>>> {
+        self.hosts.read().values().cloned().collect()
+    }
+
     fn tick(&self) {
-        let hosts: Vec<_> = self.hosts.read().values().cloned().collect();
-        for host in hosts {
+        for host in self.hosts() {
             match host.has_failed(Retry::WhenDue) {
                 Some(failures) => self.replace(&host, failures),
                 None => host.tick(),
@@ -293,9 +296,8 @@ impl<K: Kind> Coordinators<K> {
         if self.stopping.load(Ordering::Acquire) {
             return Err(Unavailable::Stopping);
         }
-        let hosts: Vec<_> = self.hosts.read().values().cloned().collect();
         let mut results = Vec::new();
-        for host in hosts {
+        for host in self.hosts() {
             match host.look(|shard, _| act(shard)) {
                 Ok(result) => results.push(result),
                 Err(Unavailable::NotHere) => {}

@@ -25,6 +25,18 @@ impl NodeCatalog {
             running: node.running.clone(),
         })
     }
+
+    /// The times that a group has set, else the usual ones.
+    fn own_timing(&self, group: &str, [session, heartbeat, assignment]: [&str; 3], usual: Timing) -> Timing {
+        let image = self.metadata.image();
+        let settings = image.configs.of(ConfigKind::GROUP, group);
+        let own = |name: &str| settings.get(name)?.trim().parse().ok();
+        Timing {
+            session_timeout_ms: own(session).unwrap_or(usual.session_timeout_ms),
+            heartbeat_interval_ms: own(heartbeat).unwrap_or(usual.heartbeat_interval_ms),
+            assignment_interval_ms: own(assignment).unwrap_or(usual.assignment_interval_ms),
+        }
+    }
 }
 
 impl Catalog for NodeCatalog {
@@ -60,18 +72,20 @@ impl Catalog for NodeCatalog {
     }
 
     fn timing(&self, group: &str) -> Timing {
-        let (image, usual) = (
-            self.metadata.image(),
-            self.running.config().consumer_groups.timing,
-        );
-        let settings = image.configs.of(ConfigKind::GROUP, group);
-        let own = |name: &str| settings.get(name)?.trim().parse().ok();
-        Timing {
-            session_timeout_ms: own("consumer.session.timeout.ms").unwrap_or(usual.session_timeout_ms),
-            heartbeat_interval_ms: own("consumer.heartbeat.interval.ms")
-                .unwrap_or(usual.heartbeat_interval_ms),
-            assignment_interval_ms: own("consumer.assignment.interval.ms")
-                .unwrap_or(usual.assignment_interval_ms),
-        }
+        let keys = [
+            "consumer.session.timeout.ms",
+            "consumer.heartbeat.interval.ms",
+            "consumer.assignment.interval.ms",
+        ];
+        self.own_timing(group, keys, self.running.config().consumer_groups.timing)
+    }
+
+    fn share_timing(&self, group: &str) -> Timing {
+        let keys = [
+            "share.session.timeout.ms",
+            "share.heartbeat.interval.ms",
+            "share.assignment.interval.ms",
+        ];
+        self.own_timing(group, keys, self.running.config().share_groups.timing)
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use coordinator::{Catalog, GroupConfig, GroupEvent, Happening};
 use model::CONSUMER_OFFSETS;
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::all::{Coordinators, FindLog};
 use super::kind::OfGroups;
@@ -22,21 +22,30 @@ impl Groups {
         config: &NodeConfig,
         replicas: Arc<Replicas>,
         catalog: Arc<dyn Catalog>,
+        errands_due: UnboundedSender<Arc<str>>,
         halt: &Arc<Halt>,
     ) -> std::io::Result<Arc<Groups>> {
-        Groups::on_logs(config, find_log(replicas, CONSUMER_OFFSETS), catalog, halt)
+        Groups::on_logs(
+            config,
+            find_log(replicas, CONSUMER_OFFSETS),
+            catalog,
+            errands_due,
+            halt,
+        )
     }
 
     pub(super) fn on_logs(
         config: &NodeConfig,
         find_log: FindLog,
         catalog: Arc<dyn Catalog>,
+        errands_due: UnboundedSender<Arc<str>>,
         halt: &Arc<Halt>,
     ) -> std::io::Result<Arc<Groups>> {
         // No longer than there are groups: each waits for one plan at a time.
         let (to_plan, due) = unbounded_channel();
         let act = move |event: GroupEvent| match event.what {
             Happening::PlanningDue => drop(to_plan.send(event.group)),
+            Happening::ErrandDue => drop(errands_due.send(event.group)),
             Happening::NotAssigned | Happening::OffsetsFull => tracing::warn!("{event}"),
             _ => tracing::info!("{event}"),
         };
@@ -95,6 +104,7 @@ fn group_config(config: &NodeConfig, catalog: Arc<dyn Catalog>) -> GroupConfig {
         offsets_retention_check_interval_ms: groups.offsets_retention_check_interval_ms,
         commit_timeout_ms: groups.offsets_commit_timeout_ms,
         max_consumer_members: consumers.max_size.unwrap_or(defaults.max_consumer_members),
+        max_share_members: config.share_groups.max_size,
         assignors: consumers.assignors.clone(),
         migration: consumers.migration,
         catalog,

@@ -1,11 +1,13 @@
 //! What the coordinators of one internal topic have of their own.
 
+use std::convert::Infallible;
 use std::fmt;
 
 use coordinator::{
-    Answer, GroupEvent, GroupShard, Machine, TransactionAnswer, TransactionEvent, TransactionShard,
+    Answer, GroupEvent, GroupShard, Machine, ShareAnswer, ShareShard, TransactionAnswer, TransactionEvent,
+    TransactionShard,
 };
-use model::{CONSUMER_OFFSETS, TRANSACTION_STATE};
+use model::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 
 /// A kind of coordinator.
 pub(crate) trait Kind: Sized + Send + Sync + 'static {
@@ -80,4 +82,17 @@ impl Kind for OfTransactions {
     const TOPIC: &'static str = TRANSACTION_STATE;
     const WHAT: &'static str = "transactions";
     const THREADS: [&'static str; 2] = ["txn-upkeep", "txn-loader"];
+}
+
+/// How far share groups are in their partitions.
+#[derive(Debug)]
+pub(crate) struct OfShares;
+
+impl Kind for OfShares {
+    type Answer = ShareAnswer;
+    type Event = Infallible;
+    type Shard = ShareShard<Waiter<ShareAnswer>>;
+    const TOPIC: &'static str = SHARE_GROUP_STATE;
+    const WHAT: &'static str = "share partitions";
+    const THREADS: [&'static str; 2] = ["share-upkeep", "share-loader"];
 }

@@ -1,5 +1,5 @@
-//! Coordinators on this node's threads: the groups of every partition of `__consumer_offsets` that this broker leads, and
-//! the transactions of every partition of `__transaction_state`.
+//! Coordinators on this node's threads: the groups of every partition of `__consumer_offsets` that this broker leads,
+//! the transactions of every partition of `__transaction_state`, and the share partitions of `__share_group_state`.
 //!
 //! The state machines are those of the crate `coordinator`; here is what they may not know: locks, threads, the
 //! partition's log, other brokers.
@@ -8,11 +8,14 @@ mod all;
 mod catalog;
 mod clock;
 mod endings;
+mod group_errands;
 mod groups;
 mod held;
 mod host;
 mod kind;
 mod loading;
+mod share_errands;
+mod share_states;
 mod state_log;
 mod transactions;
 mod upkeep;
@@ -20,8 +23,11 @@ mod upkeep;
 pub(crate) use all::Unavailable;
 pub(crate) use catalog::NodeCatalog;
 pub(crate) use endings::carry_out_all;
+pub(crate) use group_errands::{ask_group, carry_out};
 pub(crate) use groups::Groups;
 pub(crate) use kind::Waiter;
+pub(crate) use share_errands::{StateApi, StateRefused, Told, ask_all, read_share_state, write_share_state};
+pub(crate) use share_states::{ShareErrands, ShareStates};
 pub(crate) use transactions::Transactions;
 
 #[cfg(test)]

@@ -166,6 +166,7 @@ impl Stage {
             &config,
             Box::new(find),
             coordinator::GroupConfig::default().catalog,
+            tokio::sync::mpsc::unbounded_channel().0,
             &Arc::default(),
         )
         .unwrap();
@@ -524,6 +525,7 @@ fn a_shard_that_could_not_be_led_for_want_of_room_serves_once_there_is_some() {
         &fixture.config,
         fixture.replicas().clone(),
         coordinator::GroupConfig::default().catalog,
+        tokio::sync::mpsc::unbounded_channel().0,
         &Arc::default(),
     )
     .unwrap();

@@ -5,7 +5,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use crate::config::NodeConfig;
 use crate::controller::{Controller, QuorumMember};
-use crate::coordinators::{Groups, Transactions};
+use crate::coordinators::{Groups, ShareErrands, ShareStates, Transactions};
 use crate::followers::Followers;
 use crate::halt::Halt;
 use crate::metadata::MetadataCache;
@@ -56,6 +56,10 @@ pub(crate) struct BrokerParts {
     pub(crate) groups: Arc<Groups>,
     /// The transactions this node coordinates.
     pub(crate) transactions: Arc<Transactions>,
+    /// The share partitions whose state this node keeps.
+    pub(crate) share_states: Arc<ShareStates>,
+    /// Where that state is asked for, here or elsewhere.
+    pub(crate) share_errands: ShareErrands,
 }
 
 impl Node {
@@ -83,6 +87,16 @@ impl Node {
     /// The transactions this node coordinates.
     pub(crate) fn transactions(&self) -> &Arc<Transactions> {
         &self.broker().transactions
+    }
+
+    /// The share partitions whose state this node keeps.
+    pub(crate) fn share_states(&self) -> &Arc<ShareStates> {
+        &self.broker().share_states
+    }
+
+    /// Where that state is asked for, here or elsewhere.
+    pub(crate) fn share_errands(&self) -> &ShareErrands {
+        &self.broker().share_errands
     }
 }
 

@@ -6,6 +6,7 @@ pub mod configs;
 pub mod data;
 pub mod groups;
 pub mod quorum;
+pub mod share;
 pub mod telemetry;
 pub mod topics;
 pub mod transactions;
@@ -15,6 +16,16 @@ use std::collections::BTreeSet;
 use crate::dispatch::{Api, api};
 use groups::consumer_group_describe::ConsumerGroupDescribe;
 use groups::consumer_group_heartbeat::ConsumerGroupHeartbeat;
+use share::alter_share_group_offsets::AlterShareGroupOffsets;
+use share::delete_share_group_offsets::DeleteShareGroupOffsets;
+use share::delete_share_group_state::DeleteShareGroupState;
+use share::describe_share_group_offsets::DescribeShareGroupOffsets;
+use share::initialize_share_group_state::InitializeShareGroupState;
+use share::read_share_group_state::ReadShareGroupState;
+use share::read_share_group_state_summary::ReadShareGroupStateSummary;
+use share::share_group_describe::ShareGroupDescribe;
+use share::share_group_heartbeat::ShareGroupHeartbeat;
+use share::write_share_group_state::WriteShareGroupState;
 use telemetry::get_telemetry_subscriptions::GetTelemetrySubscriptions;
 
 /// Every API, by ascending key.
@@ -78,6 +89,16 @@ pub static APIS: &[Api] = &[
     api::<cluster::assign_replicas_to_dirs::AssignReplicasToDirs>(),      // 73
     api::<configs::list_config_resources::ListConfigResources>(),         // 74
     api::<topics::describe_topic_partitions::DescribeTopicPartitions>(),  // 75
+    api::<ShareGroupHeartbeat>(),                                         // 76
+    api::<ShareGroupDescribe>(),                                          // 77
+    api::<InitializeShareGroupState>(),                                   // 83
+    api::<ReadShareGroupState>(),                                         // 84
+    api::<WriteShareGroupState>(),                                        // 85
+    api::<DeleteShareGroupState>(),                                       // 86
+    api::<ReadShareGroupStateSummary>(),                                  // 87
+    api::<DescribeShareGroupOffsets>(),                                   // 90
+    api::<AlterShareGroupOffsets>(),                                      // 91
+    api::<DeleteShareGroupOffsets>(),                                     // 92
 ];
 
 /// The members of `all`, each once, in their order.
@@ -117,6 +138,12 @@ mod tests {
             "GetTelemetrySubscriptions",
             "PushTelemetry",
             "ListConfigResources",
+            "ShareGroupHeartbeat",
+            "ShareGroupDescribe",
+            "InitializeShareGroupState",
+            "ReadShareGroupState",
+            "DeleteShareGroupState",
+            "ReadShareGroupStateSummary",
         ];
         assert_eq!(at(Place::RequestHandler), long);
         // They append to a log.
@@ -133,6 +160,7 @@ mod tests {
             "WriteTxnMarkers",
             "TxnOffsetCommit",
             "OffsetDelete",
+            "WriteShareGroupState",
         ];
         assert_eq!(at(Place::InlineWhileFast), writing);
     }

@@ -52,6 +52,8 @@ pub(crate) enum Lane {
     Enlistments(i32),
     /// Markers that end transactions; see [`Lane::markers`].
     Markers(i32),
+    /// Questions to share coordinators; see [`Lane::share_states`].
+    ShareStates(i32),
 }
 
 impl Lane {
@@ -62,6 +64,11 @@ impl Lane {
     /// The lane for questions to a partition of `__transaction_state`.
     pub(crate) fn enlistments(partition: i32) -> Lane {
         Lane::Enlistments(partition.rem_euclid(Lane::SPREAD))
+    }
+
+    /// The lane for questions to a partition of `__share_group_state`.
+    pub(crate) fn share_states(partition: i32) -> Lane {
+        Lane::ShareStates(partition.rem_euclid(Lane::SPREAD))
     }
 
     /// The lane for the markers of a partition: always the same, so that they arrive in order.

@@ -27,6 +27,12 @@ impl HostedPartition {
         deleted.unwrap_or(Err(LeaderRefusal::NotLeader.into()))
     }
 
+    /// Has the log begin at an offset, if this one leads, and waits for nobody: that a crash may bring back what lies below
+    /// does no harm.
+    pub(crate) fn prune(&self, upto: Offset) {
+        self.with(|replica, woken| replica.delete_records(Some(upto), woken).is_ok());
+    }
+
     /// Where the log of the replica begins that begins first, if this one leads.
     pub(crate) fn low_watermark(&self) -> Option<Offset> {
         self.with(|replica, _| replica.low_watermark()).flatten()

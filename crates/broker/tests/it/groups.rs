@@ -146,7 +146,7 @@ fn the_first_question_for_a_coordinator_makes_the_offsets_topic_and_is_answered(
 }
 
 #[test]
-fn keys_of_share_groups_are_refused_until_they_are_coordinated() {
+fn keys_of_share_partitions_are_refused_in_versions_that_know_none() {
     let node = start();
     let request = FindCoordinatorRequest {
         key: "t".into(),

@@ -14,6 +14,7 @@ mod quotas;
 mod reactor;
 mod readiness;
 mod scrubbing;
+mod share_state;
 mod start;
 mod support;
 mod telemetry;

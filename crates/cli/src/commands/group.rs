@@ -13,6 +13,7 @@ use model::TopicPartition;
 use serde_json::json;
 
 use super::partitions::{self, shown};
+use super::share_group::{self, Keeping};
 use crate::args::Format;
 use crate::commands::reset::{self, Target};
 use crate::commands::topic::ClusterArgs;
@@ -62,6 +63,9 @@ pub(crate) struct ResetArgs {
     /// earliest, latest, an offset, +N or -N to move, or a time: -15m, 14:30, 2026-12-17T14:30, @SECONDS
     #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
     to: String,
+    /// Make a share group, where there is no group of this id yet
+    #[arg(long)]
+    share: bool,
     /// With --execute: move it without asking, even to where no records are
     #[arg(short, long)]
     yes: bool,
@@ -114,7 +118,16 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
     if groups.is_empty() && args.cluster.output == Format::Table {
         return output::line("there are no such groups; `gracchus consume TOPIC --group NAME` makes one");
     }
-    let lags = lags(&client, groups.iter().map(|group| group.id.clone()).collect()).await?;
+    let mut lags = lags(&client, groups.iter().map(|group| group.id.clone()).collect()).await?;
+    for group in groups.iter().filter(|group| group.group_type == "share") {
+        let lag = client
+            .share_offsets(&group.id)
+            .await
+            .ok()
+            .as_ref()
+            .and_then(share_group::lag);
+        lags.extend(lag.map(|lag| (group.id.clone(), lag)));
+    }
     let lag = |group: &ListedGroup| lags.get(&group.id).copied();
     let rows = groups.iter().map(|group| {
         vec![
@@ -165,9 +178,9 @@ async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let mut failed = None;
     for id in &args.groups {
         match describe_one(&client, id).await {
-            Ok((group, states)) => {
-                pages.push(page(&group, &states));
-                values.push(group_json(&group, &states));
+            Ok((page, value)) => {
+                pages.push(page);
+                values.push(value);
             }
             // The others are shown all the same.
             Err(error) => failed = failed.or(Some(error)),
@@ -180,13 +193,28 @@ async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     failed.map_or(Ok(()), |error| Err(error.into()))
 }
 
-async fn describe_one(
-    client: &Client,
-    id: &str,
-) -> Result<(GroupDescription, Vec<PartitionState>), ClientError> {
-    let group = client.describe_group(id).await.and_then(existing)?;
+/// A group as text and as JSON.
+async fn describe_one(client: &Client, id: &str) -> Result<(String, serde_json::Value), ClientError> {
+    let (group, keeping) = find(client, id).await?;
+    if keeping == Keeping::Shared {
+        return share_group::describe(client, &group).await;
+    }
     let states = partition_states(client, &group).await?;
-    Ok((group, states))
+    Ok((
+        page(&group, &states),
+        group_json(&group, partitions_json(&states)),
+    ))
+}
+
+/// A group of any kind.
+async fn find(client: &Client, id: &str) -> Result<(GroupDescription, Keeping), ClientError> {
+    Ok(match share_group::find(client, id).await? {
+        Some(group) => (group, Keeping::Shared),
+        None => (
+            client.describe_group(id).await.and_then(existing)?,
+            Keeping::Committed,
+        ),
+    })
 }
 
 /// A classic group that does not exist is answered as a dead one.
@@ -209,7 +237,7 @@ fn say_not_executed() {
 async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     for id in &args.groups {
-        let group = client.describe_group(id).await.and_then(existing)?;
+        let (group, _) = find(&client, id).await?;
         anyhow::ensure!(
             group.members.is_empty(),
             "group {id} has members; stop them first"
@@ -220,7 +248,12 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
             client.delete_group(group).await?;
             (format!("deleted group {group}"), json!({ "deleted": group }))
         } else {
-            let offsets = client.committed_offsets(group).await?.len();
+            let offsets = Keeping::of(&client, group)
+                .await?
+                .offsets(&client, group)
+                .await?
+                .1
+                .len();
             let plural = if offsets == 1 { "" } else { "s" };
             (
                 format!("would delete group {group} with {offsets} offset{plural}"),
@@ -238,19 +271,19 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
 async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
     let (client, group) = (args.cluster.connect.client().await?, &args.group);
     let scope = BTreeSet::from_iter(reset::scope(&client, &args.topic).await?);
-    let mut offsets = client.committed_offsets(group).await?;
-    offsets.retain(|partition, _| scope.contains(partition));
-    if offsets.is_empty() {
+    let keeping = Keeping::of(&client, group).await?;
+    let (known, offsets) = keeping.offsets(&client, group).await?;
+    let meant = keeping.within(known, &scope)?;
+    if meant.is_empty() {
         anyhow::bail!("group {group} has no offsets there; `gracchus group describe {group}` shows its own");
     }
     let mut outcomes = BTreeMap::new();
     if args.execute {
-        outcomes = client
-            .delete_offsets(group, &Vec::from_iter(offsets.keys().cloned()))
-            .await?;
+        outcomes = keeping.delete(&client, group, &meant).await?;
     }
     let (mut rows, mut values) = (Vec::new(), Vec::new());
-    for (key, CommittedOffset { offset, .. }) in &offsets {
+    for key in &meant {
+        let offset = offsets.get(key).map(|committed| committed.offset);
         let outcome = match outcomes.get(key) {
             None => "would be deleted".to_owned(),
             Some(Ok(())) => "deleted".to_owned(),
@@ -261,7 +294,7 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
         rows.push(vec![
             topic.to_owned(),
             partition.to_string(),
-            offset.to_string(),
+            shown(offset),
             outcome,
         ]);
     }
@@ -281,9 +314,13 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
 async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     let target = Target::parse(&args.to).map_err(Usage)?;
     let client = args.cluster.connect.client().await?;
-    let committed = client.committed_offsets(&args.group).await?;
+    let keeping = match args.share {
+        true => Keeping::Shared,
+        false => Keeping::of(&client, &args.group).await?,
+    };
+    let (known, committed) = keeping.offsets(&client, &args.group).await?;
     let partitions = match args.topic.is_empty() {
-        true => committed.keys().cloned().collect(),
+        true => known,
         false => reset::scope(&client, &args.topic).await?,
     };
     if partitions.is_empty() {
@@ -303,7 +340,8 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
         if !args.yes && (plan.doubt.is_some() || plan.is_adjusted) {
             confirm(&args.group)?;
         }
-        reset::execute(&client, &args.group, &plan.offsets)
+        keeping
+            .set(&client, &args.group, &plan.offsets)
             .await
             .with_context(|| format!("group {} was not moved", args.group))?;
     }
@@ -423,8 +461,8 @@ fn share(member: &GroupMember) -> String {
     }
 }
 
-fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
-    let lag: i64 = states.iter().filter_map(PartitionState::lag).sum();
+/// What a description says before its partitions.
+pub(super) fn head(group: &GroupDescription, lag: i64) -> String {
     let assignor = if group.assignor.is_empty() {
         "none yet"
     } else {
@@ -439,7 +477,8 @@ fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
         group.coordinator.address(),
     );
     if let Some((epoch, assigned)) = group.epochs {
-        page += &format!("consumer protocol, epoch {epoch}, assigned for epoch {assigned}\n");
+        let protocol = &group.protocol_type;
+        page += &format!("{protocol} protocol, epoch {epoch}, assigned for epoch {assigned}\n");
     }
     let members = group.members.iter().map(|member| {
         vec![
@@ -452,6 +491,11 @@ fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
     if !group.members.is_empty() {
         page += &output::table(&["MEMBER", "CLIENT", "HOST", "PARTITIONS"], members.collect());
     }
+    page
+}
+
+fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
+    let mut page = head(group, states.iter().filter_map(PartitionState::lag).sum());
     let rows = states.iter().map(|state| {
         vec![
             state.partition.topic.to_string(),
@@ -474,7 +518,7 @@ fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
     page
 }
 
-fn group_json(group: &GroupDescription, states: &[PartitionState]) -> serde_json::Value {
+pub(super) fn group_json(group: &GroupDescription, partitions: Vec<serde_json::Value>) -> serde_json::Value {
     let members: Vec<_> = group
         .members
         .iter()
@@ -494,7 +538,18 @@ fn group_json(group: &GroupDescription, states: &[PartitionState]) -> serde_json
             })
         })
         .collect();
-    let partitions: Vec<_> = states
+    json!({
+        "group": group.id,
+        "state": group.state,
+        "assignor": group.assignor,
+        "coordinator": group.coordinator.id,
+        "members": members,
+        "partitions": partitions,
+    })
+}
+
+fn partitions_json(states: &[PartitionState]) -> Vec<serde_json::Value> {
+    states
         .iter()
         .map(|state| {
             json!({
@@ -506,13 +561,5 @@ fn group_json(group: &GroupDescription, states: &[PartitionState]) -> serde_json
                 "member": state.member.as_ref().map(|member| &member.id),
             })
         })
-        .collect();
-    json!({
-        "group": group.id,
-        "state": group.state,
-        "assignor": group.assignor,
-        "coordinator": group.coordinator.id,
-        "members": members,
-        "partitions": partitions,
-    })
+        .collect()
 }

@@ -20,6 +20,7 @@ pub(crate) mod reset;
 mod seed;
 pub(crate) mod server;
 pub(crate) mod settings;
+pub(crate) mod share_group;
 pub(crate) mod storage;
 pub(crate) mod top;
 pub(crate) mod topic;

@@ -169,28 +169,7 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
     parsed.forbid_with("group", &["all-groups", "list"])?;
     let has_group = parsed.has("group") || parsed.has("all-groups");
     match action {
-        "describe" => {
-            if !has_group {
-                return Err(Misuse::with_usage(
-                    "Option [describe] takes one of these options: [group], [all-groups]",
-                ));
-            }
-            if ["members", "offsets", "state"]
-                .iter()
-                .filter(|name| parsed.has(name))
-                .count()
-                > 1
-            {
-                return Err(Misuse::with_usage(
-                    "Option [describe] takes at most one of these options: [members], [offsets], [state]",
-                ));
-            }
-            if parsed.get("state").is_some() {
-                return Err(Misuse::with_usage(
-                    "Option [describe] does not take a value for [state]",
-                ));
-            }
-        }
+        "describe" => check_describe(parsed)?,
         "delete" if !has_group => {
             return Err(Misuse::with_usage(
                 "Option [delete] takes one of these options: [group], [all-groups]",
@@ -215,6 +194,30 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
             target(parsed)?;
         }
         _ => {}
+    }
+    Ok(())
+}
+
+pub(super) fn check_describe(parsed: &Parsed) -> Result<(), Misuse> {
+    if !parsed.has("group") && !parsed.has("all-groups") {
+        return Err(Misuse::with_usage(
+            "Option [describe] takes one of these options: [group], [all-groups]",
+        ));
+    }
+    if ["members", "offsets", "state"]
+        .iter()
+        .filter(|name| parsed.has(name))
+        .count()
+        > 1
+    {
+        return Err(Misuse::with_usage(
+            "Option [describe] takes at most one of these options: [members], [offsets], [state]",
+        ));
+    }
+    if parsed.get("state").is_some() {
+        return Err(Misuse::with_usage(
+            "Option [describe] does not take a value for [state]",
+        ));
     }
     Ok(())
 }
@@ -274,7 +277,7 @@ fn group_list(listed: &[ListedGroup], with_type: bool, with_state: bool) -> Stri
     )
 }
 
-fn capitalized(word: &str) -> String {
+pub(super) fn capitalized(word: &str) -> String {
     let mut letters = word.chars();
     letters
         .next()
@@ -327,7 +330,7 @@ fn say_state(group: &GroupDescription) {
     }
 }
 
-fn dash<T: ToString>(value: Option<T>) -> String {
+pub(super) fn dash<T: ToString>(value: Option<T>) -> String {
     value.map_or("-".to_owned(), |value| value.to_string())
 }
 
@@ -433,7 +436,7 @@ fn members_table(group: &GroupDescription, is_verbose: bool) -> String {
 }
 
 /// `topic:0,1;other:2`, or a dash.
-fn assignment_text(assignment: Option<&MemberAssignment>) -> String {
+pub(super) fn assignment_text(assignment: Option<&MemberAssignment>) -> String {
     let mut topics: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for partition in assignment
         .into_iter()
@@ -485,32 +488,38 @@ fn state_table(group: &GroupDescription, is_verbose: bool) -> String {
 }
 
 async fn delete(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let mut deleted = Vec::new();
-    let mut failed = Vec::new();
+    let mut outcomes = Vec::new();
     for group in groups(client, parsed).await? {
-        match client.delete_group(&group).await {
+        let outcome = client.delete_group(&group).await;
+        outcomes.push((group, outcome.map_err(|error| java::exception_of(&error))));
+    }
+    say_deleted("consumer", &outcomes)
+}
+
+/// Says which groups of a kind were deleted, and why others were not.
+pub(super) fn say_deleted(kind: &str, outcomes: &[(String, Result<(), String>)]) -> anyhow::Result<()> {
+    let (mut deleted, mut failed) = (Vec::new(), Vec::new());
+    for (group, outcome) in outcomes {
+        match outcome {
             Ok(()) => deleted.push(format!("'{group}'")),
-            Err(error) => failed.push(format!(
-                "* Group '{group}' could not be deleted due to: {}",
-                java::exception_of(&error)
-            )),
+            Err(why) => failed.push(format!("* Group '{group}' could not be deleted due to: {why}")),
         }
     }
     let deleted = deleted.join(", ");
     if failed.is_empty() {
         return output::line(&format!(
-            "Deletion of requested consumer groups ({deleted}) was successful."
+            "Deletion of requested {kind} groups ({deleted}) was successful."
         ));
     }
     output::line(&format!(
-        "\nError: Deletion of some consumer groups failed:\n{}",
+        "\nError: Deletion of some {kind} groups failed:\n{}",
         failed.join("\n")
     ))?;
     if deleted.is_empty() {
         return Ok(());
     }
     output::line(&format!(
-        "\nThese consumer groups were deleted successfully: {deleted}"
+        "\nThese {kind} groups were deleted successfully: {deleted}"
     ))
 }
 
@@ -563,7 +572,7 @@ async fn delete_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> 
 }
 
 /// Where `--reset-offsets` moves to; `None` for a file, which is read later.
-fn target(parsed: &Parsed) -> Result<Option<Target>, Misuse> {
+pub(super) fn target(parsed: &Parsed) -> Result<Option<Target>, Misuse> {
     const TARGETS: [&str; 8] = [
         "to-offset",
         "to-datetime",
@@ -615,6 +624,11 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
             rows.push(vec![group.clone(), topic, index, offset.to_string()]);
         }
     }
+    say_moved(parsed, &rows, &groups)
+}
+
+/// Prints rows of group, topic, partition and offset.
+pub(super) fn say_moved(parsed: &Parsed, rows: &[Vec<String>], groups: &[String]) -> anyhow::Result<()> {
     if parsed.has("export") {
         let first = usize::from(groups.len() == 1);
         let lines: String = rows
@@ -629,7 +643,7 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         Column::new("PARTITION", 10),
         Column::new("NEW-OFFSET", 0),
     ];
-    output::text(&format!("\n{}", table(&columns, &rows, Align::Ragged)))
+    output::text(&format!("\n{}", table(&columns, rows, Align::Ragged)))
 }
 
 /// The state of a group that cannot be moved because it has members.
@@ -674,7 +688,7 @@ async fn reset_group(
 }
 
 /// The offsets of a group in a file: lines of `topic,partition,offset`, or of `group,topic,partition,offset`.
-fn read_csv(path: &str, group: &str) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
+pub(super) fn read_csv(path: &str, group: &str) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
     let text = std::fs::read_to_string(path).map_err(|error| Misuse::plain(format!("{path}: {error}")))?;
     parse_csv(&text, group)
         .map_err(|line| Misuse::plain(format!("{path}: `{line}` is not topic,partition,offset")).into())

@@ -20,6 +20,7 @@ mod e2e_latency;
 mod features;
 mod formatter;
 mod get_offsets;
+mod groups;
 mod java;
 mod leader_election;
 mod log_dirs;
@@ -29,6 +30,7 @@ mod options;
 mod perf_output;
 mod producer_perf;
 mod server_stop;
+mod share_groups;
 mod topics;
 
 use options::{Misuse, Parsed, Script};
@@ -46,6 +48,8 @@ enum Name {
     ConsoleProducer,
     ConsoleConsumer,
     ConsumerGroups,
+    ShareGroups,
+    Groups,
     DeleteRecords,
     DumpLog,
     ProducerPerf,
@@ -66,11 +70,13 @@ enum Name {
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 21] = [
+const NAMES: [(&str, Name); 23] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
     ("kafka-consumer-groups", Name::ConsumerGroups),
+    ("kafka-share-groups", Name::ShareGroups),
+    ("kafka-groups", Name::Groups),
     ("kafka-delete-records", Name::DeleteRecords),
     ("kafka-dump-log", Name::DumpLog),
     ("kafka-producer-perf-test", Name::ProducerPerf),
@@ -92,9 +98,9 @@ const NAMES: [(&str, Name); 21] = [
 
 /// The other scripts of Apache Kafka 4.4.0.
 const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-acls \
-    kafka-console-share-consumer kafka-delegation-tokens kafka-groups kafka-jmx \
+    kafka-console-share-consumer kafka-delegation-tokens kafka-jmx \
     kafka-metadata-shell kafka-reassign-partitions \
-    kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test kafka-share-groups \
+    kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test \
     kafka-streams-application-reset kafka-streams-groups kafka-transactions kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
 
@@ -135,6 +141,8 @@ impl Invocation {
             Name::ConsoleProducer => run(&console_producer::SCRIPT, &self.arguments, console_producer::run),
             Name::ConsoleConsumer => run(&console_consumer::SCRIPT, &self.arguments, console_consumer::run),
             Name::ConsumerGroups => run(&consumer_groups::SCRIPT, &self.arguments, consumer_groups::run),
+            Name::ShareGroups => run(&share_groups::SCRIPT, &self.arguments, share_groups::run),
+            Name::Groups => run(&groups::SCRIPT, &self.arguments, groups::run),
             Name::DeleteRecords => run(&delete_records::SCRIPT, &self.arguments, delete_records::run),
             Name::DumpLog => run(&dump_log::SCRIPT, &self.arguments, dump_log::run),
             Name::ProducerPerf => run(&producer_perf::SCRIPT, &self.arguments, producer_perf::run),

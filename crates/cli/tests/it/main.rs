@@ -12,6 +12,7 @@ mod perf;
 mod records;
 mod scripts;
 mod settings;
+mod share_groups;
 mod start;
 mod waiting;
 mod walk;

@@ -13,6 +13,7 @@ mod offsets;
 mod quorum;
 mod quotas;
 mod records;
+mod share_groups;
 mod topics;
 mod transactions;
 
@@ -28,6 +29,7 @@ pub use offsets::{FoundOffset, FoundOffsets, OffsetSpec};
 pub use quorum::{QuorumDescription, QuorumReplica};
 pub use quotas::{QuotaEntity, QuotaMatch};
 pub use records::{DeletedRecords, RecordsToDelete};
+pub use share_groups::ShareOffset;
 pub use topics::{CreateMode, NewTopic, PartitionDescription, TopicDescription};
 pub use transactions::TransactionDescription;
 

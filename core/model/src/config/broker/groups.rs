@@ -40,27 +40,48 @@ broker_keys! {
     "group.max.size" Int "2147483647", at_least(1), ReadOnly, "The most members of a classic group.";
     "group.min.session.timeout.ms" Int "6000", ANY, ReadOnly,
         "The shortest session timeout a member of a classic group may ask for.";
-    "group.share.assignment.interval.ms" Int "1000", at_least(0), ClusterWide, LATER;
-    "group.share.assignors" List "simple", ANY, ReadOnly, LATER;
-    "group.share.delivery.count.limit" Int "5", between(2, 10), ReadOnly, LATER;
-    "group.share.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly, LATER;
-    "group.share.max.assignment.interval.ms" Int "15000", at_least(0), ReadOnly, LATER;
-    "group.share.max.delivery.count.limit" Int "10", between(5, 25), ReadOnly, LATER;
-    "group.share.max.heartbeat.interval.ms" Int "15000", at_least(1), ReadOnly, LATER;
-    "group.share.max.partition.max.record.locks" Int "4000", between(2_000, 10_000), ReadOnly, LATER;
-    "group.share.max.record.lock.duration.ms" Int "60000", between(30_000, 3_600_000), ReadOnly, LATER;
-    "group.share.max.session.timeout.ms" Int "60000", at_least(1), ReadOnly, LATER;
-    "group.share.max.share.sessions" Int "2000", at_least(1), ReadOnly, LATER;
-    "group.share.max.size" Int "200", between(1, 1_000), ReadOnly, LATER;
-    "group.share.min.assignment.interval.ms" Int "0", at_least(0), ReadOnly, LATER;
-    "group.share.min.delivery.count.limit" Int "2", between(2, 5), ReadOnly, LATER;
-    "group.share.min.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly, LATER;
-    "group.share.min.partition.max.record.locks" Int "100", between(100, 2_000), ReadOnly, LATER;
-    "group.share.min.record.lock.duration.ms" Int "15000", between(1_000, 30_000), ReadOnly, LATER;
-    "group.share.min.session.timeout.ms" Int "45000", at_least(1), ReadOnly, LATER;
-    "group.share.partition.max.record.locks" Int "2000", between(100, 10_000), ReadOnly, LATER;
-    "group.share.record.lock.duration.ms" Int "30000", between(1_000, 3_600_000), ReadOnly, LATER;
-    "group.share.session.timeout.ms" Int "45000", at_least(1), ReadOnly, LATER;
+    "group.share.assignment.interval.ms" Int "1000", at_least(0), ClusterWide,
+        "The least time between two assignments of a share group: who joins or leaves meanwhile is taken together.";
+    "group.share.assignors" List "simple", ANY, ReadOnly,
+        "How share groups are assigned. There is one way, `simple`.";
+    "group.share.delivery.count.limit" Int "5", between(2, 10), ReadOnly,
+        "How often a record is handed to members of a share group before it is given up.";
+    "group.share.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly,
+        "How often members of a share group send a heartbeat. Those that wait for partitions are told to come sooner.";
+    "group.share.max.assignment.interval.ms" Int "15000", at_least(0), ReadOnly,
+        "The highest `share.assignment.interval.ms` that a group may be given.";
+    "group.share.max.delivery.count.limit" Int "10", between(5, 25), ReadOnly,
+        "The highest `share.delivery.count.limit` that a group may be given.";
+    "group.share.max.heartbeat.interval.ms" Int "15000", at_least(1), ReadOnly,
+        "The highest `share.heartbeat.interval.ms` that a group may be given.";
+    "group.share.max.partition.max.record.locks" Int "4000", between(2_000, 10_000), ReadOnly,
+        "The highest `share.partition.max.record.locks` that a group may be given.";
+    "group.share.max.record.lock.duration.ms" Int "60000", between(30_000, 3_600_000), ReadOnly,
+        "The highest `share.record.lock.duration.ms` that a group may be given.";
+    "group.share.max.session.timeout.ms" Int "60000", at_least(1), ReadOnly,
+        "The highest `share.session.timeout.ms` that a group may be given.";
+    "group.share.max.share.sessions" Int "2000", at_least(1), ReadOnly,
+        "The most share sessions on this broker.";
+    "group.share.max.size" Int "200", between(1, 1_000), ReadOnly,
+        "The most members of a share group. A group has state of at most 100,000 partitions, and holds at most 64 MiB.";
+    "group.share.min.assignment.interval.ms" Int "0", at_least(0), ReadOnly,
+        "The lowest `share.assignment.interval.ms` that a group may be given.";
+    "group.share.min.delivery.count.limit" Int "2", between(2, 5), ReadOnly,
+        "The lowest `share.delivery.count.limit` that a group may be given.";
+    "group.share.min.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly,
+        "The lowest `share.heartbeat.interval.ms` that a group may be given.";
+    "group.share.min.partition.max.record.locks" Int "100", between(100, 2_000), ReadOnly,
+        "The lowest `share.partition.max.record.locks` that a group may be given.";
+    "group.share.min.record.lock.duration.ms" Int "15000", between(1_000, 30_000), ReadOnly,
+        "The lowest `share.record.lock.duration.ms` that a group may be given.";
+    "group.share.min.session.timeout.ms" Int "45000", at_least(1), ReadOnly,
+        "The lowest `share.session.timeout.ms` that a group may be given.";
+    "group.share.partition.max.record.locks" Int "2000", between(100, 10_000), ReadOnly,
+        "How many records of one partition a share group may have in flight.";
+    "group.share.record.lock.duration.ms" Int "30000", between(1_000, 3_600_000), ReadOnly,
+        "How long a member of a share group has a record to itself before another may get it.";
+    "group.share.session.timeout.ms" Int "45000", at_least(1), ReadOnly,
+        "How long a member of a share group may be silent.";
     "group.streams.assignment.interval.ms" Int "1000", at_least(0), ClusterWide, LATER;
     "group.streams.assignors" List "sticky", ANY, ReadOnly, LATER;
     "group.streams.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly, LATER;

@@ -32,8 +32,10 @@ broker_keys! {
     "remote.log.manager.task.retry.jitter" Double "0.2", fraction(0.0, 0.5), ReadOnly, LATER;
     "replica.alter.log.dirs.io.max.bytes.per.second" Long "9223372036854775807", at_least(0), ClusterWide, LATER;
     "server.max.startup.time.ms" Long "9223372036854775807", at_least(0), ReadOnly, LATER;
-    "share.coordinator.cold.partition.snapshot.interval.ms" Int "300000", at_least(1), ReadOnly, LATER;
-    "share.coordinator.state.topic.prune.interval.ms" Int "300000", at_least(1), ReadOnly, LATER;
+    "share.coordinator.cold.partition.snapshot.interval.ms" Int "300000", at_least(1), ReadOnly,
+        "After this the state of a share partition is written anew, if it keeps `__share_group_state` from being pruned.";
+    "share.coordinator.state.topic.prune.interval.ms" Int "300000", at_least(1), ReadOnly,
+        "How often records of `__share_group_state` that are not needed any more are deleted.";
     "unclean.leader.election.interval.ms" Long "300000", at_least(1), ReadOnly,
         "How often partitions without a leader are looked for that a replica out of sync may lead.";
     "unstable.api.versions.enable" Boolean "false", ANY, ReadOnly, LATER;

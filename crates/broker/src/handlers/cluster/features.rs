@@ -12,7 +12,7 @@ use wire::messages::api_versions::{FinalizedFeatureKey, SupportedFeatureKey};
 use crate::handlers::APIS;
 
 /// The levels that are more than a form of records: a feature, its level, and the APIs without which it is a promise.
-/// `share.version` 2 means dead-letter topics, which have no API of their own: its row comes with them.
+/// `share.version` 2 means dead-letter topics, which have no API of their own.
 const NEEDS: &[(&str, i16, &[ApiKey])] = &[
     (ELR_VERSION, 1, &[ApiKey::DescribeTopicPartitions]),
     (
@@ -23,7 +23,7 @@ const NEEDS: &[(&str, i16, &[ApiKey])] = &[
     (KRAFT_VERSION, 1, &[ApiKey::AddRaftVoter, ApiKey::RemoveRaftVoter]),
     (
         "share.version",
-        1,
+        2,
         &[
             ApiKey::ShareGroupHeartbeat,
             ApiKey::ShareFetch,

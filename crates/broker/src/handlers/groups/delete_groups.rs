@@ -2,19 +2,21 @@
 //!
 //! - v3: a text for an error that needs one; those here say all by their codes.
 //! - A group is deleted once however often it is named.
+//! - A share group has its state deleted first, at the share coordinator.
 
 use std::sync::Arc;
 
-use coordinator::Answer;
+use coordinator::{Answer, Errand, GroupError};
 use model::ErrorCode;
 use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 
 use super::{MISMATCH, code, own};
-use crate::coordinators::Waiter;
+use crate::coordinators::{Waiter, ask_group};
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::distinct;
+use crate::handlers::share::see_through;
 
 /// The handler.
 pub struct DeleteGroups;
@@ -32,11 +34,18 @@ impl Handler for DeleteGroups {
         let asked: Vec<_> = distinct(request.groups_names.iter())
             .map(|group| (group.clone(), delete(node, group)))
             .collect();
+        let node = node.clone();
         let answers = async move {
             let mut results = Vec::with_capacity(asked.len());
             for (group_id, asked) in asked {
                 let error = match asked {
-                    Ok(answer) => outcome(answer.await),
+                    Ok(answer) => match answer.await {
+                        Ok(Answer::Errand(Ok(Some(errand)))) => {
+                            let deleted = node.share_errands().run(delete_with_state(node.clone(), errand));
+                            deleted.await.unwrap_or(ErrorCode::NotCoordinator)
+                        }
+                        answer => answer.map_or(ErrorCode::NotCoordinator, outcome),
+                    },
                     Err(error) => error,
                 };
                 results.push(DeletableGroupResult {
@@ -67,11 +76,24 @@ fn delete(node: &Node, group: &Str) -> Result<oneshot::Receiver<Answer>, ErrorCo
         .map_err(|unavailable| unavailable.code())
 }
 
-fn outcome(answer: Result<Answer, oneshot::error::RecvError>) -> ErrorCode {
+async fn delete_with_state(node: Arc<Node>, errand: Errand) -> ErrorCode {
+    let group = errand.group.clone();
+    let refused = see_through(&node, Some(errand)).await;
+    if let Some(refused) = refused.map_or_else(Some, |some| some.into_values().next()) {
+        return refused.code;
+    }
+    let deleted = ask_group(&node, &group, |shard, now, waiter| {
+        shard.delete(now, &group, waiter)
+    });
+    deleted.await.map_or_else(|unavailable| unavailable, outcome)
+}
+
+fn outcome(answer: Answer) -> ErrorCode {
     match answer {
-        Ok(Answer::Delete(Ok(()))) => ErrorCode::None,
-        Ok(Answer::Delete(Err(error))) => code(error),
-        Ok(_) => MISMATCH,
-        Err(_) => ErrorCode::NotCoordinator,
+        Answer::Delete(Ok(())) => ErrorCode::None,
+        Answer::Delete(Err(error)) | Answer::Errand(Err(error)) => code(error),
+        // Somebody came and went meanwhile, and has left state.
+        Answer::Errand(Ok(_)) => code(GroupError::Busy),
+        _ => MISMATCH,
     }
 }

@@ -19,7 +19,7 @@ use crate::handlers::distinct;
 
 /// Read, delete, describe, describe configs, alter configs: all there is to do with a group. Nobody is refused
 /// anything yet.
-pub(super) const ALL_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
+pub(in crate::handlers) const ALL_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// What the texts of one member take, about.
 const MEMBER_TEXT: usize = 200;

@@ -1,14 +1,15 @@
-//! `FindCoordinator`: which broker coordinates a group, or a transactional id.
+//! `FindCoordinator`: which broker coordinates a group, a transactional id, or a share partition.
 //!
 //! - v1: transactional ids too. v4 (KIP-699): several keys. v6 (KIP-932): share partitions.
 //!
-//! The first question makes `__consumer_offsets`, or `__transaction_state`. Kafka answers COORDINATOR_NOT_AVAILABLE
-//! meanwhile; here the answer waits until the topic serves. Share groups are not coordinated yet: INVALID_REQUEST says so.
+//! The first question makes the coordinators' topic. Kafka answers COORDINATOR_NOT_AVAILABLE meanwhile; here the answer waits
+//! until the topic serves.
 
 use std::sync::Arc;
 
+use coordinator::ShareKey;
 use metadata::Image;
-use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE, partition_for_id};
+use model::{CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE, partition_for_id};
 use wire::Str;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
@@ -19,12 +20,15 @@ use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContex
 const GROUP: i8 = 0;
 /// The type of key that names a transactional producer.
 const TRANSACTION: i8 = 1;
+/// The type of key that names a share partition.
+const SHARE: i8 = 2;
 
 /// The topic whose partitions' leaders coordinate what such keys name.
-fn topic_of(key_type: i8) -> Option<&'static str> {
+fn topic_of(key_type: i8, version: i16) -> Option<&'static str> {
     match key_type {
         GROUP => Some(CONSUMER_OFFSETS),
         TRANSACTION => Some(TRANSACTION_STATE),
+        SHARE if version >= 6 => Some(SHARE_GROUP_STATE),
         _ => None,
     }
 }
@@ -42,7 +46,8 @@ impl Handler for FindCoordinator {
         request: FindCoordinatorRequest,
     ) -> Reply<FindCoordinatorResponse> {
         let image = node.metadata.image();
-        let Some(topic) = topic_of(request.key_type).filter(|topic| image.topics.by_name(topic).is_none())
+        let Some(topic) = topic_of(request.key_type, context.api_version)
+            .filter(|topic| image.topics.by_name(topic).is_none())
         else {
             return Reply::Now(respond(&image, context, &request));
         };
@@ -132,7 +137,11 @@ fn find(
     key_type: i8,
     key: &str,
 ) -> Result<(i32, Str, i32), ErrorCode> {
-    let topic = topic_of(key_type).ok_or(ErrorCode::InvalidRequest)?;
+    let topic = topic_of(key_type, context.api_version).ok_or(ErrorCode::InvalidRequest)?;
+    // As it is hashed, however its number was written.
+    let share = (key_type == SHARE).then(|| key.parse::<ShareKey>().map(|key| key.to_string()));
+    let share = share.transpose().map_err(|_| ErrorCode::InvalidRequest)?;
+    let key = share.as_deref().unwrap_or(key);
     let unavailable = ErrorCode::CoordinatorNotAvailable;
     let topic = image.topics.by_name(topic).ok_or(unavailable)?;
     let partitions = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);

@@ -40,13 +40,15 @@ pub(crate) fn code(error: GroupError) -> ErrorCode {
         GroupError::IllegalGeneration => ErrorCode::IllegalGeneration,
         GroupError::RebalanceInProgress => ErrorCode::RebalanceInProgress,
         GroupError::NonEmptyGroup => ErrorCode::NonEmptyGroup,
-        GroupError::GroupNotFound | GroupError::NoConsumerGroup | GroupError::NoUpgrade(_) => {
-            ErrorCode::GroupIdNotFound
-        }
+        GroupError::GroupNotFound
+        | GroupError::NoConsumerGroup
+        | GroupError::NoShareGroup
+        | GroupError::NoUpgrade(_) => ErrorCode::GroupIdNotFound,
         GroupError::FencedMemberEpoch => ErrorCode::FencedMemberEpoch,
         GroupError::StaleMemberEpoch => ErrorCode::StaleMemberEpoch,
         GroupError::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
         GroupError::CommitTooOld => ErrorCode::UnsupportedVersion,
+        GroupError::Busy => ErrorCode::CoordinatorLoadInProgress,
         GroupError::NotCoordinator => ErrorCode::NotCoordinator,
         GroupError::Write(error) => match error {
             WriteError::NotLeader | WriteError::Storage => ErrorCode::NotCoordinator,
@@ -59,10 +61,11 @@ pub(crate) fn code(error: GroupError) -> ErrorCode {
 }
 
 /// The words of a refusal: Apache Kafka's where its tools look at them.
-fn message(group: &str, error: GroupError) -> String {
+pub(in crate::handlers) fn message(group: &str, error: GroupError) -> String {
     match error {
         GroupError::GroupNotFound => format!("Group {group:.1024} not found."),
         GroupError::NoConsumerGroup => format!("Group {group} is not a consumer group."),
+        GroupError::NoShareGroup => format!("Group {group} is not a share group."),
         GroupError::NoUpgrade(why) => {
             format!("Cannot upgrade classic group {group} to consumer group because {why}.")
         }
@@ -76,7 +79,7 @@ fn serves_consumer_groups(node: &Node) -> bool {
 }
 
 /// Brings a request to its group's shard. `respond` makes a response of the answer, or of the code of an error.
-fn ask<R: Send + 'static>(
+pub(in crate::handlers) fn ask<R: Send + 'static>(
     node: &Arc<Node>,
     group: &str,
     decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
@@ -103,12 +106,12 @@ pub(in crate::handlers) fn own_some(text: &Option<Str>) -> Option<Arc<str>> {
     text.as_ref().map(own)
 }
 
-fn text(text: &Arc<str>) -> Str {
+pub(in crate::handlers) fn text(text: &Arc<str>) -> Str {
     Str::from(&**text)
 }
 
 /// What a shard answers to another request than it was asked: an error of ours.
-const MISMATCH: ErrorCode = ErrorCode::UnknownServerError;
+pub(in crate::handlers) const MISMATCH: ErrorCode = ErrorCode::UnknownServerError;
 
 #[cfg(test)]
 mod tests {

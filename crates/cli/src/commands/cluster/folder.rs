@@ -137,6 +137,8 @@ fn settings(node: &Node, count: u16, port: u16) -> String {
         ("offsets.topic.replication.factor", &copies),
         ("transaction.state.log.replication.factor", &copies),
         ("transaction.state.log.min.isr", minimum),
+        ("share.coordinator.state.topic.replication.factor", &copies),
+        ("share.coordinator.state.topic.min.isr", minimum),
         ("group.initial.rebalance.delay.ms", "0"),
     ] {
         let _ = write!(text, "{}", property_line(key, value));

@@ -1,0 +1,214 @@
+//! Share groups in their shard: how they come, and how errands leave and are reported on.
+//!
+//! An errand is an answer like any other: it is given when all is committed that its group has decided.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::Uuid;
+
+use super::members::check_name;
+use super::{Completion, Context, Decision, GroupShard, Recorded as _, Step};
+use crate::consumer::PartitionId;
+use crate::error::GroupError;
+use crate::record::Record;
+use crate::request::Answer;
+use crate::share::{DescribedShareGroup, Errand, Setback, ShareGroup, ShareHeartbeat};
+use crate::time::Now;
+
+impl<T> GroupShard<T> {
+    /// Decides on a ShareGroupHeartbeat.
+    pub fn share_heartbeat(&mut self, now: Now, request: &ShareHeartbeat, token: T) -> Step<T> {
+        let (id, mut decision) = (&request.group, Decision::new());
+        let act = |group: &mut ShareGroup, context: &mut Context<'_, T>| group.heartbeat(context, request);
+        let result = match request.epoch {
+            ShareHeartbeat::JOINS => self.with_shares_or_new(now, id, &mut decision, act),
+            _ => self.with_known_shares(now, id, &mut decision, act),
+        };
+        self.tell(id, token, Answer::Membership(result), &mut decision);
+        self.depart(now, decision)
+    }
+
+    /// A share group.
+    ///
+    /// # Errors
+    /// There is no such group, or it is of another kind.
+    pub fn describe_shares(&self, id: &str) -> Result<DescribedShareGroup, GroupError> {
+        let group = self.shares.get(id).ok_or_else(|| self.no_shares(id))?;
+        Ok(group.describe())
+    }
+
+    /// What the host is to do after [`Happening::ErrandDue`](super::Happening::ErrandDue).
+    pub fn share_errand(&mut self, now: Now, id: &Arc<str>, token: T) -> Step<T> {
+        let mut decision = Decision::new();
+        let errand =
+            self.with_known_shares(now, id, &mut decision, |group, context| Ok(group.errand(context)));
+        self.tell(id, token, Answer::Errand(errand), &mut decision);
+        self.depart(now, decision)
+    }
+
+    /// Decides on an AlterShareGroupOffsets, which makes the group if there is none.
+    pub fn alter_share_offsets(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        offsets: BTreeMap<PartitionId, i64>,
+        token: T,
+    ) -> Step<T> {
+        let mut decision = Decision::new();
+        let errand = self.with_shares_or_new(now, id, &mut decision, |group, context| {
+            group.alter_offsets(context, offsets)
+        });
+        self.tell(id, token, Answer::Errand(errand), &mut decision);
+        self.depart(now, decision)
+    }
+
+    /// Decides on a DeleteShareGroupOffsets. The errand names those of the topics that have any.
+    pub fn delete_share_offsets(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        topics: &BTreeSet<Uuid>,
+        token: T,
+    ) -> Step<T> {
+        let mut decision = Decision::new();
+        let errand = self.with_known_shares(now, id, &mut decision, |group, context| {
+            group.delete_offsets(context, |topic| topics.contains(&topic))
+        });
+        self.tell(id, token, Answer::Errand(errand), &mut decision);
+        self.depart(now, decision)
+    }
+
+    /// Whether an errand is still to be done, by this coordinator.
+    pub fn awaits(&self, errand: &Errand) -> bool {
+        self.shares
+            .get(&errand.group)
+            .is_some_and(|group| group.awaits(errand))
+    }
+
+    /// An errand was done, but for these partitions. The answer has no further errand.
+    pub fn share_errand_done(
+        &mut self,
+        now: Now,
+        errand: &Errand,
+        setbacks: &BTreeMap<PartitionId, Setback>,
+        token: T,
+    ) -> Step<T> {
+        let (id, mut decision) = (&errand.group, Decision::new());
+        let done = self.with_shares(now, id, &mut decision, |group, context| {
+            group.errand_done(context, errand, setbacks)
+        });
+        // Without the group, the write that made it has failed.
+        let done = done.unwrap_or(Err(GroupError::NotCoordinator));
+        self.tell(id, token, Answer::Errand(done.map(|()| None)), &mut decision);
+        self.depart(now, decision)
+    }
+
+    /// What has to be done before a group is deleted, if it is a share group that may have state.
+    pub(super) fn before_removal(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        decision: &mut Decision<T>,
+    ) -> Option<Answer> {
+        match self.with_shares(now, id, decision, |group, context| {
+            group.delete_offsets(context, |_| true)
+        })? {
+            Ok(None) => None,
+            Ok(errand) => Some(Answer::Errand(Ok(errand))),
+            Err(error) => Some(Answer::Delete(Err(error))),
+        }
+    }
+
+    /// A topic is gone.
+    pub(super) fn forget_share_topic(&mut self, now: Now, gone: Uuid, decision: &mut Decision<T>) {
+        let groups: Vec<_> = self.shares.iter().map(|(id, _)| id.clone()).collect();
+        for id in groups {
+            self.with_shares(now, &id, decision, |group, _| {
+                group.forget_topics(|topic| topic == gone)
+            });
+        }
+    }
+
+    /// Makes the share group of a name anew, if there is one, from the ledger and the writes that the log has.
+    pub(super) fn reseat_shares(&mut self, now: Now, id: &Arc<str>) {
+        let failed = self.shares.remove(id);
+        let committed = self.ledger.group(id).and_then(|entry| entry.share.clone());
+        let mut facts = committed.unwrap_or_default();
+        for record in self.flights.records() {
+            if let Record::Share { group, fact } = record
+                && group == id
+            {
+                facts.apply(fact.clone());
+            }
+        }
+        if !facts.is_vacant() {
+            let mut group = ShareGroup::restore(Arc::clone(id), &facts, now, &self.config);
+            group.succeed(failed.unwrap_or_default(), now);
+            self.shares.insert(group);
+        }
+    }
+
+    pub(super) fn with_shares<R>(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        decision: &mut Decision<T>,
+        act: impl FnOnce(&mut ShareGroup, &mut Context<'_, T>) -> R,
+    ) -> Option<R> {
+        self.with_recorded(now, id, decision, |shard| (&mut shard.shares, &shard.config), act)
+    }
+
+    fn with_known_shares<R>(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        decision: &mut Decision<T>,
+        act: impl FnOnce(&mut ShareGroup, &mut Context<'_, T>) -> Result<R, GroupError>,
+    ) -> Result<R, GroupError> {
+        self.with_shares(now, id, decision, act)
+            .unwrap_or_else(|| Err(self.no_shares(id)))
+    }
+
+    /// A share group takes no other's place, not even an empty one's. One that records nothing is not made.
+    fn with_shares_or_new<R>(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        decision: &mut Decision<T>,
+        act: impl FnOnce(&mut ShareGroup, &mut Context<'_, T>) -> Result<R, GroupError>,
+    ) -> Result<R, GroupError> {
+        if self.shares.get(id).is_some() {
+            return self.with_known_shares(now, id, decision, act);
+        }
+        check_name(id)?;
+        // A deletion or a first offset: either way it is known in a moment whose the name is.
+        if self.flights.concern(id) && self.room.get(id).is_none() && self.recorded(id).is_none() {
+            return Err(GroupError::Busy);
+        }
+        if self.is_known(id) {
+            return Err(GroupError::NoShareGroup);
+        }
+        let mut group = ShareGroup::found(Arc::clone(id));
+        let context = &mut Context {
+            now,
+            config: &self.config,
+            free_bytes: self.free_bytes(),
+            decision,
+        };
+        let result = act(&mut group, context);
+        let records = group.take_records();
+        if !records.is_empty() {
+            context.write(id, records, Completion::Told(Vec::new()));
+            self.shares.insert(group);
+        }
+        result
+    }
+
+    fn no_shares(&self, id: &str) -> GroupError {
+        match self.is_known(id) {
+            true => GroupError::NoShareGroup,
+            false => GroupError::GroupNotFound,
+        }
+    }
+}

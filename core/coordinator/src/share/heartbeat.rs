@@ -1,0 +1,142 @@
+//! ShareGroupHeartbeat: who gets in, and what a member is told. Whatever refuses does so before anything is recorded.
+
+use std::sync::Arc;
+
+use super::{ShareFact, ShareGroup};
+use crate::config::GroupConfig;
+use crate::consumer::{Holding, IMPATIENT_MS, Membership, Subscriber, TopicNames, by_topic};
+use crate::error::GroupError;
+use crate::shard::{Context, Recorded as _};
+
+/// A member joins, is alive, or leaves. What is `None` is as it was.
+#[derive(Clone, Debug, Default)]
+pub struct ShareHeartbeat {
+    /// The group.
+    pub group: Arc<str>,
+    /// The id that the member has chosen.
+    pub member: Arc<str>,
+    /// The member's epoch, or one of the constants here.
+    pub epoch: i32,
+    /// Its `client.rack`.
+    pub rack: Option<Arc<str>>,
+    /// Its `client.id`.
+    pub client_id: Arc<str>,
+    /// Its address.
+    pub client_host: Arc<str>,
+    /// The topics it reads.
+    pub topics: Option<Arc<TopicNames>>,
+}
+
+impl ShareHeartbeat {
+    /// The epoch of a member that joins, or joins again.
+    pub const JOINS: i32 = 0;
+    /// The epoch of a member that leaves.
+    pub const LEAVES: i32 = -1;
+
+    fn update(&self, before: Subscriber) -> Subscriber {
+        Subscriber {
+            rack: self.rack.clone().or(before.rack),
+            client_id: self.client_id.clone(),
+            client_host: self.client_host.clone(),
+            topics: self.topics.clone().unwrap_or(before.topics),
+            ..Subscriber::default()
+        }
+    }
+}
+
+impl ShareGroup {
+    pub(crate) fn heartbeat<T>(
+        &mut self,
+        context: &mut Context<'_, T>,
+        request: &ShareHeartbeat,
+    ) -> Result<Membership, GroupError> {
+        let id = &request.member;
+        let before = self.facts.roster.members.get(id).cloned();
+        let held = self.facts.roster.holding(id);
+        if request.epoch != ShareHeartbeat::JOINS && before.is_none() {
+            return Err(GroupError::UnknownMember);
+        }
+        if request.epoch < ShareHeartbeat::JOINS {
+            self.go_on_without(context, std::slice::from_ref(id));
+            return Ok(Membership {
+                epoch: request.epoch,
+                heartbeat_interval_ms: 0,
+                assignment: None,
+            });
+        }
+        if ![ShareHeartbeat::JOINS, held.epoch, held.previous_epoch].contains(&request.epoch) {
+            return Err(GroupError::FencedMemberEpoch);
+        }
+        let member = request.update(before.as_deref().cloned().unwrap_or_default());
+        let resubscribes = before.as_ref().is_none_or(|it| it.topics != member.topics);
+        if before.as_deref() != Some(&member) {
+            self.judge_room(context, before.as_deref(), &member)?;
+            self.record(ShareFact::Member(id.clone(), Some(Arc::new(member))));
+        }
+        self.expect(id, context.now, context.config);
+        match resubscribes {
+            true => self.regroup(context),
+            false => self.follow_topics(context),
+        }
+        self.assign(context);
+        self.call_for_errand(context);
+        if resubscribes || held.epoch != self.facts.roster.assignment_epoch() {
+            self.hand_over(context.config, request);
+        }
+        let holding = self.facts.roster.holding(id);
+        let is_news = !Arc::ptr_eq(&held, &holding) && held.assigned != holding.assigned;
+        // One that has missed an answer may have missed its partitions with it.
+        let tells = is_news || request.epoch != held.epoch || request.topics.is_some();
+        Ok(Membership {
+            epoch: holding.epoch,
+            heartbeat_interval_ms: self.interval_ms(context.config),
+            assignment: tells.then(|| holding.assigned.keys().copied().collect()),
+        })
+    }
+
+    /// A member has its target, without what it has stopped subscribing to since that was computed.
+    fn hand_over(&mut self, config: &GroupConfig, request: &ShareHeartbeat) {
+        let roster = &self.facts.roster;
+        let member = roster.members.get(&request.member);
+        let subscribes = |name: Arc<str>| member.is_some_and(|it| it.topics.contains(&name));
+        let assigned = by_topic(&*roster.target(&request.member))
+            .into_iter()
+            .filter(|(topic, _)| config.catalog.name(*topic).is_some_and(subscribes))
+            .flat_map(|(topic, indexes)| indexes.into_iter().map(move |index| ((topic, index), 0)));
+        let holding = Holding {
+            epoch: roster.assignment_epoch(),
+            previous_epoch: request.epoch,
+            assigned: assigned.collect(),
+            ..Holding::default()
+        };
+        self.record(ShareFact::Holding(
+            request.member.clone(),
+            Some(Arc::new(holding)),
+        ));
+    }
+
+    /// At the usual interval a new member would wait seconds for state that is there in milliseconds.
+    fn interval_ms(&self, config: &GroupConfig) -> i32 {
+        let usual = config.catalog.share_timing(&self.id).heartbeat_interval_ms;
+        match self.awaits_assignment() || self.awaits_state() {
+            true => usual.min(IMPATIENT_MS.max(i32::try_from(self.members() / 2).unwrap_or(i32::MAX))),
+            false => usual,
+        }
+    }
+
+    /// Who asks for no more than it has is let in also when the group or the node holds all it may.
+    fn judge_room<T>(
+        &self,
+        context: &Context<'_, T>,
+        before: Option<&Subscriber>,
+        member: &Subscriber,
+    ) -> Result<(), GroupError> {
+        let free = self.free_bytes(context);
+        let is_crowded =
+            before.is_none() && (free == 0 || self.members() >= context.config.max_share_members);
+        if is_crowded || !self.facts.roster.has_room(before, member, free) {
+            return Err(GroupError::GroupFull);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,231 @@
+//! The share coordinator (KIP-932): how far each share group is in each partition, on `__share_group_state`.
+//!
+//! The partitions' leaders hand records out and know what became of them; here that is kept, so that the next leader knows too.
+//! Two epochs fence: that of the state, which the group sets, and that of the partition's leader.
+
+mod batches;
+mod record;
+mod rules;
+mod shard;
+
+use std::fmt;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use model::Uuid;
+
+pub use record::{ShareRecord, Snapshot, StateEntry, Update};
+pub use shard::ShareShard;
+
+use crate::catalog::{Catalog, NoTopics};
+use crate::error::WriteError;
+
+/// The start offset of a partition in which the group has not begun: `share.auto.offset.reset` decides. In a change, the start
+/// offset that there is.
+pub const NOT_BEGUN: i64 = -1;
+
+/// A share partition: a partition as one group reads it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ShareKey {
+    /// The group.
+    pub group: Arc<str>,
+    /// The topic's id.
+    pub topic: Uuid,
+    /// The partition's index.
+    pub partition: i32,
+}
+
+/// The text whose hash says which partition of `__share_group_state` has it.
+impl fmt::Display for ShareKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}:{}", self.group, self.topic, self.partition)
+    }
+}
+
+impl FromStr for ShareKey {
+    type Err = ShareStateError;
+
+    /// The group's name may have colons of its own.
+    fn from_str(text: &str) -> Result<ShareKey, ShareStateError> {
+        let key = || {
+            let (rest, partition) = text.rsplit_once(':')?;
+            let (group, topic) = rest
+                .rsplit_once(':')
+                .filter(|(group, _)| !group.trim().is_empty())?;
+            Some(ShareKey {
+                group: group.into(),
+                topic: topic.parse().ok()?,
+                partition: partition.parse().ok()?,
+            })
+        };
+        key().ok_or(ShareStateError::Invalid("a key is group:topic id:partition"))
+    }
+}
+
+/// Records in a row with which the same has happened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StateBatch {
+    /// The first.
+    pub first_offset: i64,
+    /// The last.
+    pub last_offset: i64,
+    /// 0 available, 2 acknowledged, 3 being archived, 4 archived.
+    pub delivery_state: i8,
+    /// How often they were handed out.
+    pub delivery_count: i16,
+}
+
+/// How far a group is in a partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShareState {
+    /// The group's epoch when this state was begun.
+    pub state_epoch: i32,
+    /// That of the newest leader that has read it.
+    pub leader_epoch: i32,
+    /// All before this is done with; or [`NOT_BEGUN`].
+    pub start_offset: i64,
+    /// So many records from there on are done with too; -1 where that is not known.
+    pub delivery_complete_count: i32,
+    /// What is known of records from there on: in order, and none overlaps another.
+    pub batches: Vec<StateBatch>,
+}
+
+/// What is said of a share partition that has no state.
+impl Default for ShareState {
+    fn default() -> ShareState {
+        ShareState {
+            state_epoch: 0,
+            leader_epoch: 0,
+            start_offset: NOT_BEGUN,
+            delivery_complete_count: -1,
+            batches: Vec::new(),
+        }
+    }
+}
+
+/// What a leader has to add. An epoch of -1 is not looked at.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StateChange {
+    /// The epoch of the state that it has read.
+    pub state_epoch: i32,
+    /// Its own.
+    pub leader_epoch: i32,
+    /// The start offset from now on, or [`NOT_BEGUN`].
+    pub start_offset: i64,
+    /// So many records from there on are done with.
+    pub delivery_complete_count: i32,
+    /// The records with which something has happened.
+    pub batches: Vec<StateBatch>,
+}
+
+/// What is asked about a share partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StateRequest {
+    /// Its group has it begin, anew if it had begun.
+    Initialize {
+        /// The group's epoch.
+        state_epoch: i32,
+        /// Where, or [`NOT_BEGUN`].
+        start_offset: i64,
+    },
+    /// A leader takes it over, and fences those before it.
+    Read {
+        /// The leader's epoch.
+        leader_epoch: i32,
+    },
+    /// Somebody looks.
+    Summary,
+    /// Its leader has something to add.
+    Write(StateChange),
+    /// Its group is done with it.
+    Delete,
+}
+
+/// The state after a request, once that is committed.
+pub type ShareAnswer = Result<Arc<ShareState>, ShareStateError>;
+
+/// Why a request about a share partition was refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ShareStateError {
+    /// It makes no sense.
+    #[error("{0}")]
+    Invalid(&'static str),
+    /// The group has not had it begin, or is done with it.
+    #[error("the share partition is not initialized")]
+    NotInitialized,
+    /// This broker knows no such partition.
+    #[error("no such topic or partition")]
+    UnknownPartition,
+    /// A later leader has read it.
+    #[error("a later leader has taken the share partition over")]
+    FencedLeader,
+    /// It was begun anew.
+    #[error("the state of the share partition is of another epoch")]
+    FencedState,
+    /// It, or the state of the node, is as large as allowed.
+    #[error(
+        "the state of share groups holds all the memory it may: delete groups that are not used, or add brokers"
+    )]
+    Full,
+    /// This shard gave up its partition.
+    #[error("this broker is no longer the coordinator")]
+    NotCoordinator,
+    /// What the request decided could not be made durable.
+    #[error("the decision was not written: {0}")]
+    Write(#[from] WriteError),
+}
+
+/// The limits and times of the share coordinator.
+#[derive(Clone, Debug)]
+pub struct ShareConfig {
+    /// `share.coordinator.snapshot.update.records.per.snapshot`.
+    pub updates_per_snapshot: u32,
+    /// `share.coordinator.write.timeout.ms`.
+    pub write_timeout_ms: i32,
+    /// `share.coordinator.cold.partition.snapshot.interval.ms`.
+    pub cold_interval_ms: i32,
+    /// What the state of the node may take before further share partitions are refused. Those that are there may grow by half
+    /// of that.
+    pub max_node_bytes: usize,
+    /// The topics.
+    pub catalog: Arc<dyn Catalog>,
+}
+
+impl ShareConfig {
+    /// Batches of one share partition: three times the records that a leader may have in flight.
+    pub const MAX_BATCHES: usize = 30_000;
+}
+
+impl Default for ShareConfig {
+    fn default() -> ShareConfig {
+        ShareConfig {
+            updates_per_snapshot: 500,
+            write_timeout_ms: 5_000,
+            cold_interval_ms: 300_000,
+            max_node_bytes: 256 << 20,
+            catalog: Arc::new(NoTopics),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_read_from_its_end_so_that_a_group_may_have_colons() {
+        let text = "a:b:xsHMgVT6T2CVmKbCxmsrSw:7";
+        let key: ShareKey = text.parse().unwrap();
+        assert_eq!((&*key.group, key.partition, &*key.to_string()), ("a:b", 7, text));
+        for wrong in [
+            "",
+            "g",
+            "g:0",
+            " :xsHMgVT6T2CVmKbCxmsrSw:7",
+            "g:topic:7",
+            "g:xsHMgVT6T2CVmKbCxmsrSw:",
+        ] {
+            assert!(wrong.parse::<ShareKey>().is_err(), "{wrong}");
+        }
+    }
+}

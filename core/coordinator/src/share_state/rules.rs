@@ -1,0 +1,179 @@
+//! What a request makes of the state of one share partition, and what a record does.
+
+use std::sync::Arc;
+
+use super::batches::combine;
+use super::{
+    NOT_BEGUN, ShareConfig, ShareState, ShareStateError, Snapshot, StateBatch, StateChange, StateEntry,
+    StateRequest, Update,
+};
+
+/// An epoch that is not to be looked at.
+const ANY_EPOCH: i32 = -1;
+
+/// What the records of a share partition come to.
+#[derive(Clone, Debug)]
+pub(super) struct Kept {
+    /// The last snapshot, with the state as the updates since have made it.
+    pub(super) sum: Snapshot,
+    /// How many those are.
+    updates: u32,
+}
+
+impl Kept {
+    /// What there is after a record. An update of nothing is what pruning has left of a state that was deleted or written
+    /// whole later on.
+    pub(super) fn after(before: Option<&Kept>, entry: &StateEntry) -> Option<Kept> {
+        match entry {
+            StateEntry::Tombstone => None,
+            StateEntry::Snapshot(snapshot) => Some(Kept {
+                sum: snapshot.clone(),
+                updates: 0,
+            }),
+            StateEntry::Update(update) => before.map(|before| Kept {
+                sum: Snapshot {
+                    state: before.updated(update),
+                    ..before.sum
+                },
+                updates: before.updates.saturating_add(1),
+            }),
+        }
+    }
+
+    fn updated(&self, update: &Update) -> Arc<ShareState> {
+        let state = &self.sum.state;
+        let start_offset = match update.start_offset {
+            NOT_BEGUN => state.start_offset,
+            offset => offset,
+        };
+        Arc::new(ShareState {
+            state_epoch: state.state_epoch,
+            leader_epoch: state.leader_epoch.max(update.leader_epoch),
+            start_offset,
+            delivery_complete_count: update.delivery_complete_count,
+            batches: combine(state.batches.iter().chain(&update.batches), start_offset),
+        })
+    }
+
+    /// The same state in a record of its own.
+    pub(super) fn rewritten(&self, wall_ms: i64) -> StateEntry {
+        StateEntry::Snapshot(Snapshot {
+            epoch: self.sum.epoch.wrapping_add(1),
+            written_ms: wall_ms,
+            ..self.sum.clone()
+        })
+    }
+
+    fn judge_leader(&self, leader_epoch: i32) -> Result<(), ShareStateError> {
+        match leader_epoch != ANY_EPOCH && leader_epoch < self.sum.state.leader_epoch {
+            true => Err(ShareStateError::FencedLeader),
+            false => Ok(()),
+        }
+    }
+
+    fn read(&self, leader_epoch: i32) -> Result<Option<Update>, ShareStateError> {
+        self.judge_leader(leader_epoch)?;
+        let state = &self.sum.state;
+        Ok((leader_epoch > state.leader_epoch).then(|| Update {
+            snapshot_epoch: self.sum.epoch,
+            leader_epoch,
+            start_offset: state.start_offset,
+            delivery_complete_count: state.delivery_complete_count,
+            batches: Vec::new(),
+        }))
+    }
+
+    fn write(&self, change: &StateChange) -> Result<Update, ShareStateError> {
+        let state = &self.sum.state;
+        let is_sound = |it: &StateBatch| 0 <= it.first_offset && it.first_offset <= it.last_offset;
+        if change.start_offset < NOT_BEGUN || !change.batches.iter().all(is_sound) {
+            return Err(ShareStateError::Invalid(
+                "offsets are not negative, and no batch ends before it begins",
+            ));
+        }
+        if change.batches.len() > ShareConfig::MAX_BATCHES {
+            return Err(ShareStateError::Full);
+        }
+        self.judge_leader(change.leader_epoch)?;
+        // A later epoch too: that is the state of an earlier group of this name.
+        if change.state_epoch != ANY_EPOCH && change.state_epoch != state.state_epoch {
+            return Err(ShareStateError::FencedState);
+        }
+        // A write that was given up on may come after the next one: it must not bring back what is done with.
+        let is_late = change.start_offset != NOT_BEGUN && change.start_offset < state.start_offset;
+        let start_offset = change.start_offset.max(state.start_offset);
+        Ok(Update {
+            snapshot_epoch: self.sum.epoch,
+            leader_epoch: change.leader_epoch.max(state.leader_epoch),
+            start_offset,
+            delivery_complete_count: match is_late {
+                true => state.delivery_complete_count,
+                false => change.delivery_complete_count,
+            },
+            batches: combine(change.batches.iter(), start_offset),
+        })
+    }
+}
+
+/// The record that a request calls for, if any.
+pub(super) fn decide(
+    kept: Option<&Kept>,
+    request: &StateRequest,
+    config: &ShareConfig,
+    wall_ms: i64,
+) -> Result<Option<StateEntry>, ShareStateError> {
+    let snapshot = |state| {
+        StateEntry::Snapshot(Snapshot {
+            epoch: kept.map_or(0, |kept| kept.sum.epoch.wrapping_add(1)),
+            created_ms: wall_ms,
+            written_ms: wall_ms,
+            state,
+        })
+    };
+    let known = kept.ok_or(ShareStateError::NotInitialized);
+    let update = match *request {
+        StateRequest::Summary => None,
+        StateRequest::Delete => return Ok(kept.map(|_| StateEntry::Tombstone)),
+        StateRequest::Initialize {
+            state_epoch,
+            start_offset,
+        } => {
+            return Ok(initialize(kept, state_epoch, start_offset)?
+                .map(Arc::new)
+                .map(snapshot));
+        }
+        StateRequest::Read { leader_epoch } => known?.read(leader_epoch)?,
+        StateRequest::Write(ref change) => Some(known?.write(change)?),
+    };
+    Ok(kept.zip(update).map(
+        |(kept, update)| match kept.updates >= config.updates_per_snapshot {
+            true => snapshot(kept.updated(&update)),
+            false => StateEntry::Update(update),
+        },
+    ))
+}
+
+fn initialize(
+    kept: Option<&Kept>,
+    state_epoch: i32,
+    start_offset: i64,
+) -> Result<Option<ShareState>, ShareStateError> {
+    if start_offset < NOT_BEGUN {
+        return Err(ShareStateError::Invalid("a start offset is -1 or more"));
+    }
+    let before = kept.map(|kept| &*kept.sum.state);
+    if before.is_some_and(|it| state_epoch != ANY_EPOCH && state_epoch < it.state_epoch) {
+        return Err(ShareStateError::FencedState);
+    }
+    // The same request once more, perhaps long after the first: the group may have begun to read.
+    if before.is_some_and(|it| state_epoch == it.state_epoch && start_offset == NOT_BEGUN) {
+        return Ok(None);
+    }
+    Ok(Some(ShareState {
+        state_epoch,
+        leader_epoch: before.map_or(0, |it| it.leader_epoch),
+        start_offset,
+        delivery_complete_count: if start_offset == NOT_BEGUN { -1 } else { 0 },
+        batches: Vec::new(),
+    }))
+}

@@ -1,0 +1,452 @@
+//! Share groups and the share coordinator, request by request.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use coordinator::{
+    Answer, Catalog, CommitOffsets, ConsumerHeartbeat, Errand, GroupConfig, GroupError, GroupShard,
+    Happening, Machine, Membership, NOT_BEGUN, OffsetToCommit, Setback, ShareAnswer, ShareConfig,
+    ShareHeartbeat, ShareKey, ShareShard, ShareStateError, StateBatch, StateChange, StateRequest, TopicShape,
+    WriteError,
+};
+use model::Uuid;
+
+use crate::consumers::letters;
+use crate::hosted::Hosted;
+
+pub(crate) type Groups = Hosted<GroupShard<usize>>;
+pub(crate) type States = Hosted<ShareShard<usize>>;
+
+const T: Uuid = Uuid([1; 16]);
+
+/// Topics by name, and how often they have changed.
+#[derive(Debug, Default)]
+pub(crate) struct Topics(Mutex<(BTreeMap<Arc<str>, TopicShape>, u8)>);
+
+impl Topics {
+    /// Makes a topic, or adds partitions to it.
+    pub(crate) fn grow(&self, name: &str, more: i32) {
+        let (topics, changes) = &mut *self.0.lock().unwrap();
+        *changes += 1;
+        let id = Uuid([*changes; 16]);
+        topics
+            .entry(name.into())
+            .or_insert(TopicShape { id, partitions: 0 })
+            .partitions += more;
+    }
+
+    pub(crate) fn delete(&self, name: &str) -> Option<Uuid> {
+        let (topics, changes) = &mut *self.0.lock().unwrap();
+        *changes += 1;
+        Some(topics.remove(name)?.id)
+    }
+}
+
+impl Catalog for Topics {
+    fn version(&self) -> i64 {
+        self.0.lock().unwrap().1.into()
+    }
+
+    fn topic(&self, name: &str) -> Option<TopicShape> {
+        self.0.lock().unwrap().0.get(name).copied()
+    }
+
+    fn name(&self, id: Uuid) -> Option<Arc<str>> {
+        let topics = self.0.lock().unwrap();
+        topics
+            .0
+            .iter()
+            .find(|(_, topic)| topic.id == id)
+            .map(|(name, _)| name.clone())
+    }
+
+    fn matching(&self, _: &str) -> Vec<Arc<str>> {
+        Vec::new()
+    }
+}
+
+/// Both machines, and the topic `t` of two partitions.
+pub(crate) fn stage() -> (Groups, States, Arc<Topics>) {
+    let topics = Arc::new(Topics::default());
+    topics.grow("t", 2);
+    let groups = GroupConfig {
+        catalog: topics.clone(),
+        max_share_members: 4,
+        ..GroupConfig::default()
+    };
+    let states = ShareConfig {
+        catalog: topics.clone(),
+        updates_per_snapshot: 3,
+        cold_interval_ms: 20_000,
+        ..ShareConfig::default()
+    };
+    (Hosted::new(groups), Hosted::new(states), topics)
+}
+
+pub(crate) fn heartbeat(member: &str, epoch: i32, topics: &str) -> ShareHeartbeat {
+    ShareHeartbeat {
+        group: "g".into(),
+        member: member.into(),
+        epoch,
+        topics: (!topics.is_empty()).then(|| Arc::new(letters(topics).collect())),
+        ..ShareHeartbeat::default()
+    }
+}
+
+pub(crate) fn acknowledge(
+    state_epoch: i32,
+    leader_epoch: i32,
+    start_offset: i64,
+    offset: i64,
+) -> StateRequest {
+    StateRequest::Write(StateChange {
+        state_epoch,
+        leader_epoch,
+        start_offset,
+        delivery_complete_count: 1,
+        batches: vec![StateBatch {
+            first_offset: offset,
+            last_offset: offset,
+            delivery_state: 2,
+            delivery_count: 1,
+        }],
+    })
+}
+
+/// The epoch, the partitions if they are told, and when to come again.
+fn beat(groups: &mut Groups, member: &str, epoch: i32, topics: &str) -> String {
+    match groups.call(|shard, now| shard.share_heartbeat(now, &heartbeat(member, epoch, topics), 0)) {
+        Answer::Membership(Ok(Membership {
+            epoch,
+            heartbeat_interval_ms,
+            assignment,
+        })) => {
+            let told = assignment.map(|all| format!(" {:?}", Vec::from_iter(all.iter().map(|it| it.1))));
+            format!("{epoch}{} in {heartbeat_interval_ms}", told.unwrap_or_default())
+        }
+        Answer::Membership(Err(error)) => format!("{error:?}"),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn errand_of(answer: Answer) -> Errand {
+    match answer {
+        Answer::Errand(Ok(Some(errand))) => errand,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// The errand that the group has called for.
+fn fetch(groups: &mut Groups) -> Errand {
+    assert!(
+        groups
+            .events
+            .drain(..)
+            .any(|event| event.what == Happening::ErrandDue)
+    );
+    errand_of(groups.call(|shard, now| shard.share_errand(now, &"g".into(), 0)))
+}
+
+fn report(groups: &mut Groups, errand: &Errand, setback: Option<Setback>) {
+    let setbacks = setback.map(|setback| ((T, 0), setback)).into_iter().collect();
+    let answer = groups.call(|shard, now| shard.share_errand_done(now, errand, &setbacks, 0));
+    assert_eq!(answer, Answer::Errand(Ok(None)));
+}
+
+/// A group whose member `a` reads `t`, at epoch 3.
+fn reading() -> (Groups, Arc<Topics>) {
+    let (mut groups, _, topics) = stage();
+    assert_eq!(beat(&mut groups, "a", 0, "t"), "2 [] in 100");
+    let errand = fetch(&mut groups);
+    report(&mut groups, &errand, None);
+    assert_eq!(beat(&mut groups, "a", 2, ""), "3 [0, 1] in 5000");
+    (groups, topics)
+}
+
+fn delete(groups: &mut Groups) -> Answer {
+    groups.call(|shard, now| shard.delete(now, &"g".into(), 0))
+}
+
+#[test]
+fn a_member_that_missed_an_answer_is_told_again_and_one_of_another_epoch_is_fenced() {
+    let (mut groups, _) = reading();
+    assert_eq!(beat(&mut groups, "a", 3, ""), "3 in 5000");
+    assert_eq!(beat(&mut groups, "a", 2, ""), "3 [0, 1] in 5000");
+    assert_eq!(beat(&mut groups, "a", 1, ""), "FencedMemberEpoch");
+    assert_eq!(beat(&mut groups, "a", 4, ""), "FencedMemberEpoch");
+    assert_eq!(beat(&mut groups, "b", 3, ""), "UnknownMember");
+    groups.pass(45_000);
+    assert_eq!(beat(&mut groups, "a", 3, ""), "UnknownMember");
+}
+
+#[test]
+fn who_joins_within_the_assignment_interval_is_taken_together_up_to_the_size_of_the_group() {
+    let (mut groups, _) = reading();
+    for member in ["b", "c", "d"] {
+        assert_eq!(beat(&mut groups, member, 0, "t"), "3 [] in 100");
+    }
+    assert_eq!(beat(&mut groups, "e", 0, "t"), "GroupFull");
+    groups.pass(1_000);
+    let told = ["a", "b", "c", "d"].map(|member| beat(&mut groups, member, 3, ""));
+    assert_eq!(
+        told,
+        ["6 [0] in 5000", "6 [0] in 5000", "6 [1] in 5000", "6 [1] in 5000"]
+    );
+}
+
+#[test]
+fn a_partition_is_assigned_only_once_it_has_state_and_the_next_coordinator_sees_to_that() {
+    let (mut groups, topics) = reading();
+    topics.grow("t", 1);
+    groups.pass(1_000);
+    assert_eq!(beat(&mut groups, "a", 3, ""), "4 in 100");
+    let lost = fetch(&mut groups);
+    groups.fail_over(0);
+    groups.pass(0);
+    assert!(!groups.shard.awaits(&lost));
+    let errand = fetch(&mut groups);
+    assert_eq!(errand.initialize, [((T, 2), NOT_BEGUN)].into());
+    report(&mut groups, &errand, None);
+    assert_eq!(beat(&mut groups, "a", 4, ""), "5 [0, 1, 2] in 5000");
+}
+
+#[test]
+fn state_that_an_earlier_group_left_is_passed_by_a_later_epoch() {
+    let (mut groups, ..) = stage();
+    beat(&mut groups, "a", 0, "t");
+    let first = fetch(&mut groups);
+    report(&mut groups, &first, Some(Setback::Fenced));
+    assert_eq!(
+        beat(&mut groups, "a", 2, ""),
+        "4 [1] in 5000",
+        "no haste while errands fail"
+    );
+    groups.pass(1_000);
+    let second = fetch(&mut groups);
+    assert_eq!(
+        (first.state_epoch, second.state_epoch, second.initialize.len()),
+        (2, 4, 1)
+    );
+}
+
+#[test]
+fn a_deleted_topic_is_taken_away_and_forgotten() {
+    let (mut groups, topics) = reading();
+    topics.delete("t");
+    groups.decide(|shard, now| shard.topic_deleted(now, &"t".into(), T));
+    assert_eq!(
+        groups.shard.describe_shares("g").unwrap().partitions,
+        Arc::default()
+    );
+    groups.pass(1_000);
+    assert_eq!(beat(&mut groups, "a", 3, ""), "4 [] in 5000");
+}
+
+#[test]
+fn a_group_never_expires_and_is_deleted_only_after_its_state() {
+    let (mut groups, _) = reading();
+    assert_eq!(
+        delete(&mut groups),
+        Answer::Delete(Err(GroupError::NonEmptyGroup))
+    );
+    assert_eq!(beat(&mut groups, "a", -1, ""), "-1 in 0");
+    groups.pass(1 << 40);
+    let errand = errand_of(delete(&mut groups));
+    assert_eq!(errand.delete, [(T, 0), (T, 1)].into());
+    assert_eq!(delete(&mut groups), Answer::Delete(Err(GroupError::Busy)));
+    report(&mut groups, &errand, None);
+    assert_eq!(delete(&mut groups), Answer::Delete(Ok(())));
+    groups.fail_over(0);
+    assert_eq!(groups.shard.describe_shares("g"), Err(GroupError::GroupNotFound));
+}
+
+#[test]
+fn a_topic_whose_state_is_being_deleted_begins_anew_only_after_that() {
+    let (mut groups, _) = reading();
+    beat(&mut groups, "a", -1, "");
+    let topics = BTreeSet::from([T]);
+    let errand =
+        errand_of(groups.call(|shard, now| shard.delete_share_offsets(now, &"g".into(), &topics, 0)));
+    groups.pass(1_000);
+    assert_eq!(beat(&mut groups, "b", 0, "t"), "5 [] in 100");
+    assert!(
+        groups
+            .shard
+            .describe_shares("g")
+            .unwrap()
+            .partitions
+            .initializing
+            .is_empty()
+    );
+    report(&mut groups, &errand, None);
+    beat(&mut groups, "b", 5, "");
+    assert_eq!(fetch(&mut groups).initialize.len(), 2);
+}
+
+#[test]
+fn a_share_group_and_one_of_another_kind_never_have_the_same_name() {
+    let (mut groups, _) = reading();
+    beat(&mut groups, "a", -1, "");
+    let consumer = ConsumerHeartbeat {
+        group: "g".into(),
+        member: "c".into(),
+        ..ConsumerHeartbeat::default()
+    };
+    let answer = groups.call(|shard, now| shard.consumer_heartbeat(now, &consumer, 0));
+    assert_eq!(answer, Answer::Membership(Err(GroupError::NoConsumerGroup)));
+    let commit = |groups: &mut Groups| groups.call(|shard, now| shard.commit(now, outsiders_commit(), 0));
+    assert_eq!(
+        commit(&mut groups),
+        Answer::Commit(Err(GroupError::NoConsumerGroup))
+    );
+    let (mut groups, ..) = stage();
+    assert_eq!(commit(&mut groups), Answer::Commit(Ok(vec![Ok(())])));
+    assert_eq!(beat(&mut groups, "a", 0, "t"), "NoShareGroup");
+}
+
+fn outsiders_commit() -> CommitOffsets {
+    let offset = OffsetToCommit {
+        topic: "t".into(),
+        topic_id: T,
+        partition: 0,
+        offset: 1,
+        leader_epoch: None,
+        metadata: "".into(),
+    };
+    CommitOffsets {
+        group: "g".into(),
+        generation: -1,
+        member: "".into(),
+        instance: None,
+        knows_member_epochs: true,
+        retention_ms: None,
+        offsets: vec![offset],
+    }
+}
+
+fn key(partition: i32) -> ShareKey {
+    ShareKey {
+        group: "g".into(),
+        topic: T,
+        partition,
+    }
+}
+
+fn ask(states: &mut States, partition: i32, request: &StateRequest) -> ShareAnswer {
+    states.call(|shard, now| shard.ask(now, &key(partition), request, 0))
+}
+
+fn begin(state_epoch: i32, start_offset: i64) -> StateRequest {
+    StateRequest::Initialize {
+        state_epoch,
+        start_offset,
+    }
+}
+
+#[test]
+fn a_leader_is_fenced_by_the_next_one_and_by_state_that_was_begun_anew() {
+    let (_, mut states, _) = stage();
+    let read = |leader_epoch| StateRequest::Read { leader_epoch };
+    assert_eq!(
+        ask(&mut states, 0, &read(1)),
+        Err(ShareStateError::NotInitialized)
+    );
+    assert_eq!(
+        ask(&mut states, 2, &begin(2, 0)),
+        Err(ShareStateError::UnknownPartition)
+    );
+    ask(&mut states, 0, &begin(2, 0)).unwrap();
+    ask(&mut states, 0, &read(2)).unwrap();
+    states.fail_over(0);
+    assert_eq!(ask(&mut states, 0, &read(1)), Err(ShareStateError::FencedLeader));
+    assert_eq!(
+        ask(&mut states, 0, &acknowledge(2, 1, 0, 5)),
+        Err(ShareStateError::FencedLeader)
+    );
+    ask(&mut states, 0, &begin(3, 0)).unwrap();
+    assert_eq!(
+        ask(&mut states, 0, &acknowledge(2, 2, 0, 5)),
+        Err(ShareStateError::FencedState)
+    );
+    assert_eq!(
+        ask(&mut states, 0, &begin(2, 0)),
+        Err(ShareStateError::FencedState)
+    );
+}
+
+#[test]
+fn requests_that_come_late_bring_back_nothing_that_is_done_with() {
+    let (_, mut states, _) = stage();
+    ask(&mut states, 0, &begin(2, NOT_BEGUN)).unwrap();
+    let state = ask(&mut states, 0, &acknowledge(2, 0, 10, 12)).unwrap();
+    assert_eq!((state.start_offset, state.batches.len()), (10, 1));
+    assert_eq!(ask(&mut states, 0, &acknowledge(2, 0, 4, 5)), Ok(state.clone()));
+    assert_eq!(ask(&mut states, 0, &begin(2, NOT_BEGUN)), Ok(state));
+}
+
+#[test]
+fn a_write_that_fails_takes_along_the_later_ones_of_its_share_partition_and_no_others() {
+    let (_, mut states, _) = stage();
+    let before = ask(&mut states, 0, &begin(2, 0));
+    let requests = [
+        (0, acknowledge(2, 0, 0, 1)),
+        (1, begin(2, 0)),
+        (0, acknowledge(2, 0, 0, 3)),
+        (0, StateRequest::Summary),
+    ];
+    for (token, (partition, request)) in requests.iter().enumerate() {
+        states.decide(|shard, now| shard.ask(now, &key(*partition), request, token));
+    }
+    assert_eq!(states.answers, [], "nothing is told before it is committed");
+    states.append(Some(WriteError::NotEnoughReplicas));
+    states.flush();
+    let told: BTreeMap<_, _> = states
+        .answers
+        .drain(..)
+        .map(|(token, answer)| (token, answer.is_ok()))
+        .collect();
+    assert_eq!(Vec::from_iter(told.into_values()), [false, true, false, false]);
+    assert_eq!(ask(&mut states, 0, &StateRequest::Summary), before);
+}
+
+#[test]
+fn a_share_partition_at_rest_is_written_anew_so_that_the_log_can_be_pruned() {
+    let (_, mut states, _) = stage();
+    let resting = ask(&mut states, 0, &begin(2, 7));
+    ask(&mut states, 1, &begin(2, 0)).unwrap();
+    for offset in 0..8 {
+        ask(&mut states, 1, &acknowledge(2, 0, 0, offset)).unwrap();
+    }
+    assert_eq!((states.shard.first_needed_offset(), states.end_offset()), (0, 10));
+    for _ in 0..3 {
+        states.pass(20_000);
+        states.flush();
+    }
+    assert_eq!(
+        (states.shard.first_needed_offset(), states.end_offset()),
+        (10, 12)
+    );
+    states.start_offset = 10;
+    states.fail_over(0);
+    assert_eq!(ask(&mut states, 0, &StateRequest::Summary), resting);
+}
+
+#[test]
+fn without_room_no_share_partition_begins_and_those_that_are_there_go_on() {
+    let (_, mut states, _) = stage();
+    ask(&mut states, 0, &begin(2, 0)).unwrap();
+    states.shard.others_hold(usize::MAX);
+    assert_eq!(ask(&mut states, 1, &begin(2, 0)), Err(ShareStateError::Full));
+    assert_eq!(
+        ask(&mut states, 0, &acknowledge(2, 0, 0, 5)),
+        Err(ShareStateError::Full)
+    );
+    assert_eq!(
+        ask(&mut states, 0, &acknowledge(2, 0, 1, 0))
+            .unwrap()
+            .start_offset,
+        1
+    );
+    ask(&mut states, 0, &StateRequest::Delete).unwrap();
+    assert_eq!(states.shard.held_bytes(), 0);
+}

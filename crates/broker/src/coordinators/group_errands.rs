@@ -1,0 +1,91 @@
+//! Carries out what share groups have decided about their state, and reports back to them (ADR 0044).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use coordinator::{Answer, Errand, GroupError, GroupShard, Now, PartitionId, Setback, Step};
+use model::ErrorCode;
+use tokio::sync::oneshot;
+
+use super::kind::Waiter;
+use super::share_errands::{StateRefused, ask_all};
+use crate::dispatch::Node;
+use crate::handlers::share::delete_share_group_state::DeleteShareGroupState;
+use crate::handlers::share::initialize_share_group_state::InitializeShareGroupState;
+use crate::network::LogLimit;
+
+/// Every share group says so, again and again, while the share coordinator is not there.
+static SETBACKS: LogLimit = LogLimit::new();
+
+/// Lets the shard of a group decide, and waits for its answer. On the thread of the errands: it may append.
+pub(crate) async fn ask_group(
+    node: &Node,
+    group: &str,
+    decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
+) -> Result<Answer, ErrorCode> {
+    let (sender, receiver) = oneshot::channel();
+    let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
+    let decided = node
+        .groups()
+        .decide(group, |shard, now| decide(shard, now, waiter));
+    decided.map_err(|unavailable| unavailable.code())?;
+    receiver.await.map_err(|_| ErrorCode::NotCoordinator)
+}
+
+/// A group has said that it has an errand. Whatever goes wrong here, it will say so again.
+pub(super) async fn fetch_and_carry_out(node: Arc<Node>, group: Arc<str>) {
+    let fetched = ask_group(&node, &group, |shard, now, waiter| {
+        shard.share_errand(now, &group, waiter)
+    });
+    if let Ok(Answer::Errand(Ok(Some(errand)))) = fetched.await
+        && let Ok(refused) = carry_out(&node, errand).await
+        && let Some(StateRefused { code, message }) = refused.values().next()
+        && let Some(left_out) = SETBACKS.permit()
+    {
+        let (partitions, why) = (refused.len(), message.as_deref().unwrap_or(code.name()));
+        tracing::warn!(
+            left_out,
+            "group {group:?}: the state of {partitions} partitions is not begun or deleted yet: {why}"
+        );
+    }
+}
+
+/// Does an errand, and yields the partitions for which that failed, once the group has written down the others.
+pub(crate) async fn carry_out(
+    node: &Arc<Node>,
+    errand: Errand,
+) -> Result<BTreeMap<PartitionId, StateRefused>, GroupError> {
+    let group = &errand.group;
+    // A coordinator that was replaced must not delete what its successor has begun.
+    let is_wanted = || node.groups().look(group, |shard, _| shard.awaits(&errand)) == Ok(true);
+    let to_delete = errand.delete.iter().map(|partition| (*partition, ()));
+    let mut told = ask_all::<DeleteShareGroupState>(node, group, to_delete.collect(), is_wanted).await;
+    let to_begin = errand
+        .initialize
+        .iter()
+        .map(|(partition, offset)| (*partition, (errand.state_epoch, *offset)));
+    let to_begin = to_begin.collect();
+    told.extend(ask_all::<InitializeShareGroupState>(node, group, to_begin, is_wanted).await);
+    let refused: BTreeMap<_, _> = told
+        .into_iter()
+        .filter_map(|(partition, it)| Some((partition, it.err()?)))
+        .collect();
+    let setbacks: BTreeMap<_, _> = refused
+        .iter()
+        .map(|(partition, it)| (*partition, setback(it)))
+        .collect();
+    let reported = ask_group(node, group, |shard, now, waiter| {
+        shard.share_errand_done(now, &errand, &setbacks, waiter)
+    });
+    match reported.await {
+        Ok(Answer::Errand(written)) => written.map(|_| refused),
+        _ => Err(GroupError::NotCoordinator),
+    }
+}
+
+fn setback(refused: &StateRefused) -> Setback {
+    match refused.code {
+        ErrorCode::FencedStateEpoch => Setback::Fenced,
+        _ => Setback::Unanswered,
+    }
+}

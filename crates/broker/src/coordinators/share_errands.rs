@@ -1,0 +1,206 @@
+//! Asking the share coordinator, on whichever broker it is for a share partition: this one by a call.
+//!
+//! All of it runs on the thread `share-errands`. While a coordinator moves, loads or cannot write, it is asked again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use coordinator::{PartitionId, ShareKey, ShareState, StateChange};
+use metadata::Image;
+use model::{BrokerId, ErrorCode, SHARE_GROUP_STATE, partition_for_id};
+use tokio::time::{Instant, sleep};
+use wire::{Request, Str};
+
+use crate::cluster::{ask_broker, auto_create, refusal};
+use crate::dispatch::{Handler, Node};
+use crate::handlers::share::read_share_group_state::ReadShareGroupState;
+use crate::handlers::share::write_share_group_state::WriteShareGroupState;
+use crate::peers::Lane;
+
+/// For how long attempts are begun: longer than a broker takes to be found dead, shorter than clients wait.
+const PATIENCE: Duration = Duration::from_secs(15);
+/// For how long one is waited for: longer than a coordinator waits for its replicas.
+const ATTEMPT: Duration = Duration::from_secs(7);
+/// After an attempt that left share partitions without an answer; then twice that, up to the longest.
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+
+/// Why the share coordinator did not do what it was asked.
+#[derive(Clone, Debug)]
+pub(crate) struct StateRefused {
+    pub(crate) code: ErrorCode,
+    pub(crate) message: Option<Str>,
+}
+
+impl From<ErrorCode> for StateRefused {
+    fn from(code: ErrorCode) -> StateRefused {
+        StateRefused { code, message: None }
+    }
+}
+
+/// What became of each share partition of a group.
+pub(crate) type Told<T> = BTreeMap<PartitionId, Result<T, StateRefused>>;
+
+/// An API of the share coordinator, from the side of who asks.
+pub(crate) trait StateApi: Handler<Request: Send> {
+    /// What is said of each share partition.
+    type Asked: Send + Sync;
+    /// What is answered.
+    type Answered: Send;
+
+    /// The request about these, which are in order.
+    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Self::Request;
+
+    /// What an answer says.
+    fn told(response: <Self::Request as Request>::Response) -> Told<Self::Answered>;
+}
+
+/// Takes a share partition over for its leader. `done` is called on the thread of the errands, and must not wait.
+pub(crate) fn read_share_state(
+    node: &Arc<Node>,
+    key: ShareKey,
+    leader_epoch: i32,
+    done: impl FnOnce(Result<ShareState, StateRefused>) + Send + 'static,
+) {
+    ask_one::<ReadShareGroupState>(node, key, leader_epoch, done);
+}
+
+/// Has a change kept, likewise. One that is refused for want of a coordinator may have been kept all the same.
+pub(crate) fn write_share_state(
+    node: &Arc<Node>,
+    key: ShareKey,
+    change: StateChange,
+    done: impl FnOnce(Result<(), StateRefused>) + Send + 'static,
+) {
+    ask_one::<WriteShareGroupState>(node, key, change, done);
+}
+
+fn ask_one<A: StateApi>(
+    node: &Arc<Node>,
+    key: ShareKey,
+    asked: A::Asked,
+    done: impl FnOnce(Result<A::Answered, StateRefused>) + Send + 'static,
+) {
+    let own = node.clone();
+    node.share_errands().spawn(async move {
+        let asked = BTreeMap::from([((key.topic, key.partition), asked)]);
+        let told = ask_all::<A>(&own, &key.group, asked, || true).await;
+        let unanswered = || Err(ErrorCode::CoordinatorNotAvailable.into());
+        done(told.into_values().next().unwrap_or_else(unanswered));
+    });
+}
+
+/// Asks about share partitions of a group, for as long as that `is_wanted`. Each has an answer, if only
+/// COORDINATOR_NOT_AVAILABLE.
+pub(crate) async fn ask_all<A: StateApi>(
+    node: &Arc<Node>,
+    group: &Arc<str>,
+    mut left: BTreeMap<PartitionId, A::Asked>,
+    is_wanted: impl Fn() -> bool,
+) -> Told<A::Answered> {
+    let (deadline, mut pause) = (Instant::now() + PATIENCE, FIRST_PAUSE);
+    let mut told = Told::new();
+    let mut message = None;
+    while !left.is_empty() && Instant::now() < deadline && is_wanted() {
+        if node.metadata.image().topics.by_name(SHARE_GROUP_STATE).is_none() {
+            let not_made = auto_create(node, &[SHARE_GROUP_STATE.into()]).await;
+            message = refusal(&not_made, SHARE_GROUP_STATE).map(Str::from);
+            if message.is_some() {
+                break;
+            }
+        }
+        for (partition, answer) in attempt::<A>(node, group, &left).await {
+            let is_final = answer
+                .as_ref()
+                .err()
+                .is_none_or(|it| !may_pass(node, partition, it.code));
+            if is_final && left.remove(&partition).is_some() {
+                told.insert(partition, answer);
+            }
+        }
+        if !left.is_empty() {
+            sleep(pause).await;
+            pause = LONGEST_PAUSE.min(pause * 2);
+        }
+    }
+    let code = ErrorCode::CoordinatorNotAvailable;
+    let unanswered = StateRefused { code, message };
+    told.extend(
+        left.into_keys()
+            .map(|partition| (partition, Err(unanswered.clone()))),
+    );
+    told
+}
+
+/// Whether asking again may help. The coordinator may not have heard yet of a topic that this broker knows.
+fn may_pass(node: &Node, (topic, index): PartitionId, code: ErrorCode) -> bool {
+    match code {
+        ErrorCode::NotCoordinator
+        | ErrorCode::CoordinatorNotAvailable
+        | ErrorCode::CoordinatorLoadInProgress => true,
+        ErrorCode::UnknownTopicOrPartition => {
+            let image = node.metadata.image();
+            image
+                .topics
+                .by_id(topic)
+                .is_some_and(|topic| topic.partition(index).is_some())
+        }
+        _ => false,
+    }
+}
+
+/// Asks every coordinator once, all at the same time. Who does not answer is left out.
+async fn attempt<A: StateApi>(
+    node: &Arc<Node>,
+    group: &Arc<str>,
+    left: &BTreeMap<PartitionId, A::Asked>,
+) -> Told<A::Answered> {
+    let mut by_coordinator = BTreeMap::<(BrokerId, Lane), Vec<_>>::new();
+    {
+        let image = node.metadata.image();
+        for (partition, asked) in left {
+            if let Some(coordinator) = coordinator_of(&image, group, *partition) {
+                by_coordinator
+                    .entry(coordinator)
+                    .or_default()
+                    .push((*partition, asked));
+            }
+        }
+    }
+    let mut under_way = Vec::new();
+    for ((broker, lane), asked) in by_coordinator {
+        let (node, request) = (node.clone(), A::request(Str::from(&**group), &asked));
+        let answer = async move { ask_broker::<A>(&node, broker, lane, ATTEMPT, |_| request).await };
+        under_way.push((broker, tokio::spawn(answer)));
+    }
+    let mut told = Told::new();
+    for (broker, answer) in under_way {
+        match answer.await {
+            Ok(Ok(response)) => told.extend(A::told(response)),
+            Ok(Err(error)) => {
+                tracing::debug!("broker {broker} told nothing of share group {group:?}: {error}")
+            }
+            Err(_) => {}
+        }
+    }
+    told
+}
+
+fn coordinator_of(
+    image: &Image,
+    group: &Arc<str>,
+    (topic, partition): PartitionId,
+) -> Option<(BrokerId, Lane)> {
+    let states = image.topics.by_name(SHARE_GROUP_STATE)?;
+    let key = ShareKey {
+        group: group.clone(),
+        topic,
+        partition,
+    };
+    let index = partition_for_id(
+        &key.to_string(),
+        i32::try_from(states.partition_count()).unwrap_or(i32::MAX),
+    );
+    Some((states.partition(index)?.leader?, Lane::share_states(index)))
+}

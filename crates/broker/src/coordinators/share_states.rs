@@ -1,0 +1,131 @@
+//! The share partitions whose state this broker keeps, and the thread that asks for that state wherever it is.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use coordinator::{Catalog, ShareConfig};
+use model::{Offset, SHARE_GROUP_STATE};
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::oneshot;
+
+use super::all::Coordinators;
+use super::group_errands::fetch_and_carry_out;
+use super::groups::find_log;
+use super::kind::OfShares;
+use crate::config::NodeConfig;
+use crate::dispatch::Node;
+use crate::halt::Halt;
+use crate::replicas::Replicas;
+
+/// All share partitions whose partitions of `__share_group_state` this broker leads.
+pub(crate) type ShareStates = Coordinators<OfShares>;
+
+impl ShareStates {
+    /// The share partitions whose state lies on these replicas.
+    pub(crate) fn of_replicas(
+        config: &NodeConfig,
+        replicas: Arc<Replicas>,
+        catalog: Arc<dyn Catalog>,
+        halt: &Arc<Halt>,
+    ) -> std::io::Result<Arc<ShareStates>> {
+        let shares = &config.share_groups;
+        let limits = ShareConfig {
+            updates_per_snapshot: shares.updates_per_snapshot,
+            write_timeout_ms: shares.write_timeout_ms,
+            cold_interval_ms: shares.cold_interval_ms,
+            catalog,
+            ..ShareConfig::default()
+        };
+        let find_log = find_log(replicas, SHARE_GROUP_STATE);
+        ShareStates::start(config.node_id, limits, find_log, |never| match never {}, halt)
+    }
+}
+
+/// The way to the thread `share-errands`. What is asked of this broker itself is appended there, which may wait for a disk.
+pub(crate) struct ShareErrands {
+    runtime: Handle,
+    /// Groups that have an errand to be fetched. Each says so once a second at most.
+    pub(crate) due: UnboundedSender<Arc<str>>,
+}
+
+/// That thread, until there is a node to run it for.
+pub(crate) struct ErrandsThread {
+    runtime: Runtime,
+    due: UnboundedReceiver<Arc<str>>,
+}
+
+impl ShareErrands {
+    pub(crate) fn new() -> std::io::Result<(ShareErrands, ErrandsThread)> {
+        let runtime = Builder::new_current_thread().enable_time().build()?;
+        let (sender, due) = unbounded_channel();
+        let errands = ShareErrands {
+            runtime: runtime.handle().clone(),
+            due: sender,
+        };
+        Ok((errands, ErrandsThread { runtime, due }))
+    }
+
+    /// Has something done there. After the stop it is dropped.
+    pub(super) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        self.runtime.spawn(work);
+    }
+
+    /// The same with an outcome. It goes on when nobody waits for that any more.
+    pub(crate) fn run<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> oneshot::Receiver<T> {
+        let (sender, receiver) = oneshot::channel();
+        self.spawn(async move { drop(sender.send(work.await)) });
+        receiver
+    }
+
+    /// The same for what changes nothing: it ends with whoever waits for it.
+    pub(crate) fn look<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> oneshot::Receiver<T> {
+        let (mut sender, receiver) = oneshot::channel();
+        self.spawn(async move {
+            tokio::select! {
+                outcome = work => drop(sender.send(outcome)),
+                () = sender.closed() => {}
+            }
+        });
+        receiver
+    }
+}
+
+impl ErrandsThread {
+    /// Runs errands and prunes, until the node stops.
+    pub(crate) fn start(self, node: &Arc<Node>) -> std::io::Result<()> {
+        let (ErrandsThread { runtime, mut due }, own) = (self, node.clone());
+        let serve = async move {
+            let period = Duration::from_millis(own.config.share_groups.prune_interval_ms.max(1));
+            let mut pruning = tokio::time::interval(period);
+            pruning.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            loop {
+                tokio::select! {
+                    Some(group) = due.recv() => drop(tokio::spawn(fetch_and_carry_out(own.clone(), group))),
+                    _ = pruning.tick() => prune(&own),
+                    () = own.share_states().stopped.notified() => return,
+                }
+            }
+        };
+        node.share_states()
+            .spawn("share-errands", &node.halt, move || runtime.block_on(serve))
+    }
+}
+
+/// The topic is not compacted, for an update does not replace the one before it: each log begins at its oldest snapshot that
+/// is still needed. Retention removes the segments below.
+fn prune(node: &Node) {
+    for host in node.share_states().hosts() {
+        if let Ok(needed) = host.look(|shard, _| shard.first_needed_offset())
+            && let Some(log) = node.replicas().partition(SHARE_GROUP_STATE, host.partition)
+        {
+            log.prune(Offset(needed));
+        }
+    }
+}

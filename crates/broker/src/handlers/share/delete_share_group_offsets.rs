@@ -1,0 +1,82 @@
+//! `DeleteShareGroupOffsets` (KIP-932): a share group that nobody is in forgets whole topics. Should it read them again, it
+//! begins where `share.auto.offset.reset` says.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use model::{ErrorCode, Uuid};
+use wire::Str;
+use wire::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest as Request, DeleteShareGroupOffsetsResponse as Response,
+    DeleteShareGroupOffsetsResponseTopic as Topic,
+};
+
+use super::states::to_fields;
+use super::{errand_of, judge, see_through};
+use crate::coordinators::{StateRefused, ask_group};
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::distinct;
+use crate::handlers::groups::own;
+
+/// The handler.
+pub struct DeleteShareGroupOffsets;
+
+impl Handler for DeleteShareGroupOffsets {
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
+
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let own = node.clone();
+        let answer = node.share_errands().run(async move {
+            let (error_code, error_message, responses) = to_fields(delete(&own, &request).await);
+            Response {
+                error_code,
+                error_message,
+                responses,
+                ..Response::default()
+            }
+        });
+        Reply::after(answer, Keeps::Request, Reply::Now)
+    }
+}
+
+async fn delete(node: &Arc<Node>, request: &Request) -> Result<Vec<Topic>, StateRefused> {
+    let group = own(&request.group_id);
+    judge(node, &group)?;
+    let named = named(node, request);
+    let topics: BTreeSet<Uuid> = named.iter().filter_map(|(_, id)| *id).collect();
+    let decided = ask_group(node, &group, |shard, now, waiter| {
+        shard.delete_share_offsets(now, &group, &topics, waiter)
+    });
+    let errand = errand_of(&group, decided.await?)?;
+    let meant = errand.iter().flat_map(|errand| &errand.delete);
+    let mut outcomes: BTreeMap<Uuid, Result<(), StateRefused>> =
+        meant.map(|(topic, _)| (*topic, Ok(()))).collect();
+    for ((topic, _), refused) in see_through(node, errand).await? {
+        outcomes.insert(topic, Err(refused));
+    }
+    let answer = |(topic_name, id): (Str, Option<Uuid>)| {
+        let unknown = StateRefused {
+            code: ErrorCode::UnknownTopicOrPartition,
+            message: id.map(|_| "There is no offset information to delete.".into()),
+        };
+        let outcome = id.and_then(|id| outcomes.remove(&id)).unwrap_or(Err(unknown));
+        let (error_code, error_message, ()) = to_fields(outcome);
+        Topic {
+            topic_name,
+            topic_id: id.unwrap_or_default(),
+            error_code,
+            error_message,
+        }
+    };
+    Ok(named.into_iter().map(answer).collect())
+}
+
+/// The topics of a request, each once, with the ids of those that exist.
+fn named(node: &Node, request: &Request) -> Vec<(Str, Option<Uuid>)> {
+    let image = node.metadata.image();
+    let names = distinct(request.topics.iter().map(|topic| &topic.topic_name));
+    names
+        .map(|name| (name.clone(), image.topics.by_name(name).map(|topic| topic.id)))
+        .collect()
+}

@@ -1,0 +1,68 @@
+//! `DeleteShareGroupState` (KIP-932): a group's coordinator has share partitions forgotten. That there are none is no error.
+
+use std::sync::Arc;
+
+use coordinator::{PartitionId, StateRequest};
+use wire::Str;
+use wire::messages::delete_share_group_state::{
+    DeleteShareGroupStateRequest as Request, DeleteShareGroupStateResponse as Response, DeleteStateData,
+    DeleteStateResult, PartitionData, PartitionResult,
+};
+
+use super::states::{from_fields, nest, serve, to_fields};
+use crate::coordinators::{StateApi, Told};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct DeleteShareGroupState;
+
+impl Handler for DeleteShareGroupState {
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let asked = request.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|it| ((topic.topic_id, it.partition), StateRequest::Delete))
+        });
+        serve(node, &request.group_id, asked, |told| {
+            let partition = |partition, answer| {
+                let (error_code, error_message, _) = to_fields(answer);
+                PartitionResult {
+                    partition,
+                    error_code,
+                    error_message,
+                }
+            };
+            let topic = |topic_id, partitions| DeleteStateResult { topic_id, partitions };
+            Response {
+                results: nest(told, partition, topic),
+            }
+        })
+    }
+}
+
+impl StateApi for DeleteShareGroupState {
+    type Asked = ();
+    type Answered = ();
+
+    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
+        let partition = |partition, _| PartitionData { partition };
+        let topic = |topic_id, partitions| DeleteStateData { topic_id, partitions };
+        Request {
+            group_id,
+            topics: nest(asked.iter().copied(), partition, topic),
+        }
+    }
+
+    fn told(response: Response) -> Told<()> {
+        let mut told = Told::new();
+        for topic in response.results {
+            for it in topic.partitions {
+                let answer = from_fields(it.error_code, it.error_message, ());
+                told.insert((topic.topic_id, it.partition), answer);
+            }
+        }
+        told
+    }
+}

@@ -1,0 +1,80 @@
+//! `InitializeShareGroupState` (KIP-932): a group's coordinator has share partitions begin, anew if they had begun.
+
+use std::sync::Arc;
+
+use coordinator::{PartitionId, StateRequest};
+use wire::Str;
+use wire::messages::initialize_share_group_state::{
+    InitializeShareGroupStateRequest as Request, InitializeShareGroupStateResponse as Response,
+    InitializeStateData, InitializeStateResult, PartitionData, PartitionResult,
+};
+
+use super::states::{from_fields, nest, serve, to_fields};
+use crate::coordinators::{StateApi, Told};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct InitializeShareGroupState;
+
+impl Handler for InitializeShareGroupState {
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let asked = request.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|it| ((topic.topic_id, it.partition), to_domain(it)))
+        });
+        serve(node, &request.group_id, asked, |told| {
+            let partition = |partition, answer| {
+                let (error_code, error_message, _) = to_fields(answer);
+                PartitionResult {
+                    partition,
+                    error_code,
+                    error_message,
+                }
+            };
+            let topic = |topic_id, partitions| InitializeStateResult { topic_id, partitions };
+            Response {
+                results: nest(told, partition, topic),
+            }
+        })
+    }
+}
+
+impl StateApi for InitializeShareGroupState {
+    /// The epoch of the state, and its start offset.
+    type Asked = (i32, i64);
+    type Answered = ();
+
+    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
+        let partition = |partition, &(state_epoch, start_offset): &(i32, i64)| PartitionData {
+            partition,
+            state_epoch,
+            start_offset,
+        };
+        let topic = |topic_id, partitions| InitializeStateData { topic_id, partitions };
+        Request {
+            group_id,
+            topics: nest(asked.iter().copied(), partition, topic),
+        }
+    }
+
+    fn told(response: Response) -> Told<()> {
+        let mut told = Told::new();
+        for topic in response.results {
+            for it in topic.partitions {
+                let answer = from_fields(it.error_code, it.error_message, ());
+                told.insert((topic.topic_id, it.partition), answer);
+            }
+        }
+        told
+    }
+}
+
+fn to_domain(asked: &PartitionData) -> StateRequest {
+    StateRequest::Initialize {
+        state_epoch: asked.state_epoch,
+        start_offset: asked.start_offset,
+    }
+}

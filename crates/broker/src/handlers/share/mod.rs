@@ -1,0 +1,79 @@
+//! Share groups (KIP-932): what their members and administrators ask of the group coordinator, and what brokers ask of the share
+//! coordinator. The rules stand in the crate `coordinator`; here requests are translated, and errors become codes.
+
+pub mod alter_share_group_offsets;
+pub mod delete_share_group_offsets;
+pub mod delete_share_group_state;
+pub mod describe_share_group_offsets;
+pub mod initialize_share_group_state;
+pub mod read_share_group_state;
+pub mod read_share_group_state_summary;
+pub mod share_group_describe;
+pub mod share_group_heartbeat;
+mod states;
+pub mod write_share_group_state;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use coordinator::{Answer, Errand, GroupError, PartitionId};
+use model::ErrorCode;
+
+use super::groups::{MISMATCH, code, message};
+use crate::coordinators::{StateRefused, carry_out};
+use crate::dispatch::Node;
+
+/// The cluster's `share.version`: 1 is share groups, 2 their dead-letter topics.
+pub(crate) fn level(node: &Node) -> i16 {
+    node.metadata.image().features.level("share.version")
+}
+
+/// Whether the cluster has share groups switched on.
+pub(crate) fn is_enabled(node: &Node) -> bool {
+    level(node) > 0
+}
+
+/// A refusal of the group coordinator, with its words.
+fn refusal(group: &str, error: GroupError) -> StateRefused {
+    StateRefused {
+        code: code(error),
+        message: Some(message(group, error).into()),
+    }
+}
+
+/// What is refused without a look at the group.
+fn judge(node: &Node, group: &str) -> Result<(), StateRefused> {
+    match (is_enabled(node), group) {
+        (false, _) => Err(ErrorCode::UnsupportedVersion.into()),
+        (true, "") => Err(ErrorCode::InvalidGroupId.into()),
+        (true, _) => Ok(()),
+    }
+}
+
+/// The errand that a group has answered with, if any.
+fn errand_of(group: &str, answer: Answer) -> Result<Option<Errand>, StateRefused> {
+    match answer {
+        Answer::Errand(errand) => errand.map_err(|error| refusal(group, error)),
+        _ => Err(MISMATCH.into()),
+    }
+}
+
+/// Does it, and yields the partitions for which that failed. Where the share coordinator was not there the whole request has
+/// failed: only that do clients ask again.
+pub(super) async fn see_through(
+    node: &Arc<Node>,
+    errand: Option<Errand>,
+) -> Result<BTreeMap<PartitionId, StateRefused>, StateRefused> {
+    let Some(errand) = errand else {
+        return Ok(BTreeMap::new());
+    };
+    let group = errand.group.clone();
+    let refused = carry_out(node, errand)
+        .await
+        .map_err(|error| refusal(&group, error))?;
+    let unavailable = refused
+        .values()
+        .find(|it| it.code == ErrorCode::CoordinatorNotAvailable)
+        .cloned();
+    unavailable.map_or(Ok(refused), Err)
+}

@@ -1,0 +1,109 @@
+//! `ReadShareGroupState` (KIP-932): a leader takes share partitions over, and thereby fences the leaders before it.
+
+use std::sync::Arc;
+
+use coordinator::{PartitionId, ShareState, StateBatch, StateRequest};
+use wire::Str;
+use wire::messages::read_share_group_state::{
+    PartitionData, PartitionResult, ReadShareGroupStateRequest as Request,
+    ReadShareGroupStateResponse as Response, ReadStateData, ReadStateResult, StateBatch as WireBatch,
+};
+
+use super::states::{from_fields, nest, serve, to_fields};
+use crate::coordinators::{StateApi, Told};
+use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct ReadShareGroupState;
+
+impl Handler for ReadShareGroupState {
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let asked = request.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|it| {
+                (
+                    (topic.topic_id, it.partition),
+                    StateRequest::Read {
+                        leader_epoch: it.leader_epoch,
+                    },
+                )
+            })
+        });
+        serve(node, &request.group_id, asked, |told| {
+            let mut budget = AnswerBudget::default();
+            let partition = |partition, answer: Result<Arc<ShareState>, _>| {
+                let room = budget.check().map_err(|full| full.code().into());
+                let (error_code, error_message, state) = to_fields(room.and(answer));
+                budget.take(&state.batches, 0);
+                PartitionResult {
+                    partition,
+                    error_code,
+                    error_message,
+                    state_epoch: state.state_epoch,
+                    start_offset: state.start_offset,
+                    state_batches: state.batches.iter().map(to_wire).collect(),
+                }
+            };
+            let topic = |topic_id, partitions| ReadStateResult { topic_id, partitions };
+            Response {
+                results: nest(told, partition, topic),
+            }
+        })
+    }
+}
+
+impl StateApi for ReadShareGroupState {
+    /// The leader's epoch.
+    type Asked = i32;
+    type Answered = ShareState;
+
+    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
+        let partition = |partition, &leader_epoch: &i32| PartitionData {
+            partition,
+            leader_epoch,
+        };
+        let topic = |topic_id, partitions| ReadStateData { topic_id, partitions };
+        Request {
+            group_id,
+            topics: nest(asked.iter().copied(), partition, topic),
+        }
+    }
+
+    fn told(response: Response) -> Told<ShareState> {
+        let mut told = Told::new();
+        for topic in response.results {
+            for it in topic.partitions {
+                let state = ShareState {
+                    state_epoch: it.state_epoch,
+                    start_offset: it.start_offset,
+                    batches: it.state_batches.iter().map(from_wire).collect(),
+                    ..ShareState::default()
+                };
+                let answer = from_fields(it.error_code, it.error_message, state);
+                told.insert((topic.topic_id, it.partition), answer);
+            }
+        }
+        told
+    }
+}
+
+fn to_wire(it: &StateBatch) -> WireBatch {
+    WireBatch {
+        first_offset: it.first_offset,
+        last_offset: it.last_offset,
+        delivery_state: it.delivery_state,
+        delivery_count: it.delivery_count,
+    }
+}
+
+fn from_wire(it: &WireBatch) -> StateBatch {
+    StateBatch {
+        first_offset: it.first_offset,
+        last_offset: it.last_offset,
+        delivery_state: it.delivery_state,
+        delivery_count: it.delivery_count,
+    }
+}

@@ -1,0 +1,84 @@
+//! `ReadShareGroupStateSummary` (KIP-932): where share partitions stand, for who only looks. One without state starts at -1.
+//!
+//! - v1 (KIP-1226): how many records from the start on are done with.
+
+use std::sync::Arc;
+
+use coordinator::{PartitionId, ShareState, StateRequest};
+use wire::Str;
+use wire::messages::read_share_group_state_summary::{
+    PartitionData, PartitionResult, ReadShareGroupStateSummaryRequest as Request,
+    ReadShareGroupStateSummaryResponse as Response, ReadStateSummaryData, ReadStateSummaryResult,
+};
+
+use super::states::{from_fields, nest, serve, to_fields};
+use crate::coordinators::{StateApi, Told};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct ReadShareGroupStateSummary;
+
+impl Handler for ReadShareGroupStateSummary {
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let asked = request.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|it| ((topic.topic_id, it.partition), StateRequest::Summary))
+        });
+        serve(node, &request.group_id, asked, |told| {
+            let partition = |partition, answer: Result<Arc<ShareState>, _>| {
+                let (error_code, error_message, state) = to_fields(answer);
+                PartitionResult {
+                    partition,
+                    error_code,
+                    error_message,
+                    state_epoch: state.state_epoch,
+                    leader_epoch: state.leader_epoch,
+                    start_offset: state.start_offset,
+                    delivery_complete_count: state.delivery_complete_count,
+                }
+            };
+            let topic = |topic_id, partitions| ReadStateSummaryResult { topic_id, partitions };
+            Response {
+                results: nest(told, partition, topic),
+            }
+        })
+    }
+}
+
+impl StateApi for ReadShareGroupStateSummary {
+    type Asked = ();
+    type Answered = ShareState;
+
+    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
+        let partition = |partition, _| PartitionData {
+            partition,
+            leader_epoch: 0,
+        };
+        let topic = |topic_id, partitions| ReadStateSummaryData { topic_id, partitions };
+        Request {
+            group_id,
+            topics: nest(asked.iter().copied(), partition, topic),
+        }
+    }
+
+    fn told(response: Response) -> Told<ShareState> {
+        let mut told = Told::new();
+        for topic in response.results {
+            for it in topic.partitions {
+                let state = ShareState {
+                    state_epoch: it.state_epoch,
+                    leader_epoch: it.leader_epoch,
+                    start_offset: it.start_offset,
+                    delivery_complete_count: it.delivery_complete_count,
+                    batches: Vec::new(),
+                };
+                let answer = from_fields(it.error_code, it.error_message, state);
+                told.insert((topic.topic_id, it.partition), answer);
+            }
+        }
+        told
+    }
+}

@@ -1,0 +1,106 @@
+//! `ShareGroupDescribe` (KIP-932): share groups with what their members have.
+//!
+//! A group is described once however often it is asked for. Groups of other kinds are GROUP_ID_NOT_FOUND.
+
+use std::sync::Arc;
+
+use coordinator::{DescribedConsumer, SHARE_ASSIGNOR, by_topic};
+use metadata::Image;
+use wire::messages::share_group_describe::{
+    Assignment, DescribedGroup, Member, ShareGroupDescribeRequest as Request,
+    ShareGroupDescribeResponse as Response, TopicPartitions,
+};
+
+use super::{judge, refusal};
+use crate::coordinators::StateRefused;
+use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::distinct;
+use crate::handlers::groups::describe_groups::ALL_OPERATIONS;
+use crate::handlers::groups::text;
+
+/// The handler.
+pub struct ShareGroupDescribe;
+
+impl Handler for ShareGroupDescribe {
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let mut budget = AnswerBudget::default();
+        let groups = distinct(request.group_ids.iter()).map(|id| {
+            let mut described = describe(node, id, &mut budget).unwrap_or_else(|refused| DescribedGroup {
+                error_code: refused.code.code(),
+                error_message: refused.message,
+                ..DescribedGroup::default()
+            });
+            if request.include_authorized_operations && described.error_code == 0 {
+                described.authorized_operations = ALL_OPERATIONS;
+            }
+            described.group_id = id.clone();
+            described
+        });
+        Reply::Now(Response {
+            groups: groups.collect(),
+            ..Response::default()
+        })
+    }
+}
+
+fn describe(node: &Node, id: &str, budget: &mut AnswerBudget) -> Result<DescribedGroup, StateRefused> {
+    judge(node, id)?;
+    let group = node
+        .groups()
+        .look(id, |shard, _| shard.describe_shares(id))
+        .map_err(|unavailable| unavailable.code())?
+        .map_err(|error| refusal(id, error))?;
+    let image = node.metadata.image();
+    let mut members = Vec::new();
+    for described in &group.members {
+        budget.check().map_err(|full| full.code())?;
+        members.push(member(&image, described, budget));
+    }
+    Ok(DescribedGroup {
+        group_state: group.state.into(),
+        group_epoch: group.epoch,
+        assignment_epoch: group.assignment_epoch,
+        assignor_name: SHARE_ASSIGNOR.into(),
+        members,
+        ..DescribedGroup::default()
+    })
+}
+
+/// Without topics that are gone.
+fn member(image: &Image, described: &DescribedConsumer, budget: &mut AnswerBudget) -> Member {
+    let topic = |(topic_id, partitions): (_, Vec<i32>)| {
+        let topic_name = text(&image.topics.by_id(topic_id)?.name);
+        budget.take(
+            &[topic_id],
+            size_of::<TopicPartitions>() + topic_name.len() + size_of_val(&*partitions),
+        );
+        Some(TopicPartitions {
+            topic_id,
+            topic_name,
+            partitions,
+        })
+    };
+    let said = &described.subscriber;
+    let member = Member {
+        member_id: text(&described.member),
+        rack_id: said.rack.as_ref().map(text),
+        member_epoch: described.holding.epoch,
+        client_id: text(&said.client_id),
+        client_host: text(&said.client_host),
+        subscribed_topic_names: said.topics.iter().map(text).collect(),
+        assignment: Assignment {
+            topic_partitions: by_topic(described.holding.partitions())
+                .into_iter()
+                .filter_map(topic)
+                .collect(),
+        },
+    };
+    budget.take(
+        std::slice::from_ref(&member),
+        described.member.len() + said.bytes(),
+    );
+    member
+}

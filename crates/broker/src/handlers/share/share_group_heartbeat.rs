@@ -1,0 +1,113 @@
+//! `ShareGroupHeartbeat` (KIP-932): a member joins, is alive, or leaves; and is told what it may read.
+
+use std::sync::Arc;
+
+use coordinator::{Answer, Membership, ShareHeartbeat, by_topic};
+use model::ErrorCode;
+use wire::Str;
+use wire::messages::share_group_heartbeat::{
+    Assignment, ShareGroupHeartbeatRequest as Request, ShareGroupHeartbeatResponse as Response,
+    TopicPartitions,
+};
+
+use super::{is_enabled, refusal};
+use crate::coordinators::StateRefused;
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::groups::{MISMATCH, ask, own, own_some};
+
+/// The longest member id: a UUID with its dashes.
+const MEMBER_ID_MAX: usize = 36;
+
+/// The handler.
+pub struct ShareGroupHeartbeat;
+
+impl Handler for ShareGroupHeartbeat {
+    type Request = Request;
+    // It assigns, and an assignment may be as large as the cluster.
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        if !is_enabled(node) {
+            return Reply::Now(refused(ErrorCode::UnsupportedVersion.into()));
+        }
+        if let Some(mistake) = mistake(&request) {
+            return Reply::Now(refused(StateRefused {
+                code: ErrorCode::InvalidRequest,
+                message: Some(mistake.into()),
+            }));
+        }
+        let names = request.subscribed_topic_names.as_ref();
+        let heartbeat = ShareHeartbeat {
+            group: own(&request.group_id),
+            member: own(&request.member_id),
+            epoch: request.member_epoch,
+            rack: own_some(&request.rack_id),
+            client_id: context.client_id().into(),
+            client_host: context.client_host().into(),
+            topics: names.map(|names| Arc::new(names.iter().map(own).collect())),
+        };
+        let (group, member) = (request.group_id, request.member_id);
+        ask(
+            node,
+            &heartbeat.group,
+            |shard, now, waiter| shard.share_heartbeat(now, &heartbeat, waiter),
+            move |answer| match answer {
+                Ok(Answer::Membership(Ok(membership))) => accepted(member, &membership),
+                Ok(Answer::Membership(Err(error))) => refused(refusal(&group, error)),
+                Ok(_) => refused(MISMATCH.into()),
+                Err(error) => refused(error.into()),
+            },
+        )
+    }
+}
+
+fn mistake(request: &Request) -> Option<&'static str> {
+    let is_blank = |text: &Str| text.trim().is_empty();
+    let subscribes = request
+        .subscribed_topic_names
+        .as_ref()
+        .is_some_and(|names| !names.is_empty());
+    let mistakes = [
+        (
+            is_blank(&request.member_id) || request.member_id.len() > MEMBER_ID_MAX,
+            "MemberId has 1 to 36 characters.",
+        ),
+        (is_blank(&request.group_id), "GroupId can't be empty."),
+        (
+            request.rack_id.as_ref().is_some_and(is_blank),
+            "RackId can't be empty.",
+        ),
+        (
+            request.member_epoch == ShareHeartbeat::JOINS && !subscribes,
+            "Who joins must give SubscribedTopicNames.",
+        ),
+        (
+            request.member_epoch < ShareHeartbeat::LEAVES,
+            "MemberEpoch is invalid.",
+        ),
+    ];
+    mistakes
+        .into_iter()
+        .find_map(|(is_made, mistake)| is_made.then_some(mistake))
+}
+
+fn accepted(member: Str, membership: &Membership) -> Response {
+    let topic = |(topic_id, partitions)| TopicPartitions { topic_id, partitions };
+    Response {
+        member_id: Some(member),
+        member_epoch: membership.epoch,
+        heartbeat_interval_ms: membership.heartbeat_interval_ms,
+        assignment: membership.assignment.as_ref().map(|partitions| Assignment {
+            topic_partitions: by_topic(partitions).into_iter().map(topic).collect(),
+        }),
+        ..Response::default()
+    }
+}
+
+fn refused(why: StateRefused) -> Response {
+    Response {
+        error_code: why.code.code(),
+        error_message: why.message,
+        ..Response::default()
+    }
+}

@@ -1,0 +1,112 @@
+//! What the five APIs of the share coordinator have in common: each names share partitions of one group, topic by topic, and is
+//! answered for each. One that is named twice is asked about once.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use coordinator::{PartitionId, ShareKey, ShareState, ShareStateError, StateRequest};
+use model::{ErrorCode, Uuid};
+use tokio::sync::oneshot;
+use wire::Str;
+
+use crate::coordinators::{StateRefused, Told, Waiter};
+use crate::dispatch::{Keeps, Node, Reply};
+use crate::handlers::groups;
+
+/// Brings each request to the shard of its share partition, all at once, and makes a response when all are answered.
+pub(super) fn serve<R: Send + 'static>(
+    node: &Node,
+    group: &str,
+    asked: impl Iterator<Item = (PartitionId, StateRequest)>,
+    respond: impl FnOnce(Told<Arc<ShareState>>) -> R + Send + 'static,
+) -> Reply<R> {
+    let group: Arc<str> = group.into();
+    let mut waiting = BTreeMap::new();
+    for ((topic, partition), request) in asked {
+        let key = ShareKey {
+            group: group.clone(),
+            topic,
+            partition,
+        };
+        waiting.entry((topic, partition)).or_insert_with(|| {
+            // Before its hash is taken, once for each partition.
+            if group.len() > coordinator::GroupConfig::MAX_GROUP_ID_BYTES {
+                return Err(ErrorCode::InvalidGroupId);
+            }
+            let (sender, receiver) = oneshot::channel();
+            let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
+            let decided = node.share_states().decide(&key.to_string(), |shard, now| {
+                shard.ask(now, &key, &request, waiter)
+            });
+            decided
+                .map(|()| receiver)
+                .map_err(|unavailable| unavailable.code())
+        });
+    }
+    let answer = async move {
+        let mut told = Told::new();
+        for (partition, waiting) in waiting {
+            let answer = match waiting {
+                Ok(answer) => answer
+                    .await
+                    .unwrap_or(Err(ShareStateError::NotCoordinator))
+                    .map_err(refusal),
+                Err(code) => Err(code.into()),
+            };
+            told.insert(partition, answer);
+        }
+        Reply::Now(respond(told))
+    };
+    Reply::of_future(answer, Keeps::Request)
+}
+
+fn refusal(error: ShareStateError) -> StateRefused {
+    let code = match error {
+        ShareStateError::Invalid(_) | ShareStateError::NotInitialized => ErrorCode::InvalidRequest,
+        ShareStateError::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
+        ShareStateError::FencedLeader => ErrorCode::FencedLeaderEpoch,
+        ShareStateError::FencedState => ErrorCode::FencedStateEpoch,
+        ShareStateError::Full => ErrorCode::UnknownServerError,
+        ShareStateError::NotCoordinator => ErrorCode::NotCoordinator,
+        ShareStateError::Write(error) => groups::code(error.into()),
+    };
+    StateRefused {
+        code,
+        message: Some(error.to_string().into()),
+    }
+}
+
+/// Elements of a message, topic by topic, of partitions that come in order.
+pub(super) fn nest<A, P, T>(
+    all: impl IntoIterator<Item = (PartitionId, A)>,
+    mut partition: impl FnMut(i32, A) -> P,
+    topic: impl Fn(Uuid, Vec<P>) -> T,
+) -> Vec<T> {
+    let mut topics: Vec<(Uuid, Vec<P>)> = Vec::new();
+    for ((id, index), said) in all {
+        match topics.last_mut() {
+            Some((last, partitions)) if *last == id => partitions.push(partition(index, said)),
+            _ => topics.push((id, vec![partition(index, said)])),
+        }
+    }
+    topics
+        .into_iter()
+        .map(|(id, partitions)| topic(id, partitions))
+        .collect()
+}
+
+/// An answer as messages have it: a code, a text, and what is said where there is no error.
+pub(super) fn to_fields<T: Default>(answer: Result<T, StateRefused>) -> (i16, Option<Str>, T) {
+    match answer {
+        Ok(said) => (ErrorCode::None.code(), None, said),
+        Err(refused) => (refused.code.code(), refused.message, T::default()),
+    }
+}
+
+/// The other way.
+pub(super) fn from_fields<T>(code: i16, message: Option<Str>, said: T) -> Result<T, StateRefused> {
+    match ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError) {
+        ErrorCode::None => Ok(said),
+        code => Err(StateRefused { code, message }),
+    }
+}

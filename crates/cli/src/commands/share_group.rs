@@ -1,0 +1,167 @@
+//! What `gracchus group` does otherwise for share groups: they commit no offsets, and a partition has several readers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{BrokerError, Client, ClientError, CommittedOffset, GroupDescription, ShareOffset};
+use model::{ErrorCode, TopicPartition};
+use serde_json::{Value, json};
+
+use super::partitions::shown;
+use super::reset;
+use crate::output;
+
+/// How a group keeps its offsets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Keeping {
+    /// Its members commit them.
+    Committed,
+    /// As start offsets, at the share coordinator.
+    Shared,
+}
+
+/// The share group of a name, if there is one.
+pub(super) async fn find(client: &Client, group: &str) -> Result<Option<GroupDescription>, ClientError> {
+    match client.describe_share_group(group).await {
+        Err(ClientError::UnsupportedApi { .. }) => Ok(None),
+        Err(error)
+            if matches!(
+                error.code(),
+                Some(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion)
+            ) =>
+        {
+            Ok(None)
+        }
+        described => described.map(Some),
+    }
+}
+
+impl Keeping {
+    /// That of a group; one that does not exist would commit.
+    pub(super) async fn of(client: &Client, group: &str) -> Result<Keeping, ClientError> {
+        Ok(find(client, group)
+            .await?
+            .map_or(Keeping::Committed, |_| Keeping::Shared))
+    }
+
+    /// The partitions that a group knows, with its offsets where it has begun to read.
+    pub(crate) async fn offsets(
+        self,
+        client: &Client,
+        group: &str,
+    ) -> Result<(Vec<TopicPartition>, BTreeMap<TopicPartition, CommittedOffset>), ClientError> {
+        if self == Keeping::Committed {
+            let committed = client.committed_offsets(group).await?;
+            return Ok((committed.keys().cloned().collect(), committed));
+        }
+        let offsets = client.share_offsets(group).await?;
+        let begun = offsets.iter().filter_map(|(partition, it)| {
+            let committed = CommittedOffset {
+                offset: it.start_offset?,
+                leader_epoch: -1,
+                metadata: String::new(),
+            };
+            Some((partition.clone(), committed))
+        });
+        Ok((offsets.keys().cloned().collect(), begun.collect()))
+    }
+
+    /// Moves a group.
+    pub(crate) async fn set(
+        self,
+        client: &Client,
+        group: &str,
+        offsets: &BTreeMap<TopicPartition, i64>,
+    ) -> anyhow::Result<()> {
+        if self == Keeping::Committed {
+            return reset::execute(client, group, offsets).await;
+        }
+        for (partition, outcome) in client.alter_share_offsets(group, offsets).await? {
+            outcome.map_err(|error| anyhow::Error::from(error).context(partition.to_string()))?;
+        }
+        Ok(())
+    }
+
+    /// Those of the partitions that a group knows which a scope names.
+    pub(super) fn within(
+        self,
+        known: Vec<TopicPartition>,
+        scope: &BTreeSet<TopicPartition>,
+    ) -> anyhow::Result<Vec<TopicPartition>> {
+        let (meant, others): (Vec<_>, Vec<_>) =
+            known.into_iter().partition(|partition| scope.contains(partition));
+        let topics: BTreeSet<&str> = meant.iter().map(|partition| &*partition.topic).collect();
+        let halved = others
+            .iter()
+            .find(|other| self == Keeping::Shared && topics.contains(&*other.topic));
+        if let Some(TopicPartition { topic, .. }) = halved {
+            anyhow::bail!("a share group forgets a topic whole or not at all; say --topic {topic}");
+        }
+        Ok(meant)
+    }
+
+    /// Has a group forget partitions.
+    pub(super) async fn delete(
+        self,
+        client: &Client,
+        group: &str,
+        partitions: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, Result<(), BrokerError>>, ClientError> {
+        if self == Keeping::Committed {
+            return client.delete_offsets(group, partitions).await;
+        }
+        let topics: BTreeSet<String> = partitions.iter().map(|it| it.topic.to_string()).collect();
+        let outcomes = BTreeMap::from_iter(
+            client
+                .delete_share_offsets(group, &Vec::from_iter(topics))
+                .await?,
+        );
+        let outcome = |it: &TopicPartition| Some((it.clone(), outcomes.get(&*it.topic)?.clone()));
+        Ok(partitions.iter().filter_map(outcome).collect())
+    }
+}
+
+/// How many records are not done with; `None` where no partition says.
+pub(super) fn lag(offsets: &BTreeMap<TopicPartition, ShareOffset>) -> Option<i64> {
+    offsets
+        .values()
+        .filter_map(|offset| offset.lag)
+        .reduce(i64::saturating_add)
+}
+
+/// The description of a share group, as text and as JSON.
+pub(super) async fn describe(
+    client: &Client,
+    group: &GroupDescription,
+) -> Result<(String, Value), ClientError> {
+    let offsets = client.share_offsets(&group.id).await?;
+    let mut readers: BTreeMap<&TopicPartition, Vec<&str>> = BTreeMap::new();
+    for member in &group.members {
+        for partition in &member.assignment.partitions {
+            readers.entry(partition).or_default().push(&member.id);
+        }
+    }
+    let (mut rows, mut partitions) = (Vec::new(), Vec::new());
+    for (partition, offset) in &offsets {
+        let readers = readers.remove(partition).unwrap_or_default();
+        let (topic, index) = (&*partition.topic, partition.partition);
+        rows.push(vec![
+            topic.to_owned(),
+            index.to_string(),
+            shown(offset.start_offset),
+            shown(offset.lag),
+            readers.len().to_string(),
+        ]);
+        partitions.push(json!({
+            "topic": topic,
+            "partition": index,
+            "offset": offset.start_offset,
+            "lag": offset.lag,
+            "members": readers,
+        }));
+    }
+    let mut page = super::group::head(group, lag(&offsets).unwrap_or(0));
+    if !rows.is_empty() {
+        page += &output::table(&["TOPIC", "PARTITION", "START", "LAG", "READERS"], rows);
+    }
+    Ok((page, super::group::group_json(group, partitions)))
+}

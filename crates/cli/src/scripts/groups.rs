@@ -1,0 +1,122 @@
+//! `kafka-groups`: groups of every kind in one list.
+
+use client::ListedGroup;
+
+use super::columns::{Align, Column, table};
+use super::consumer_groups::capitalized;
+use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
+use super::topics::connect;
+use crate::args::with_runtime;
+use crate::output;
+
+pub(super) const SCRIPT: Script = Script {
+    about: "This script lists groups of all types.",
+    flags: &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        flag("consumer", "Only groups of consumers, of either protocol."),
+        option(
+            "group-type",
+            "String: type",
+            "Only groups of this type: classic, consumer, share or streams.",
+        ),
+        flag("list", "List groups."),
+        option(
+            "protocol",
+            "String: protocol",
+            "Only groups of this type of protocol.",
+        ),
+        flag("share", "Only share groups."),
+        flag("streams", "Only streams groups."),
+    ],
+    program: None,
+};
+
+const TYPES: [&str; 4] = ["classic", "consumer", "share", "streams"];
+
+pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+    check(parsed)?;
+    let listed = with_runtime(async { anyhow::Ok(connect(parsed)?.list_groups(&[], &[]).await?) })?;
+    output::text(&list(&listed, parsed))
+}
+
+fn check(parsed: &Parsed) -> Result<(), Misuse> {
+    parsed.require("bootstrap-server")?;
+    if !parsed.has("list") {
+        return Err(Misuse::with_usage(
+            "Command must include exactly one action: --list.",
+        ));
+    }
+    parsed.forbid_with("consumer", &["group-type", "protocol", "share", "streams"])?;
+    parsed.forbid_with("share", &["group-type", "protocol", "streams"])?;
+    parsed.forbid_with("streams", &["group-type", "protocol"])?;
+    match parsed.get("group-type") {
+        Some(name) if !TYPES.contains(&&*name.to_lowercase()) => Err(Misuse::plain(format!(
+            "--group-type is one of {}, not {name}",
+            TYPES.join(", ")
+        ))),
+        _ => Ok(()),
+    }
+}
+
+fn list(listed: &[ListedGroup], parsed: &Parsed) -> String {
+    let flagged = ["share", "streams"].into_iter().find(|name| parsed.has(name));
+    let is_asked = |group: &&ListedGroup| {
+        parsed
+            .get("group-type")
+            .or(flagged)
+            .is_none_or(|name| name.eq_ignore_ascii_case(&group.group_type))
+            && parsed
+                .get("protocol")
+                .is_none_or(|name| name == group.protocol_type)
+            && (!parsed.has("consumer") || matches!(&*group.protocol_type, "" | "consumer"))
+    };
+    let row = |group: &ListedGroup| {
+        vec![
+            group.id.clone(),
+            capitalized(&group.group_type),
+            group.protocol_type.clone(),
+        ]
+    };
+    let rows: Vec<_> = listed.iter().filter(is_asked).map(row).collect();
+    let width = rows.iter().flatten().map(String::len).fold(20, usize::max);
+    table(
+        &["GROUP", "TYPE", "PROTOCOL"].map(|name| Column::new(name, width)),
+        &rows,
+        Align::Padded,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_filter_lets_its_groups_pass() {
+        let group = |id: &str, group_type: &str, protocol_type: &str| ListedGroup {
+            id: id.into(),
+            protocol_type: protocol_type.into(),
+            state: "Empty".into(),
+            group_type: group_type.into(),
+        };
+        let listed = [
+            group("a", "classic", ""),
+            group("b", "classic", "connect"),
+            group("c", "consumer", "consumer"),
+            group("d", "share", "share"),
+        ];
+        for (flags, expected) in [
+            ("--list", "Gabcd"),
+            ("--consumer", "Gac"),
+            ("--share", "Gd"),
+            ("--group-type Classic", "Gab"),
+            ("--group-type classic --protocol connect", "Gb"),
+        ] {
+            let parsed = SCRIPT
+                .parse(&Vec::from_iter(flags.split(' ').map(str::to_owned)))
+                .unwrap();
+            let initials: String = list(&listed, &parsed).lines().map(|line| &line[..1]).collect();
+            assert_eq!(initials, expected, "{flags}");
+        }
+    }
+}

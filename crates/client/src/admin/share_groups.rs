@@ -1,0 +1,205 @@
+//! Share groups (KIP-932): their members, and where they stand. They are listed and deleted like any group.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use model::{ErrorCode, TopicPartition};
+use wire::Str;
+use wire::messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
+use wire::messages::delete_share_group_offsets::{
+    DeleteShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequestTopic,
+};
+use wire::messages::describe_share_group_offsets::{
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
+};
+use wire::messages::share_group_describe::{Member, ShareGroupDescribeRequest};
+
+use super::{GroupDescription, GroupMember, MemberAssignment, Outcomes};
+use crate::client::Client;
+use crate::error::{BrokerError, ClientError};
+
+/// Where a share group stands in a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShareOffset {
+    /// All before this is done with; `None` until the group has begun to read.
+    pub start_offset: Option<i64>,
+    /// The epoch of the leader that has handed records out last.
+    pub leader_epoch: Option<i32>,
+    /// How many records are not done with; `None` where the broker does not tell.
+    pub lag: Option<i64>,
+}
+
+impl Client {
+    /// Describes a share group. One of another kind is not found.
+    pub async fn describe_share_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
+        let request = ShareGroupDescribeRequest {
+            group_ids: vec![group.into()],
+            ..ShareGroupDescribeRequest::default()
+        };
+        let what = format!("describing share group `{group}`");
+        let response = self.retry(&what, || async {
+            self.call_coordinator(group, &request, |response| {
+                response
+                    .groups
+                    .iter()
+                    .try_for_each(|it| checked(&what, it.error_code, it.error_message.as_deref()))
+            })
+            .await
+        });
+        let Some(described) = response.await?.groups.into_iter().next() else {
+            return Err(ClientError::broker(what, ErrorCode::GroupIdNotFound.into()));
+        };
+        let mut members: Vec<GroupMember> = described.members.into_iter().map(member).collect();
+        members.sort_by(|a, b| a.id.cmp(&b.id));
+        Ok(GroupDescription {
+            id: group.to_owned(),
+            state: described.group_state.to_string(),
+            assignor: described.assignor_name.to_string(),
+            protocol_type: "share".to_owned(),
+            coordinator: self.coordinator(group).await?,
+            members,
+            epochs: Some((described.group_epoch, described.assignment_epoch)),
+        })
+    }
+
+    /// Where a share group stands in all partitions that it has state of.
+    pub async fn share_offsets(
+        &self,
+        group: &str,
+    ) -> Result<BTreeMap<TopicPartition, ShareOffset>, ClientError> {
+        let request = DescribeShareGroupOffsetsRequest {
+            groups: vec![DescribeShareGroupOffsetsRequestGroup {
+                group_id: group.into(),
+                topics: None,
+            }],
+        };
+        let what = format!("fetching the offsets of share group `{group}`");
+        let response = self.retry(&what, || async {
+            self.call_coordinator(group, &request, |response| {
+                response
+                    .groups
+                    .iter()
+                    .try_for_each(|it| checked(&what, it.error_code, it.error_message.as_deref()))
+            })
+            .await
+        });
+        let mut offsets = BTreeMap::new();
+        for topic in response.await?.groups.into_iter().flat_map(|group| group.topics) {
+            let name: Arc<str> = Arc::from(&*topic.topic_name);
+            for it in topic.partitions {
+                // Beside an error, Apache Kafka leaves zeros.
+                let is_sound = it.error_code == 0;
+                let offset = ShareOffset {
+                    start_offset: (is_sound && it.start_offset >= 0).then_some(it.start_offset),
+                    leader_epoch: (is_sound && it.leader_epoch >= 0).then_some(it.leader_epoch),
+                    lag: (is_sound && it.lag >= 0).then_some(it.lag),
+                };
+                offsets.insert(TopicPartition::new(name.clone(), it.partition_index), offset);
+            }
+        }
+        Ok(offsets)
+    }
+
+    /// Has a share group that has no members begin anew at these offsets; makes the group where there is none.
+    pub async fn alter_share_offsets(
+        &self,
+        group: &str,
+        offsets: &BTreeMap<TopicPartition, i64>,
+    ) -> Result<BTreeMap<TopicPartition, Result<(), BrokerError>>, ClientError> {
+        let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+        for (partition, &start_offset) in offsets {
+            let asked = AlterShareGroupOffsetsRequestPartition {
+                partition_index: partition.partition,
+                start_offset,
+            };
+            topics.entry(&partition.topic).or_default().push(asked);
+        }
+        let topic = |(name, partitions): (&str, _)| AlterShareGroupOffsetsRequestTopic {
+            topic_name: name.into(),
+            partitions,
+        };
+        let request = AlterShareGroupOffsetsRequest {
+            group_id: group.into(),
+            topics: topics.into_iter().map(topic).collect(),
+        };
+        let what = format!("setting offsets of share group `{group}`");
+        let response = self.retry(&what, || async {
+            self.call_coordinator(group, &request, |it| {
+                checked(&what, it.error_code, it.error_message.as_deref())
+            })
+            .await
+        });
+        let mut outcomes = BTreeMap::new();
+        for topic in response.await?.responses {
+            for it in topic.partitions {
+                let outcome = BrokerError::check(it.error_code, it.error_message.as_deref());
+                outcomes.insert(
+                    TopicPartition::new(&*topic.topic_name, it.partition_index),
+                    outcome,
+                );
+            }
+        }
+        Ok(outcomes)
+    }
+
+    /// Has a share group that has no members forget whole topics.
+    pub async fn delete_share_offsets(
+        &self,
+        group: &str,
+        topics: &[String],
+    ) -> Result<Outcomes<()>, ClientError> {
+        let topic = |name: &String| DeleteShareGroupOffsetsRequestTopic {
+            topic_name: Str::from(name.as_str()),
+        };
+        let request = DeleteShareGroupOffsetsRequest {
+            group_id: group.into(),
+            topics: topics.iter().map(topic).collect(),
+        };
+        let what = format!("deleting offsets of share group `{group}`");
+        let response = self.retry(&what, || async {
+            self.call_coordinator(group, &request, |it| {
+                checked(&what, it.error_code, it.error_message.as_deref())
+            })
+            .await
+        });
+        let topics = response.await?.responses.into_iter();
+        let outcomes = topics.map(|it| {
+            (
+                it.topic_name.to_string(),
+                BrokerError::check(it.error_code, it.error_message.as_deref()),
+            )
+        });
+        Ok(outcomes.collect())
+    }
+}
+
+fn checked(what: &str, code: i16, message: Option<&str>) -> Result<(), ClientError> {
+    BrokerError::check(code, message).map_err(|error| ClientError::broker(what, error))
+}
+
+fn member(member: Member) -> GroupMember {
+    let mut partitions = Vec::new();
+    for topic in member.assignment.topic_partitions {
+        let name: Arc<str> = Arc::from(&*topic.topic_name);
+        partitions.extend(
+            topic
+                .partitions
+                .iter()
+                .map(|index| TopicPartition::new(name.clone(), *index)),
+        );
+    }
+    partitions.sort();
+    GroupMember {
+        id: member.member_id.to_string(),
+        instance_id: None,
+        client_id: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        assignment: MemberAssignment {
+            epoch: Some(member.member_epoch),
+            partitions,
+        },
+        target: None,
+    }
+}
