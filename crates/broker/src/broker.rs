@@ -36,6 +36,7 @@ use crate::probes::{Probes, Progress, Step};
 use crate::quotas::Quotas;
 use crate::replicas::{AskController, OpenReplicas, ProducerIds, Repairs, Replicas, ReplicasError};
 use crate::running::Running;
+use crate::share_partitions::SharePartitions;
 use crate::storage_dirs::{OpenedDirs, StorageDirsError, open_log_dirs, random_uuid};
 use crate::telemetry::Telemetry;
 
@@ -181,6 +182,7 @@ impl Broker {
         self.parts.leave();
         if let Some(network) = self.client_network {
             network.drain();
+            node.share_partitions().begin_stop();
             node.groups().begin_stop();
             node.transactions().begin_stop();
             node.share_states().begin_stop();
@@ -245,6 +247,7 @@ impl Parts {
     pub(crate) fn stop_all(mut self) {
         self.leave();
         if let Some(broker) = self.node.broker.get() {
+            broker.share_partitions.begin_stop();
             broker.groups.begin_stop();
             broker.transactions.begin_stop();
             broker.share_states.begin_stop();
@@ -256,6 +259,7 @@ impl Parts {
     /// Everything behind the network, once nothing asks it any more.
     fn stop(self) {
         if let Some(broker) = self.node.broker.get() {
+            broker.share_partitions.stop();
             broker.followers.stop();
             broker.groups.stop();
             broker.transactions.stop();
@@ -384,7 +388,9 @@ impl Opened {
         replicas.set_broker_epoch(epoch);
         let followers = Followers::new(replicas.clone(), node.config.node_id, node.halt.clone());
         node.running.attach(&replicas);
+        let (share_partitions, arrivals) = SharePartitions::new(node.config.share_partitions.max_sessions);
         let parts = BrokerParts {
+            share_partitions,
             producer_ids: producer_ids(&node, epoch),
             replicas,
             followers,
@@ -398,6 +404,7 @@ impl Opened {
         let _ = node.broker.set(parts);
         carry_out_all(&node, endings)?;
         errands_thread.start(&node)?;
+        SharePartitions::start(&node, arrivals)?;
         // The thread that acts ends after this one at the earliest.
         let _ = self.parts.controller.loader.install(listeners).blocking_recv();
         self.parts.lifecycle = Some(Lifecycle::start(&node, epoch, me)?);

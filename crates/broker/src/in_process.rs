@@ -43,6 +43,7 @@ impl InProcess {
                 principal: ANONYMOUS.into(),
                 software: OnceLock::new(),
                 muted_until_ms: AtomicI64::default(),
+                at_end: OnceLock::new(),
             }),
         })
     }

@@ -23,6 +23,7 @@ mod quotas;
 mod replicas;
 mod running;
 mod serve;
+mod share_partitions;
 mod storage_dirs;
 mod telemetry;
 

@@ -104,6 +104,31 @@ settings! {
     }
 }
 
+settings! {
+    /// What a share consumer needs beyond [`ClientConfig`]. Where it begins and what it sees of transactions are settings
+    /// of its group.
+    pub struct ShareConsumerConfig {
+        /// The share group.
+        group_id: Option<String> = None, "group.id";
+        /// Whether a poll accepts the records of the one before.
+        acknowledgement_mode: AcknowledgementMode = AcknowledgementMode::Implicit, "share.acknowledgement.mode";
+        /// How `max_poll_records` is meant.
+        acquire_mode: AcquireMode = AcquireMode::BatchOptimized, "share.acquire.mode";
+        /// How many records a broker is asked for at a time.
+        max_poll_records: usize = 500, "max.poll.records";
+        /// The broker answers when it has this many bytes.
+        fetch_min_bytes: i32 = 1, "fetch.min.bytes";
+        /// The most bytes of one answer, except for a first batch that is larger.
+        fetch_max_bytes: i32 = 50 << 20, "fetch.max.bytes";
+        /// How long the broker waits for `fetch_min_bytes`.
+        fetch_max_wait: Duration = Duration::from_millis(500), "fetch.max.wait.ms";
+        /// Whether each batch's checksum is compared.
+        check_crcs: bool = true, "check.crcs";
+        /// Whether subscribing to a topic that does not exist makes it, where the broker allows that.
+        allow_auto_create_topics: bool = true, "allow.auto.create.topics";
+    }
+}
+
 /// Applies settings by name to several structs: the first that knows a name takes it. Returns the names that none
 /// knows.
 pub fn apply_settings<'a>(
@@ -144,7 +169,7 @@ macro_rules! setting_target {
     };
 }
 
-setting_target!(ClientConfig, ProducerConfig, ConsumerConfig);
+setting_target!(ClientConfig, ProducerConfig, ConsumerConfig, ShareConsumerConfig);
 
 /// Declares an enum whose variants have texts, the first text being the usual one.
 macro_rules! choices {
@@ -193,6 +218,20 @@ choices! {
         ReadUncommitted = "read_uncommitted";
         /// Those of committed transactions.
         ReadCommitted = "read_committed";
+    }
+    /// Who says what becomes of a share consumer's records.
+    AcknowledgementMode, "`implicit` or `explicit`" {
+        /// The next poll or commit accepts those of which nothing was said.
+        Implicit = "implicit";
+        /// The caller, of each one.
+        Explicit = "explicit";
+    }
+    /// How many records a share consumer gets (KIP-1206).
+    AcquireMode, "`batch_optimized` or `record_limit`" {
+        /// As many as it asks for, and the rest of the last batch.
+        BatchOptimized = "batch_optimized";
+        /// No more than it asks for.
+        RecordLimit = "record_limit";
     }
     /// How members of a group and its coordinator agree.
     GroupProtocol, "`classic` (this client does not speak the protocol of KIP-848 yet)" {

@@ -1,4 +1,4 @@
-//! Producer, consumer and admin for Kafka brokers.
+//! Producer, consumer, share consumer and admin for Kafka brokers.
 //!
 //! [`Client`] holds what they share: connections, metadata, coordinators. Settings have Kafka's names
 //! ([`ClientConfig`], [`ProducerConfig`], [`ConsumerConfig`]). This crate never looks into a broker: it knows the wire.
@@ -18,16 +18,19 @@ mod metadata;
 mod patience;
 mod producer;
 mod setting;
+mod share_consumer;
 
 pub use admin::*;
 pub use client::{Client, WhenMissing};
 pub use config::{
-    Acks, ClientConfig, ConsumerConfig, GroupProtocol, IsolationLevel, OffsetReset, ProducerConfig,
-    SecurityProtocol, SettingTarget, TransactionalId, apply_settings,
+    AcknowledgementMode, Acks, AcquireMode, ClientConfig, ConsumerConfig, GroupProtocol, IsolationLevel,
+    OffsetReset, ProducerConfig, SecurityProtocol, SettingTarget, ShareConsumerConfig, TransactionalId,
+    apply_settings,
 };
 pub use consumer::*;
 pub use error::{BrokerError, ClientError};
 pub use metadata::{Broker, Metadata, Partition, Topic};
 pub use producer::*;
 pub use setting::SettingError;
+pub use share_consumer::{Acknowledge, ShareConsumer, ShareRecord};
 pub use transport::Versions;

@@ -13,7 +13,7 @@ const ROOMS: &[(&str, &[&str])] = &[
         "metadata",
         &["core/metadata/", "core/controller/", "core/quorum/"],
     ),
-    ("coordinator", &["core/coordinator/"]),
+    ("coordinator", &["core/coordinator/", "core/share/"]),
     ("broker", &["crates/broker/", "crates/transport/"]),
     ("client", &["crates/client/"]),
     ("tools", &["crates/cli/"]),

@@ -21,6 +21,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &["model", "storage", "metadata", "controller", "quorum"],
     ),
     ("coordinator", &["model", "wire"]),
+    ("share", &["model"]),
     (
         "sim",
         &[
@@ -48,6 +49,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "quorum",
             "quorum-controller",
             "coordinator",
+            "share",
             "transport",
         ],
     ),

@@ -5,6 +5,7 @@
 
 mod broker;
 mod client_metrics;
+mod duration;
 mod effect;
 mod group;
 mod key;
@@ -20,6 +21,7 @@ pub use broker::{Chapter, broker_chapters, broker_key, broker_keys, hidden_broke
 pub use client_metrics::{
     ClientMetricsError, client_metrics_key, client_metrics_keys, validate_client_metrics,
 };
+pub use duration::iso_duration_ms;
 pub use effect::{Effect, NOT_ENFORCED};
 pub use group::{group_key, group_keys, validate_group_configs};
 pub use key::{ConfigKey, Kind, Scope, Synonyms, Update, Valid};

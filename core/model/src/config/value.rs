@@ -146,7 +146,8 @@ impl ConfigKey {
             }
             (Valid::ThrottledReplicas, Value::List(items)) => are_throttled_replicas(items),
             (Valid::OffsetReset, Value::Text(text)) => {
-                matches!(text.as_str(), "latest" | "earliest") || text.starts_with("by_duration:P")
+                let duration = text.strip_prefix("by_duration:").and_then(super::iso_duration_ms);
+                matches!(text.as_str(), "latest" | "earliest") || duration.is_some()
             }
             (Valid::Any, _) => true,
             _ => false,

@@ -1,7 +1,7 @@
 //! Reading for a fetch: who may read how far, and where a reader has strayed from this log.
 
 use model::{LeaderEpoch, Offset};
-use storage::{AbortedTransaction, EpochEnd, FirstBatch, LogReader};
+use storage::{AbortedTransaction, EpochEnd, FirstBatch, LogOutline, LogReader};
 use wire::Records;
 
 use super::super::error::{FetchRefused, LeaderRefusal};
@@ -187,6 +187,22 @@ impl<P, F: Clone> Replica<P, F> {
 }
 
 impl FetchPlan {
+    /// Finds which batches there are up to the one that reaches `end`, for who chooses among their records.
+    pub fn outline(self, end: Offset) -> Result<(LogOutline, Seen), FetchRefused> {
+        let (fetch, log) = (&self.fetch, &self.log);
+        if fetch.offset >= self.upto {
+            return Ok((LogOutline::default(), self.seen));
+        }
+        let mut outline = log.outline(fetch.offset..end, self.upto, fetch.max_bytes, fetch.first_batch)?;
+        if fetch.isolation == Isolation::ReadCommitted
+            && let Some(last) = outline.batches.last()
+        {
+            let aborted = log.aborted_transactions(fetch.offset, last.offsets.end)?;
+            outline.leave_out(&aborted);
+        }
+        Ok((outline, self.seen))
+    }
+
     /// Finds the records; ranges of files.
     pub fn read(self) -> Result<Fetched, FetchRefused> {
         let FetchPlan {

@@ -153,7 +153,7 @@ impl LogReader {
     }
 
     /// The segments that may hold `offset` or what follows it, with their place in the list.
-    fn segments_from(&self, offset: Offset) -> impl Iterator<Item = (usize, &Arc<Segment>)> {
+    pub(super) fn segments_from(&self, offset: Offset) -> impl Iterator<Item = (usize, &Arc<Segment>)> {
         let after = self
             .segments
             .partition_point(|segment| segment.base_offset() <= offset);

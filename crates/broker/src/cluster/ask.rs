@@ -146,6 +146,7 @@ pub(super) fn on_controller(
         principal,
         software: OnceLock::new(),
         muted_until_ms: AtomicI64::default(),
+        at_end: OnceLock::new(),
     })
 }
 

@@ -17,6 +17,7 @@ mod reader;
 mod review;
 mod scrubber;
 mod share_groups;
+mod share_partitions;
 mod topic;
 mod transactions;
 
@@ -40,5 +41,6 @@ pub use reader::ConfigErrors;
 pub use review::{Lonely, Review, UnknownKey};
 pub use scrubber::ScrubberConfig;
 pub use share_groups::ShareGroupsConfig;
+pub use share_partitions::SharePartitionsConfig;
 pub use topic::TopicConfig;
 pub use transactions::TransactionsConfig;

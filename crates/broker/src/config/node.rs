@@ -10,6 +10,7 @@ use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::scrubber::ScrubberConfig;
 use super::share_groups::ShareGroupsConfig;
+use super::share_partitions::SharePartitionsConfig;
 use super::transactions::TransactionsConfig;
 use model::BrokerId;
 use model::config::{NOT_ENFORCED, Value};
@@ -71,6 +72,8 @@ pub struct NodeConfig {
     pub share_groups: ShareGroupsConfig,
     /// Transactions.
     pub transactions: TransactionsConfig,
+    /// Share groups, at the leaders of partitions.
+    pub share_partitions: SharePartitionsConfig,
     /// How quotas are reckoned.
     pub quotas: QuotasConfig,
     /// Where metrics are pushed to, if anywhere.
@@ -290,6 +293,7 @@ impl NodeConfig {
             consumer_groups: consumer_groups(&reader),
             share_groups: ShareGroupsConfig::read(&reader),
             scrubber: ScrubberConfig::read(&reader),
+            share_partitions: SharePartitionsConfig::read(&reader),
             cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
             ..self.clone()
         };
@@ -346,6 +350,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         share_groups: ShareGroupsConfig::read(reader),
         transactions: TransactionsConfig::read(reader),
         quotas: quotas(reader),
+        share_partitions: SharePartitionsConfig::read(reader),
         collector: CollectorConfig::read(reader),
         telemetry_max_bytes: reader.number("telemetry.max.bytes"),
         metadata_log: metadata_log(reader),

@@ -64,6 +64,7 @@ impl RequestContext {
                 principal: ANONYMOUS.into(),
                 software: OnceLock::new(),
                 muted_until_ms: AtomicI64::default(),
+                at_end: OnceLock::new(),
             }),
         }
     }
@@ -84,6 +85,29 @@ pub struct ConnectionInfo {
     pub software: OnceLock<ClientSoftware>,
     /// Until when nothing is read from it, by the steady clock: its client used more than its quota.
     pub muted_until_ms: AtomicI64,
+    /// What ends with it: share sessions.
+    pub(crate) at_end: OnceLock<AtEnd>,
+}
+
+/// Something to do when a connection has ended, and the last of its requests with it. It must not block.
+pub(crate) struct AtEnd(Box<dyn Fn() + Send + Sync>);
+
+impl AtEnd {
+    pub(crate) fn new(act: impl Fn() + Send + Sync + 'static) -> AtEnd {
+        AtEnd(Box::new(act))
+    }
+}
+
+impl Drop for AtEnd {
+    fn drop(&mut self) {
+        (self.0)();
+    }
+}
+
+impl std::fmt::Debug for AtEnd {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("AtEnd")
+    }
 }
 
 impl ConnectionInfo {

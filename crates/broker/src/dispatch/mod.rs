@@ -10,6 +10,7 @@ mod serve;
 
 pub use answer_budget::{AnswerBudget, AnswerFull};
 pub use api::{ApiSpec, Awaited, Charge, Handler, Keeps, Order, Place, Reply};
+pub(crate) use context::AtEnd;
 pub use context::{ANONYMOUS, ClientSoftware, ConnectionInfo, RequestContext};
 pub use listener::ListenerInfo;
 pub(crate) use node::BrokerParts;

@@ -14,6 +14,7 @@ use crate::peers::Peers;
 use crate::quotas::Quotas;
 use crate::replicas::{ProducerIds, Replicas};
 use crate::running::Running;
+use crate::share_partitions::SharePartitions;
 use crate::telemetry::Telemetry;
 
 /// The parts of a running node. Shared by all threads; each part guards itself.
@@ -50,6 +51,8 @@ pub(crate) struct BrokerParts {
     pub(crate) replicas: Arc<Replicas>,
     /// What is fetched from other brokers.
     pub(crate) followers: Arc<Followers>,
+    /// What share groups have of the partitions that are led here.
+    pub(crate) share_partitions: Arc<SharePartitions>,
     /// Ids for producers.
     pub(crate) producer_ids: Arc<ProducerIds>,
     /// The groups this node coordinates.
@@ -72,6 +75,11 @@ impl Node {
     /// The partitions here.
     pub(crate) fn replicas(&self) -> &Arc<Replicas> {
         &self.broker().replicas
+    }
+
+    /// What share groups have of the partitions that are led here.
+    pub(crate) fn share_partitions(&self) -> &Arc<SharePartitions> {
+        &self.broker().share_partitions
     }
 
     /// Ids for producers.

@@ -91,6 +91,8 @@ pub static APIS: &[Api] = &[
     api::<topics::describe_topic_partitions::DescribeTopicPartitions>(),  // 75
     api::<ShareGroupHeartbeat>(),                                         // 76
     api::<ShareGroupDescribe>(),                                          // 77
+    api::<data::share_fetch::ShareFetch>(),                               // 78
+    api::<data::share_acknowledge::ShareAcknowledge>(),                   // 79
     api::<InitializeShareGroupState>(),                                   // 83
     api::<ReadShareGroupState>(),                                         // 84
     api::<WriteShareGroupState>(),                                        // 85

@@ -12,6 +12,7 @@ mod process;
 mod recent;
 mod requests;
 mod scrubbing;
+mod share_partitions;
 mod traffic;
 
 use std::sync::Arc;
@@ -148,6 +149,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
             node.replicas().uncleanable(),
         );
         scrubbing::write(&mut page, &node.metrics.scrubbing);
+        share_partitions::write(&mut page, node.share_partitions());
         let led = partitions::write(&mut page, node);
         groups::write(&mut page, node, led).await;
     }

@@ -153,6 +153,7 @@ impl Acceptor {
             principal: ANONYMOUS.into(),
             software: OnceLock::new(),
             muted_until_ms: AtomicI64::default(),
+            at_end: OnceLock::new(),
         });
         let accepted = Accepted {
             socket,

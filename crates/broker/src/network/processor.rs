@@ -301,6 +301,7 @@ mod tests {
             principal: ANONYMOUS.into(),
             software: OnceLock::new(),
             muted_until_ms: AtomicI64::default(),
+            at_end: OnceLock::new(),
         };
         Accepted {
             socket: std::net::TcpStream::connect(address).unwrap(),

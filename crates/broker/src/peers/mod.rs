@@ -48,6 +48,8 @@ pub(crate) enum Lane {
     Clients,
     /// Records that are fetched to repair a segment.
     Repair,
+    /// Records that share groups have given up, on their way to a dead-letter topic.
+    DeadLetters,
     /// Questions to the coordinators of transactions; see [`Lane::enlistments`].
     Enlistments(i32),
     /// Markers that end transactions; see [`Lane::markers`].

@@ -567,7 +567,7 @@ impl SessionState {
         else {
             return true;
         };
-        let token = WatchToken {
+        let token = WatchToken::Session {
             session: round.session.clone(),
             slot,
         };

@@ -53,7 +53,7 @@ pub(crate) struct HostedPartition {
     pub(super) damage_told: Mutex<BTreeSet<(Offset, u64)>>,
     /// Whether its records count before they are durable, or did.
     early: EarlyMark,
-    traffic: Traffic,
+    pub(super) traffic: Traffic,
     pub(super) attempts: Attempts,
     pub(super) skipped: Skipped,
 }
@@ -506,7 +506,7 @@ impl HostedPartition {
     }
 
     /// Whether reading from an offset may have to wait for a disk.
-    pub(super) fn may_be_cold(&self, offset: Offset) -> bool {
+    pub(crate) fn may_be_cold(&self, offset: Offset) -> bool {
         offset.0 < self.warm_from.load(Ordering::Relaxed)
     }
 

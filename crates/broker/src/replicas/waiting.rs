@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use model::Offset;
 use replication::{ProduceOutcome, Replica, SlotId, Woken};
+use tokio::sync::Notify;
 
 use super::fetch::{FetchSession, Round};
 use super::partition::HostedPartition;
@@ -56,9 +57,14 @@ impl HostedPartition {
 
 /// What watches a partition for a fetch.
 #[derive(Clone)]
-pub(crate) struct WatchToken {
-    pub(super) session: Arc<FetchSession>,
-    pub(super) slot: SlotId,
+pub(crate) enum WatchToken {
+    /// One partition of a fetch session.
+    Session {
+        session: Arc<FetchSession>,
+        slot: SlotId,
+    },
+    /// A share fetch, which looks at all its partitions again.
+    Bell(Arc<Notify>),
 }
 
 /// A replica of this broker.
@@ -92,7 +98,17 @@ pub(crate) fn wake(woken: Wakes) {
 /// Tells the session that watches. Returns its round if that is to be called.
 fn tell(woken: &Woken<ProduceToken, WatchToken>) -> Option<Arc<Round>> {
     match woken {
-        Woken::Fetch { token, notice } => token.session.inbox().tell(token.slot, *notice),
+        Woken::Fetch {
+            token: WatchToken::Session { session, slot },
+            notice,
+        } => session.inbox().tell(*slot, *notice),
+        Woken::Fetch {
+            token: WatchToken::Bell(bell),
+            ..
+        } => {
+            bell.notify_one();
+            None
+        }
         Woken::Produce { .. } => None,
     }
 }

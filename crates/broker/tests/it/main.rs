@@ -14,6 +14,7 @@ mod quotas;
 mod reactor;
 mod readiness;
 mod scrubbing;
+mod share_fetch;
 mod share_state;
 mod start;
 mod support;

@@ -6,11 +6,15 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Client, Consumer, ConsumerConfig, ConsumerRecord, OffsetReset, OffsetSpec};
+use client::{
+    Acknowledge, AcquireMode, Client, Consumer, ConsumerConfig, ConsumerRecord, OffsetReset, OffsetSpec,
+    ShareConsumerConfig, ShareRecord,
+};
 use model::TopicPartition;
 use tokio::time::Instant;
 
 use crate::args::Format;
+use crate::commands::consume_shared::{self, Sharing};
 use crate::commands::record_filter::FilterArgs;
 use crate::commands::record_format::{self, Template};
 use crate::commands::topic::ClusterArgs;
@@ -19,10 +23,10 @@ use crate::signals::{GRACE, StopSignals};
 use crate::times::{self, Moment};
 
 /// The longest a poll waits, so that limits of time are noticed.
-const POLL: Duration = Duration::from_millis(500);
+pub(super) const POLL: Duration = Duration::from_millis(500);
 
 /// How long a write that a signal met half-way may still take.
-const LAST_WRITE: Duration = Duration::from_millis(500);
+pub(super) const LAST_WRITE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArgs {
@@ -32,6 +36,16 @@ pub(crate) struct ConsumeArgs {
     /// Share the work with the other members of this group, and go on where it was
     #[arg(short, long)]
     group: Option<String>,
+    /// The group is a share group: its members take records one by one from the same partitions, and accept each once it
+    /// is printed. Where it begins and what it sees are its settings share.auto.offset.reset and share.isolation.level
+    #[arg(long, requires = "group", conflicts_with_all = ["from_beginning", "committed"])]
+    share: bool,
+    /// With --share: give records back to the group instead, to be delivered again
+    #[arg(long, requires = "share", conflicts_with = "reject")]
+    release: bool,
+    /// With --share: reject records instead
+    #[arg(long, requires = "share")]
+    reject: bool,
     /// Begin with the first record there is; in a group, where it has no offset yet
     #[arg(short, long, conflicts_with = "offset")]
     from_beginning: bool,
@@ -103,6 +117,17 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
     let template = Template::parse(&args.format.clone().unwrap_or_else(|| args.template())).map_err(Usage)?;
     let filter = args.filter.filter().map_err(Usage)?;
     args.until_time()?;
+    let write = |record: &ConsumerRecord, out: &mut Vec<u8>| {
+        let fits = filter.fits(record);
+        if fits {
+            args.write(&template, record, out);
+        }
+        fits
+    };
+    let mut limits = args.limits();
+    if args.share {
+        return args.share(&limits, write).await;
+    }
     let mut config = ConsumerConfig {
         group_id: args.group.clone(),
         ..ConsumerConfig::default()
@@ -115,13 +140,6 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
     }
     let client = args.cluster.connect.client_with(Some(&mut config)).await?;
     let mut consumer = Consumer::new(client.clone(), config)?;
-    let mut limits = Limits {
-        max: args.max,
-        idle: args
-            .timeout
-            .map(|seconds| Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)),
-        ends: None,
-    };
     let mut offline = Vec::new();
     if args.group.is_some() {
         for topic in &args.topics {
@@ -135,17 +153,6 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
     if args.table {
         crate::output::text(record_format::TABLE_HEAD)?;
     }
-    let write = |record: &ConsumerRecord, out: &mut Vec<u8>| {
-        if !filter.fits(record) {
-            return false;
-        }
-        match args.cluster.output {
-            Format::Table if args.table => out.extend_from_slice(record_format::row(record).as_bytes()),
-            Format::Table => template.write(record, out),
-            Format::Json => out.extend_from_slice(format!("{}\n", record_format::json(record)).as_bytes()),
-        }
-        true
-    };
     // Before this a signal ends the process by itself: nothing is to be put in order yet.
     let stop = StopSignals::listen()?;
     let outcome = read(&mut consumer, &limits, stop, write).await;
@@ -183,6 +190,62 @@ pub(crate) async fn close(consumer: Consumer, outcome: &anyhow::Result<Tally>) -
 }
 
 impl ConsumeArgs {
+    fn limits(&self) -> Limits {
+        let idle = |seconds| Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
+        Limits {
+            max: self.max,
+            idle: self.timeout.map(idle),
+            ends: None,
+        }
+    }
+
+    fn write(&self, template: &Template, record: &ConsumerRecord, out: &mut Vec<u8>) {
+        match self.cluster.output {
+            Format::Table if self.table => out.extend_from_slice(record_format::row(record).as_bytes()),
+            Format::Table => template.write(record, out),
+            Format::Json => out.extend_from_slice(format!("{}\n", record_format::json(record)).as_bytes()),
+        }
+    }
+
+    /// Reads in a share group.
+    async fn share(
+        &self,
+        limits: &Limits,
+        write: impl Fn(&ConsumerRecord, &mut Vec<u8>) -> bool,
+    ) -> anyhow::Result<()> {
+        let mut config = ShareConsumerConfig {
+            group_id: self.group.clone(),
+            ..ShareConsumerConfig::default()
+        };
+        // What is fetched and given back has one delivery less to go.
+        if let Some(max) = self.max.and_then(|max| usize::try_from(max).ok()) {
+            config.acquire_mode = AcquireMode::RecordLimit;
+            config.max_poll_records = config.max_poll_records.min(max);
+        }
+        let client = self.cluster.connect.client_with(Some(&mut config)).await?;
+        for topic in &self.topics {
+            client.topic(topic, client::WhenMissing::Fail).await?;
+        }
+        self.say_what_is_awaited();
+        if self.table {
+            crate::output::text(record_format::TABLE_HEAD)?;
+        }
+        let sharing = Sharing {
+            config,
+            topics: &self.topics,
+            verdict: match (self.release, self.reject) {
+                (true, _) => Acknowledge::Release,
+                (_, true) => Acknowledge::Reject,
+                _ => Acknowledge::Accept,
+            },
+        };
+        let write = |it: &ShareRecord, out: &mut Vec<u8>| write(&it.record, out);
+        match consume_shared::read(client, sharing, limits, write).await?.ended {
+            Ended::Stopped(code) if limits.max.is_some() => Err(Exit(code).into()),
+            _ => Ok(()),
+        }
+    }
+
     fn until_time(&self) -> Result<Option<Moment>, Usage> {
         let read = |text: &str| {
             let moment = Moment::parse(text.strip_prefix('@').unwrap_or(text));
@@ -268,9 +331,13 @@ impl ConsumeArgs {
         if from_the_end && io::stderr().is_terminal() {
             let topics = self.topics.join(", ");
             if let Some(group) = &self.group {
+                let remedy = match self.share {
+                    true => "its setting share.auto.offset.reset=earliest",
+                    false => "-f",
+                };
                 eprintln!(
                     "waiting for records of {topics} that group {group} has not read; where it has read none, for new \
-                     ones (-f reads what is there already); Ctrl-C ends"
+                     ones ({remedy} reads what is there already); Ctrl-C ends"
                 );
                 return;
             }
@@ -541,7 +608,7 @@ async fn read_to_limit(
 
 /// Writes to the standard output on a thread of its own, and gives the empty buffer back: a reader that takes its time, as
 /// `less` does, keeps neither heartbeats from the group nor a signal from being heard.
-async fn print(mut text: Vec<u8>) -> anyhow::Result<Vec<u8>> {
+pub(super) async fn print(mut text: Vec<u8>) -> anyhow::Result<Vec<u8>> {
     let printing = tokio::task::spawn_blocking(move || {
         let mut stdout = io::stdout().lock();
         stdout.write_all(&text)?;

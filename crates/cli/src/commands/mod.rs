@@ -3,6 +3,7 @@
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod consume;
+pub(crate) mod consume_shared;
 pub(crate) mod dev;
 pub(crate) mod group;
 pub(crate) mod log;

@@ -9,7 +9,7 @@ use model::TopicPartition;
 use super::formatter::Formatter;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
-use crate::commands::consume::{Ended, Limits, close, read};
+use crate::commands::consume::{Ended, Limits, Tally, close, read};
 use crate::failure::Exit;
 use crate::signals::StopSignals;
 
@@ -150,7 +150,7 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
     ))
 }
 
-fn formatter(parsed: &Parsed) -> anyhow::Result<Formatter> {
+pub(super) fn formatter(parsed: &Parsed) -> anyhow::Result<Formatter> {
     let mut settings = parsed.settings(&["formatter-config"], &["property", "formatter-property"])?;
     for (flag, key) in [
         ("key-deserializer", "key.deserializer"),
@@ -277,6 +277,13 @@ async fn consume(
     // Who reads the output may be gone; the group is left in order all the same.
     let closed = close(consumer, &outcome).await;
     let tally = outcome?;
+    say_total(parsed, &tally)?;
+    closed?;
+    ending(&tally)
+}
+
+/// The last lines.
+pub(super) fn say_total(parsed: &Parsed, tally: &Tally) -> anyhow::Result<()> {
     if tally.ended == Ended::Idle {
         eprintln!("ERROR Error processing message, terminating consumer process: ");
         eprintln!("org.apache.kafka.common.errors.TimeoutException");
@@ -285,7 +292,11 @@ async fn consume(
     if parsed.has("enable-systest-events") {
         crate::output::line("shutdown_complete")?;
     }
-    closed?;
+    Ok(())
+}
+
+/// Only a signal makes for another exit code than 0.
+pub(super) fn ending(tally: &Tally) -> anyhow::Result<()> {
     match tally.ended {
         Ended::Stopped(code) => Err(Exit(code).into()),
         Ended::Done | Ended::Idle => Ok(()),

@@ -27,6 +27,7 @@ pub(super) struct Columns {
     timestamp: bool,
     partition: bool,
     offset: bool,
+    delivery: bool,
     epoch: bool,
     headers: bool,
     key: bool,
@@ -118,8 +119,18 @@ impl Formatter {
 
     /// Appends a record.
     pub(super) fn write(&self, record: &ConsumerRecord, out: &mut Vec<u8>) {
+        self.write_delivered(record, None, out);
+    }
+
+    /// The same with how often a share group was given it.
+    pub(super) fn write_delivered(
+        &self,
+        record: &ConsumerRecord,
+        deliveries: Option<i16>,
+        out: &mut Vec<u8>,
+    ) {
         match self {
-            Formatter::Default(columns) => columns.write(record, out),
+            Formatter::Default(columns) => columns.write(record, deliveries, out),
             Formatter::Nothing => {}
             Formatter::Internal { kinds, shown } => {
                 let json = record
@@ -177,6 +188,7 @@ impl Columns {
             timestamp: is_shown("print.timestamp", false),
             partition: is_shown("print.partition", false),
             offset: is_shown("print.offset", false),
+            delivery: is_shown("print.delivery", false),
             epoch: is_shown("print.epoch", false),
             headers: is_shown("print.headers", false),
             key: is_shown("print.key", false),
@@ -191,7 +203,7 @@ impl Columns {
         })
     }
 
-    fn write(&self, record: &ConsumerRecord, out: &mut Vec<u8>) {
+    fn write(&self, record: &ConsumerRecord, deliveries: Option<i16>, out: &mut Vec<u8>) {
         let mut columns: Vec<Vec<u8>> = Vec::new();
         if self.timestamp {
             columns.push(timestamp(record).into_bytes());
@@ -201,6 +213,10 @@ impl Columns {
         }
         if self.offset {
             columns.push(format!("Offset:{}", record.offset).into_bytes());
+        }
+        if self.delivery {
+            let count = deliveries.map_or("NOT_PRESENT".to_owned(), |count| count.to_string());
+            columns.push(format!("Delivery:{count}").into_bytes());
         }
         if self.epoch {
             // Kafka's consumer does not pass the epoch on to its formatter.

@@ -12,6 +12,7 @@ mod columns;
 mod configs;
 mod console_consumer;
 mod console_producer;
+mod console_share_consumer;
 mod consumer_groups;
 mod consumer_perf;
 mod delete_records;
@@ -47,6 +48,7 @@ enum Name {
     Topics,
     ConsoleProducer,
     ConsoleConsumer,
+    ConsoleShareConsumer,
     ConsumerGroups,
     ShareGroups,
     Groups,
@@ -70,10 +72,11 @@ enum Name {
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 23] = [
+const NAMES: [(&str, Name); 24] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
+    ("kafka-console-share-consumer", Name::ConsoleShareConsumer),
     ("kafka-consumer-groups", Name::ConsumerGroups),
     ("kafka-share-groups", Name::ShareGroups),
     ("kafka-groups", Name::Groups),
@@ -98,7 +101,7 @@ const NAMES: [(&str, Name); 23] = [
 
 /// The other scripts of Apache Kafka 4.4.0.
 const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-acls \
-    kafka-console-share-consumer kafka-delegation-tokens kafka-jmx \
+    kafka-delegation-tokens kafka-jmx \
     kafka-metadata-shell kafka-reassign-partitions \
     kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test \
     kafka-streams-application-reset kafka-streams-groups kafka-transactions kafka-verifiable-consumer \
@@ -140,6 +143,11 @@ impl Invocation {
             Name::Topics => run(&topics::SCRIPT, &self.arguments, topics::run),
             Name::ConsoleProducer => run(&console_producer::SCRIPT, &self.arguments, console_producer::run),
             Name::ConsoleConsumer => run(&console_consumer::SCRIPT, &self.arguments, console_consumer::run),
+            Name::ConsoleShareConsumer => run(
+                &console_share_consumer::SCRIPT,
+                &self.arguments,
+                console_share_consumer::run,
+            ),
             Name::ConsumerGroups => run(&consumer_groups::SCRIPT, &self.arguments, consumer_groups::run),
             Name::ShareGroups => run(&share_groups::SCRIPT, &self.arguments, share_groups::run),
             Name::Groups => run(&groups::SCRIPT, &self.arguments, groups::run),

@@ -13,6 +13,7 @@ mod records;
 mod scripts;
 mod settings;
 mod share_groups;
+mod sharing;
 mod start;
 mod waiting;
 mod walk;

@@ -32,7 +32,7 @@ const REPLICA_STATE_VERSION: i16 = 15;
 /// The first version whose clients know that any replica may answer (KIP-392).
 const ANY_REPLICA_VERSION: i16 = 11;
 /// The longest wait (bad input 37).
-const MAX_WAIT_MS: i64 = 300_000;
+pub(super) const MAX_WAIT_MS: i64 = 300_000;
 /// `isolation_level` of those who read committed records only.
 const READ_COMMITTED: i8 = 1;
 

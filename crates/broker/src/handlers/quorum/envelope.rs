@@ -74,6 +74,7 @@ fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<Con
         principal: principal.into(),
         software: OnceLock::new(),
         muted_until_ms: AtomicI64::default(),
+        at_end: OnceLock::new(),
     }))
 }
 

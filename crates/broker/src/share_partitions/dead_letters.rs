@@ -1,0 +1,234 @@
+//! Brings records that a group has given up to its dead-letter topic (KIP-1191), at least once.
+//!
+//! Where we differ from Apache Kafka: while the topic cannot be used the records are kept, and the log says why. They
+//! hold the start offset back, so that the partition delivers `share.partition.max.record.locks` more and then waits.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use model::{BrokerId, ErrorCode, Uuid};
+use share::DeadLetter;
+use tokio::time::{sleep, timeout};
+use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+
+use super::GroupSettings;
+use super::led::LedShare;
+use super::letter::{Copying, Letters};
+use crate::cluster::{ask_broker, ask_controller};
+use crate::dispatch::Node;
+use crate::handlers::data::produce::Produce;
+use crate::handlers::topics::create_topics::CreateTopics;
+use crate::metrics::Metrics;
+use crate::network::LogLimit;
+use crate::peers::Lane;
+
+/// The most letters in one batch.
+const LETTERS_MAX: i64 = 1_000;
+/// For how long a broker or the controller is waited for.
+const PATIENCE: Duration = Duration::from_secs(15);
+/// After an attempt that failed; then twice that, up to the longest.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// What a topic has to say of itself to be written to.
+const ENABLED: &str = "errors.deadletterqueue.group.enable";
+
+static KEPT: LogLimit = LogLimit::new();
+static UNCOPIED: LogLimit = LogLimit::new();
+
+/// Why letters were not written.
+enum Unwritten {
+    /// The topic takes no batch of this size.
+    TooLarge,
+    /// What is wrong, and what would be right.
+    Because(String),
+}
+
+impl From<String> for Unwritten {
+    fn from(why: String) -> Unwritten {
+        Unwritten::Because(why)
+    }
+}
+
+/// Where the letters of one partition go.
+struct Target {
+    name: Arc<str>,
+    id: Uuid,
+    index: i32,
+    leader: BrokerId,
+}
+
+/// Writes the letters of a share partition as they become due. `are_stuck` tells whether the last attempt has failed.
+pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>, are_stuck: &AtomicBool) -> Infallible {
+    let (mut most, mut pause, mut may_copy) = (LETTERS_MAX, FIRST_PAUSE, true);
+    loop {
+        let settings = GroupSettings::of(node, &share.group);
+        let letters = share.dead_letters(most);
+        let Some(topic) = settings.dead_letter_topic.filter(|_| !letters.is_empty()) else {
+            if !letters.is_empty() {
+                // The group names no topic any more: the keeper archives them.
+                share.due.notify_one();
+            }
+            (most, may_copy) = (LETTERS_MAX, true);
+            are_stuck.store(false, Ordering::Relaxed);
+            share.letters_due.notified().await;
+            continue;
+        };
+        let copying = match settings.copies_records && may_copy {
+            true => Copying::KeyAndValue,
+            false => Copying::Nothing,
+        };
+        let (group, partition) = (&share.group, share.log.topic_partition());
+        let why = match write(node, share, &topic, letters, copying).await {
+            Ok(()) => {
+                (most, pause, may_copy) = (LETTERS_MAX.min(most * 2), FIRST_PAUSE, true);
+                are_stuck.store(false, Ordering::Relaxed);
+                continue;
+            }
+            Err(Unwritten::TooLarge) if most > 1 => {
+                most /= 2;
+                continue;
+            }
+            Err(Unwritten::TooLarge) if copying == Copying::KeyAndValue => {
+                if let Some(left_out) = UNCOPIED.permit() {
+                    tracing::warn!(?group, %partition, left_out, "a record is larger than max.message.bytes of {topic}: its dead letter only says where it is");
+                }
+                may_copy = false;
+                continue;
+            }
+            Err(Unwritten::TooLarge) => "its max.message.bytes is too small for a letter".to_owned(),
+            Err(Unwritten::Because(why)) => why,
+        };
+        if let Some(left_out) = KEPT.permit() {
+            tracing::warn!(?group, %partition, left_out, "records that the group has given up are kept, and hold it back, until the dead-letter topic {topic} takes them: {why}");
+        }
+        are_stuck.store(true, Ordering::Relaxed);
+        share.due.notify_one();
+        sleep(pause).await;
+        pause = LONGEST_PAUSE.min(pause * 2);
+    }
+}
+
+/// Writes as many of them as fit into a batch.
+async fn write(
+    node: &Arc<Node>,
+    share: &Arc<LedShare>,
+    topic: &Arc<str>,
+    letters: Vec<DeadLetter>,
+    copying: Copying,
+) -> Result<(), Unwritten> {
+    let target = target(node, topic, share.id.index).await?;
+    let of = share.clone();
+    let composed =
+        tokio::task::spawn_blocking(move || Letters::compose(&of.group, &of.log, &letters, copying));
+    let Letters { batch, offsets } = composed.await.map_err(|error| error.to_string())??;
+    produce(node, target, batch).await?;
+    let count = offsets.iter().map(|range| range.end.abs_diff(range.start)).sum();
+    Metrics::add(&node.share_partitions().counts.letters, count);
+    share.lettered(offsets);
+    Ok(())
+}
+
+async fn target(node: &Arc<Node>, name: &Arc<str>, source_index: i32) -> Result<Target, String> {
+    let config = node.running.config().share_partitions.clone();
+    if !name.starts_with(&config.dead_letter_prefix) {
+        let prefix = config.dead_letter_prefix;
+        return Err(format!(
+            "its name does not begin with errors.deadletterqueue.topic.name.prefix={prefix}"
+        ));
+    }
+    if config.makes_dead_letter_topics && node.metadata.image().topics.by_name(name).is_none() {
+        create(node, name).await?;
+    }
+    let image = node.metadata.image();
+    let topic = image.topics.by_name(name);
+    let topic = topic.ok_or_else(|| format!("there is no such topic; create it with {ENABLED}=true"))?;
+    let enabled = image.configs.topic(name).get(ENABLED);
+    if !enabled.is_some_and(|text| text.trim().eq_ignore_ascii_case("true")) {
+        return Err(format!("it is not meant for that; set {ENABLED}=true on it"));
+    }
+    let count = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
+    let index = source_index.checked_rem(count).unwrap_or(0);
+    let leader = topic.partition(index).and_then(|partition| partition.leader);
+    Ok(Target {
+        name: name.clone(),
+        id: topic.id,
+        index,
+        leader: leader.ok_or_else(|| format!("its partition {index} has no leader"))?,
+    })
+}
+
+async fn create(node: &Arc<Node>, name: &Arc<str>) -> Result<(), String> {
+    let setting = |(name, value): (&str, &str)| CreatableTopicConfig {
+        name: name.into(),
+        value: Some(value.into()),
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![CreatableTopic {
+            name: (&**name).into(),
+            num_partitions: -1,
+            replication_factor: -1,
+            configs: [(ENABLED, "true"), ("message.timestamp.type", "CreateTime")]
+                .map(setting)
+                .into(),
+            ..CreatableTopic::default()
+        }],
+        timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
+        ..CreateTopicsRequest::default()
+    };
+    let answer = ask_controller::<CreateTopics>(node, PATIENCE, |_| request).await;
+    for topic in answer
+        .map_err(|error| format!("it cannot be made: {error}"))?
+        .topics
+    {
+        if topic.error_code != 0 && topic.error_code != ErrorCode::TopicAlreadyExists.code() {
+            return Err(format!(
+                "it cannot be made: {}",
+                words(topic.error_code, topic.error_message.as_deref())
+            ));
+        }
+    }
+    let is_there = node
+        .metadata
+        .wait_for(|image| image.topics.by_name(name).is_some());
+    // Late is better than never: the next attempt finds it.
+    let _ = timeout(PATIENCE, is_there).await;
+    Ok(())
+}
+
+async fn produce(node: &Arc<Node>, target: Target, batch: Bytes) -> Result<(), Unwritten> {
+    let request = ProduceRequest {
+        transactional_id: None,
+        acks: -1,
+        timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
+        topic_data: vec![TopicProduceData {
+            name: (&*target.name).into(),
+            topic_id: target.id,
+            partition_data: vec![PartitionProduceData {
+                index: target.index,
+                records: Some(batch.into()),
+            }],
+        }],
+    };
+    let answer =
+        ask_broker::<Produce>(node, target.leader, Lane::DeadLetters, 2 * PATIENCE, |_| request).await;
+    let answer = answer.map_err(|error| error.to_string())?;
+    let partition = answer
+        .responses
+        .first()
+        .and_then(|topic| topic.partition_responses.first());
+    let partition = partition.ok_or_else(|| "the answer of its leader names no partition".to_owned())?;
+    match ErrorCode::from_code(partition.error_code) {
+        Some(ErrorCode::None) => Ok(()),
+        Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => Err(Unwritten::TooLarge),
+        _ => Err(words(partition.error_code, partition.error_message.as_deref()).into()),
+    }
+}
+
+fn words(code: i16, message: Option<&str>) -> String {
+    let code = ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError);
+    message.unwrap_or(code.name()).to_owned()
+}

@@ -1,0 +1,214 @@
+//! The life of a share partition, as one task: it is loaded from the share coordinator, its changes are written there one
+//! write after the other, its locks run out, and it ends when it is fenced or nobody reads it any more.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use coordinator::{ShareKey, ShareState, StateChange};
+use model::ErrorCode;
+use replication::{Isolation, OffsetQuery, OffsetsRefused};
+use share::{SharePartition, StateBatch, StoredState, Write};
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+
+use super::led::{Chore, LedShare};
+use super::settings::{GroupSettings, beginning};
+use super::{Refusal, dead_letters};
+use crate::coordinators::{StateRefused, read_share_state, write_share_state};
+use crate::dispatch::{Node, steady_ms};
+use crate::metrics::Metrics;
+use crate::network::LogLimit;
+
+/// After an attempt that failed, and may go well the next time.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// When a coordinator is missing, all its share partitions say so.
+static FAILURES: LogLimit = LogLimit::new();
+
+/// Takes a share partition out of the table, however its task ends.
+struct Kept(Arc<Node>, Arc<LedShare>);
+
+impl Drop for Kept {
+    fn drop(&mut self) {
+        let Kept(node, share) = self;
+        node.share_partitions().table.lock().remove(share);
+        share.end(Refusal::NOT_LEADER);
+    }
+}
+
+/// See the module.
+pub(super) async fn keep(node: Arc<Node>, share: Arc<LedShare>) {
+    let _kept = Kept(node.clone(), share.clone());
+    let letters_are_stuck = AtomicBool::new(false);
+    let why = match load(&node, &share).await {
+        Err(why) => why,
+        Ok(state_epoch) => tokio::select! {
+            why = write_changes(&node, &share, state_epoch, &letters_are_stuck) => why,
+            never = dead_letters::write_all(&node, &share, &letters_are_stuck) => match never {},
+        },
+    };
+    // First, so that who is told and asks again at once finds another one.
+    node.share_partitions().table.lock().remove(&share);
+    share.end(why);
+}
+
+/// Yields the epoch of the state. Fetches find nothing meanwhile: clients take a missing coordinator for fatal there.
+async fn load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<i32, Refusal> {
+    loop {
+        share.check()?;
+        match try_load(node, share).await {
+            Ok((partition, state_epoch)) => {
+                share.serve(partition);
+                return Ok(state_epoch);
+            }
+            Err(why) if may_pass(&why) && node.share_partitions().is_read_by(&share.group) => {
+                sleep(PAUSE).await
+            }
+            Err(why) => return Err(why),
+        }
+    }
+}
+
+async fn try_load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<(SharePartition, i32), Refusal> {
+    let (sender, receiver) = oneshot::channel();
+    read_share_state(node, key(share), share.leader_epoch.0, move |read| {
+        drop(sender.send(read));
+    });
+    let read = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
+    let state: ShareState = read.map_err(|refused| told(share, "read", refused))?;
+    if state.start_offset < 0 {
+        let start_offset = find_beginning(share, beginning(node, &share.group)).await?;
+        return Ok((SharePartition::beginning_at(start_offset), state.state_epoch));
+    }
+    let batch = |batch: &coordinator::StateBatch| StateBatch {
+        offsets: batch.first_offset..batch.last_offset.saturating_add(1),
+        state: StoredState::from_code(batch.delivery_state),
+        deliveries: batch.delivery_count,
+    };
+    let batches: Vec<StateBatch> = state.batches.iter().map(batch).collect();
+    let rules = GroupSettings::of(node, &share.group).rules;
+    Ok((
+        SharePartition::load(state.start_offset, &batches, &rules),
+        state.state_epoch,
+    ))
+}
+
+async fn find_beginning(share: &LedShare, query: OffsetQuery) -> Result<i64, Refusal> {
+    let (log, leader_epoch) = (share.log.clone(), share.leader_epoch);
+    let look = move || {
+        let find = |query| {
+            let found = log.find_offset(query, Isolation::ReadUncommitted, Some(leader_epoch));
+            found.map(|found| found.offset.0)
+        };
+        if !query.reads_records() {
+            return find(query);
+        }
+        // Where no record is so young, the next one will be. The end is looked at first: one may come in between.
+        let end = find(OffsetQuery::Latest)?;
+        find(query).map(|found| if found < 0 { end } else { found })
+    };
+    match tokio::task::spawn_blocking(look).await {
+        Ok(Ok(offset)) => Ok(offset),
+        Ok(Err(OffsetsRefused::Leader(_))) | Err(_) => Err(Refusal::NOT_LEADER),
+        Ok(Err(refused)) => Err(Refusal::new(refused.code(), refused)),
+    }
+}
+
+/// Yields why there is no more to write.
+async fn write_changes(
+    node: &Arc<Node>,
+    share: &Arc<LedShare>,
+    state_epoch: i32,
+    letters_are_stuck: &AtomicBool,
+) -> Refusal {
+    let all = node.share_partitions();
+    loop {
+        let rules = GroupSettings::of(node, &share.group).rules;
+        let (chore, expired) = match share.check().and_then(|()| share.chore(&rules)) {
+            Ok(next) => next,
+            Err(why) => return why,
+        };
+        Metrics::add(&all.counts.expired, expired.unsigned_abs());
+        match chore {
+            Chore::Write(id, change) => match write(node, share, state_epoch, change).await {
+                Ok(()) => share.written(id, &Ok(()), &rules),
+                Err(why) if may_pass(&why) && all.is_read_by(&share.group) => {
+                    share.written(id, &Err(why), &rules);
+                    sleep(PAUSE).await;
+                }
+                Err(why) => return why,
+            },
+            Chore::Rest {
+                until_ms,
+                has_letters,
+            } => {
+                if has_letters {
+                    share.letters_due.notify_one();
+                }
+                // Letters that cannot be written are in the coordinator's state, for whoever loads it next.
+                let is_done = !has_letters || letters_are_stuck.load(Ordering::Relaxed);
+                if is_done && all.retire(share) {
+                    return Refusal::NOT_LEADER;
+                }
+                let rest_ms = u64::try_from(until_ms.saturating_sub(steady_ms())).unwrap_or(0);
+                let _ = timeout(Duration::from_millis(rest_ms), share.due.notified()).await;
+            }
+        }
+    }
+}
+
+async fn write(node: &Arc<Node>, share: &LedShare, state_epoch: i32, write: Write) -> Result<(), Refusal> {
+    let batch = |batch: &StateBatch| coordinator::StateBatch {
+        first_offset: batch.offsets.start,
+        last_offset: batch.offsets.end - 1,
+        delivery_state: batch.state as i8,
+        delivery_count: batch.deliveries,
+    };
+    let change = StateChange {
+        state_epoch,
+        leader_epoch: share.leader_epoch.0,
+        start_offset: write.start_offset,
+        delivery_complete_count: write.delivery_complete_count,
+        batches: write.batches.iter().map(batch).collect(),
+    };
+    let (sender, receiver) = oneshot::channel();
+    write_share_state(node, key(share), change, move |written| {
+        drop(sender.send(written));
+    });
+    let written = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
+    written.map_err(|refused| told(share, "written", refused))
+}
+
+fn key(share: &LedShare) -> ShareKey {
+    ShareKey {
+        group: share.group.clone(),
+        topic: share.id.topic_id,
+        partition: share.id.index,
+    }
+}
+
+/// Whether the state in memory still holds, and the same may go well later.
+fn may_pass(why: &Refusal) -> bool {
+    matches!(
+        why.code,
+        ErrorCode::CoordinatorNotAvailable | ErrorCode::OffsetNotAvailable
+    )
+}
+
+/// What members are told of a refusal of the coordinator; the log says the rest.
+fn told(share: &LedShare, what: &str, refused: StateRefused) -> Refusal {
+    let code = match refused.code {
+        // They ask again, and the state is read anew by whoever leads.
+        ErrorCode::FencedLeaderEpoch | ErrorCode::FencedStateEpoch => return Refusal::NOT_LEADER,
+        ErrorCode::CoordinatorNotAvailable | ErrorCode::UnknownTopicOrPartition => refused.code,
+        _ => ErrorCode::UnknownServerError,
+    };
+    let why = refused.message.as_deref().unwrap_or(refused.code.name());
+    let why = format!("the state of the share group cannot be {what}: {why}");
+    if let Some(left_out) = FAILURES.permit() {
+        let partition = share.log.topic_partition();
+        tracing::warn!(group = ?share.group, %partition, left_out, "{why}");
+    }
+    Refusal::new(code, why)
+}

@@ -1,0 +1,437 @@
+//! Records of share groups over sockets: acquired, acknowledged, freed, given up, and what a restart keeps of that.
+
+use std::time::Duration;
+
+use model::{ErrorCode, Uuid};
+use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+use wire::messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
+use wire::messages::end_txn::EndTxnRequest;
+use wire::messages::fetch::{self, FetchRequest};
+use wire::messages::find_coordinator::FindCoordinatorRequest;
+use wire::messages::incremental_alter_configs::{
+    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+};
+use wire::messages::init_producer_id::InitProducerIdRequest;
+use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use wire::messages::share_acknowledge::{
+    self, AcknowledgePartition, AcknowledgeTopic, ShareAcknowledgeRequest,
+};
+use wire::messages::share_fetch::{FetchPartition, FetchTopic, ShareFetchRequest, ShareFetchResponse};
+use wire::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use wire::records::{BatchBuilder, DecompressionLimit, Producer, Record, batches};
+
+use crate::support::{Client, Node};
+
+const ACCEPT: i8 = 1;
+const RELEASE: i8 = 2;
+const REJECT: i8 = 3;
+/// Longer than any test: what comes, comes because the fetch was woken.
+const LONG_WAIT_MS: i32 = 120_000;
+
+/// First and last offset, and deliveries.
+type Got = Vec<(i64, i64, i16)>;
+
+/// A broker with a topic `t` of one partition, which group `g` reads from its beginning.
+struct Stage {
+    node: Node,
+    topic_id: Uuid,
+}
+
+impl Stage {
+    fn new(of_group: &[(&str, &str)]) -> Stage {
+        let node = Node::start(&[
+            ("offsets.topic.num.partitions", "1"),
+            ("offsets.topic.replication.factor", "1"),
+            ("share.coordinator.state.topic.num.partitions", "1"),
+            ("share.coordinator.state.topic.replication.factor", "1"),
+            ("share.coordinator.state.topic.min.isr", "1"),
+            ("transaction.state.log.num.partitions", "1"),
+            ("transaction.state.log.replication.factor", "1"),
+            ("transaction.state.log.min.isr", "1"),
+            ("group.share.min.record.lock.duration.ms", "1000"),
+            ("group.share.max.share.sessions", "3"),
+        ]);
+        let topic_id = create(&node, "t", &[]);
+        let stage = Stage { node, topic_id };
+        stage.set(&[("share.auto.offset.reset", "earliest")]);
+        stage.set(of_group);
+        stage.join();
+        stage
+    }
+
+    fn set(&self, settings: &[(&str, &str)]) {
+        let config = |(name, value): &(&str, &str)| AlterableConfig {
+            name: (*name).into(),
+            config_operation: 0,
+            value: Some((*value).into()),
+        };
+        let request = IncrementalAlterConfigsRequest {
+            resources: vec![AlterConfigsResource {
+                resource_type: 32,
+                resource_name: "g".into(),
+                configs: settings.iter().map(config).collect(),
+            }],
+            validate_only: false,
+        };
+        assert_eq!(self.node.connect().call(1, &request).responses[0].error_code, 0);
+    }
+
+    /// A partition is assigned once the group has a state for it.
+    fn join(&self) {
+        let mut client = self.node.connect();
+        let mut request = ShareGroupHeartbeatRequest {
+            group_id: "g".into(),
+            member_id: "first".into(),
+            subscribed_topic_names: Some(vec!["t".into()]),
+            ..ShareGroupHeartbeatRequest::default()
+        };
+        find_coordinator(&mut client, 0);
+        eventually(|| {
+            let answer = client.call(1, &request);
+            request.member_epoch = answer.member_epoch;
+            answer.assignment.filter(|it| !it.topic_partitions.is_empty())
+        });
+    }
+
+    fn produce(&self, mut batch: BatchBuilder, count: usize, transactional_id: Option<&str>) -> i16 {
+        for value in 0..count {
+            let value = value.to_string();
+            batch
+                .append(
+                    broker::dispatch::now_ms(),
+                    Some(b"k"),
+                    Some(value.as_bytes()),
+                    &[],
+                )
+                .unwrap();
+        }
+        let request = ProduceRequest {
+            transactional_id: transactional_id.map(Into::into),
+            acks: -1,
+            timeout_ms: 10_000,
+            topic_data: vec![TopicProduceData {
+                name: "t".into(),
+                topic_id: self.topic_id,
+                partition_data: vec![PartitionProduceData {
+                    index: 0,
+                    records: Some(batch.build().unwrap().into()),
+                }],
+            }],
+        };
+        self.node.connect().call(13, &request).responses[0].partition_responses[0].error_code
+    }
+
+    fn append(&self, count: usize) {
+        assert_eq!(self.produce(BatchBuilder::new(), count, None), 0);
+    }
+
+    fn member(&self, id: &'static str) -> Member {
+        Member {
+            client: self.node.connect(),
+            topic_id: self.topic_id,
+            id,
+            epoch: 0,
+        }
+    }
+}
+
+struct Member {
+    client: Client,
+    topic_id: Uuid,
+    id: &'static str,
+    epoch: i32,
+}
+
+impl Member {
+    fn request(&mut self, max_records: i32, max_wait_ms: i32) -> ShareFetchRequest {
+        self.epoch += 1;
+        ShareFetchRequest {
+            group_id: Some("g".into()),
+            member_id: Some(self.id.into()),
+            share_session_epoch: self.epoch - 1,
+            max_wait_ms,
+            min_bytes: 1,
+            max_records,
+            batch_size: max_records,
+            share_acquire_mode: 1,
+            topics: vec![FetchTopic {
+                topic_id: self.topic_id,
+                partitions: vec![FetchPartition::default()],
+            }],
+            ..ShareFetchRequest::default()
+        }
+    }
+
+    fn fetch(&mut self, max_records: i32) -> Got {
+        let request = self.request(max_records, LONG_WAIT_MS);
+        got(&self.client.call(2, &request))
+    }
+
+    /// Fetches, and has `act` bring what the fetch waits for.
+    fn fetch_after(&mut self, act: impl FnOnce()) -> Got {
+        let request = self.request(100, LONG_WAIT_MS);
+        let asked = self.client.send(2, &request);
+        self.client.assert_silent();
+        act();
+        got(&self.client.receive::<ShareFetchRequest>(2, asked))
+    }
+
+    fn acknowledge(&mut self, first_offset: i64, last_offset: i64, kind: i8) -> i16 {
+        self.epoch += 1;
+        let request = ShareAcknowledgeRequest {
+            group_id: Some("g".into()),
+            member_id: Some(self.id.into()),
+            share_session_epoch: self.epoch - 1,
+            is_renew_ack: false,
+            topics: vec![AcknowledgeTopic {
+                topic_id: self.topic_id,
+                partitions: vec![AcknowledgePartition {
+                    partition_index: 0,
+                    acknowledgement_batches: vec![share_acknowledge::AcknowledgementBatch {
+                        first_offset,
+                        last_offset,
+                        acknowledge_types: vec![kind],
+                    }],
+                }],
+            }],
+        };
+        let answer = self.client.call(1, &request);
+        answer
+            .responses
+            .first()
+            .map_or(answer.error_code, |topic| topic.partitions[0].error_code)
+    }
+}
+
+fn got(answer: &ShareFetchResponse) -> Got {
+    assert_eq!(answer.error_code, 0, "{answer:?}");
+    let data = &answer.responses[0].partitions[0];
+    assert_eq!(data.error_code, 0, "{answer:?}");
+    let sent = records(&data.records);
+    let ranges = data.acquired_records.iter();
+    let got: Got = ranges
+        .map(|it| (it.first_offset, it.last_offset, it.delivery_count))
+        .collect();
+    for offset in got.iter().flat_map(|(first, last, _)| *first..=*last) {
+        assert!(
+            sent.iter().any(|record| record.offset.0 == offset),
+            "{offset} was not sent"
+        );
+    }
+    got
+}
+
+fn records(records: &wire::Records) -> Vec<Record> {
+    let all = batches(&records.to_bytes().unwrap());
+    let records = all.flat_map(|batch| batch.unwrap().records(DecompressionLimit::default()).unwrap());
+    records.map(Result::unwrap).collect()
+}
+
+fn create(node: &Node, name: &str, settings: &[(&str, &str)]) -> Uuid {
+    let config = |(name, value): &(&str, &str)| CreatableTopicConfig {
+        name: (*name).into(),
+        value: Some((*value).into()),
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![CreatableTopic {
+            name: name.into(),
+            num_partitions: 1,
+            replication_factor: 1,
+            configs: settings.iter().map(config).collect(),
+            ..CreatableTopic::default()
+        }],
+        timeout_ms: 10_000,
+        ..CreateTopicsRequest::default()
+    };
+    node.connect().call(7, &request).topics[0].topic_id
+}
+
+fn find_coordinator(client: &mut Client, key_type: i8) {
+    let request = FindCoordinatorRequest {
+        key: "g".into(),
+        key_type,
+        ..FindCoordinatorRequest::default()
+    };
+    assert_eq!(client.call(3, &request).error_code, 0);
+}
+
+fn eventually<T>(mut look: impl FnMut() -> Option<T>) -> T {
+    let found = (0..2_000).find_map(|_| {
+        std::thread::sleep(Duration::from_millis(10));
+        look()
+    });
+    found.unwrap()
+}
+
+#[test]
+fn a_waiting_fetch_is_woken_by_an_append_a_release_and_the_end_of_a_connection() {
+    let stage = Stage::new(&[]);
+    let (mut a, mut b) = (stage.member("a"), stage.member("b"));
+    assert_eq!(a.fetch_after(|| stage.append(10)), [(0, 9, 1)]);
+    assert_eq!(
+        b.fetch_after(|| assert_eq!(a.acknowledge(0, 3, RELEASE), 0)),
+        [(0, 3, 2)]
+    );
+    assert_eq!(b.acknowledge(4, 4, ACCEPT), ErrorCode::InvalidRecordState.code());
+    assert_eq!(b.fetch_after(|| drop(a)), [(4, 9, 2)]);
+}
+
+#[test]
+fn a_lock_runs_out_after_the_time_that_the_group_has_now() {
+    let stage = Stage::new(&[]);
+    stage.append(10);
+    let (mut a, mut b) = (stage.member("a"), stage.member("b"));
+    assert_eq!(a.fetch(5), [(0, 4, 1)]);
+    stage.set(&[("share.record.lock.duration.ms", "1000")]);
+    assert_eq!(a.fetch(5), [(5, 9, 1)]);
+    stage.set(&[("share.record.lock.duration.ms", "60000")]);
+    assert_eq!(b.fetch(100), [(5, 9, 2)]);
+    assert_eq!(a.acknowledge(5, 9, ACCEPT), ErrorCode::InvalidRecordState.code());
+}
+
+#[test]
+fn a_restart_keeps_what_was_acknowledged_and_retention_moves_the_start() {
+    let mut stage = Stage::new(&[]);
+    stage.append(10);
+    let mut a = stage.member("a");
+    assert_eq!(a.fetch(8), [(0, 7, 1)]);
+    assert_eq!(
+        (a.acknowledge(3, 5, ACCEPT), a.acknowledge(6, 6, RELEASE)),
+        (0, 0)
+    );
+    let request = DeleteRecordsRequest {
+        topics: vec![DeleteRecordsTopic {
+            name: "t".into(),
+            partitions: vec![DeleteRecordsPartition {
+                partition_index: 0,
+                offset: 2,
+            }],
+        }],
+        timeout_ms: 10_000,
+    };
+    assert_eq!(a.client.call(2, &request).topics[0].partitions[0].error_code, 0);
+    stage.node.restart();
+    assert_eq!(stage.member("b").fetch(100), [(2, 2, 1), (6, 6, 2), (7, 9, 1)]);
+}
+
+#[test]
+fn requests_out_of_turn_and_sessions_beyond_the_limit_are_refused() {
+    let stage = Stage::new(&[]);
+    let mut members = ["a", "b", "c", "d"].map(|id| stage.member(id));
+    let ask = |member: &mut Member| {
+        let request = member.request(1, 0);
+        ErrorCode::from_code(
+            member
+                .client
+                .call(
+                    1,
+                    &ShareFetchRequest {
+                        share_acquire_mode: 0,
+                        ..request
+                    },
+                )
+                .error_code,
+        )
+        .unwrap()
+    };
+    let opened = members.each_mut().map(ask);
+    assert_eq!(
+        opened[2..],
+        [ErrorCode::None, ErrorCode::ShareSessionLimitReached]
+    );
+    let [a, b, _, d] = &mut members;
+    assert_eq!(ask(d), ErrorCode::ShareSessionNotFound);
+    a.epoch = 7;
+    assert_eq!(ask(a), ErrorCode::InvalidShareSessionEpoch);
+    (b.epoch, d.epoch) = (-1, 0);
+    assert_eq!((ask(b), ask(d)), (ErrorCode::None, ErrorCode::None));
+    d.topic_id = Uuid([9; 16]);
+    assert_eq!(d.acknowledge(0, 0, ACCEPT), ErrorCode::UnknownTopicId.code());
+}
+
+#[test]
+fn a_group_that_reads_what_is_committed_waits_for_a_transaction_and_never_sees_an_aborted_one() {
+    let stage = Stage::new(&[("share.isolation.level", "read_committed")]);
+    let mut client = stage.node.connect();
+    find_coordinator(&mut client, 1);
+    let request = InitProducerIdRequest {
+        transactional_id: Some("x".into()),
+        transaction_timeout_ms: 60_000,
+        ..InitProducerIdRequest::default()
+    };
+    let given = eventually(|| Some(client.call(5, &request)).filter(|given| given.error_code == 0));
+    let producer = Producer {
+        id: model::ProducerId(given.producer_id),
+        epoch: model::ProducerEpoch(given.producer_epoch),
+        base_sequence: 0,
+    };
+    let batch = BatchBuilder::new().with_producer(producer).transactional();
+    assert_eq!(stage.produce(batch, 3, Some("x")), 0);
+    stage.append(2);
+    let abort = EndTxnRequest {
+        transactional_id: "x".into(),
+        producer_id: given.producer_id,
+        producer_epoch: given.producer_epoch,
+        committed: false,
+    };
+    let got = stage
+        .member("a")
+        .fetch_after(|| assert_eq!(client.call(5, &abort).error_code, 0));
+    assert_eq!(got, [(3, 4, 1)]);
+}
+
+#[test]
+fn records_that_are_given_up_wait_for_the_dead_letter_topic_even_over_a_restart() {
+    let mut stage = Stage::new(&[
+        ("errors.deadletterqueue.topic.name", "dlq.t"),
+        ("errors.deadletterqueue.copy.record.enable", "true"),
+        ("share.delivery.count.limit", "2"),
+    ]);
+    stage.append(3);
+    let mut a = stage.member("a");
+    a.fetch(2);
+    assert_eq!(
+        (a.acknowledge(0, 0, REJECT), a.acknowledge(1, 1, RELEASE)),
+        (0, 0)
+    );
+    assert_eq!((a.fetch(1), a.acknowledge(1, 1, RELEASE)), (vec![(1, 1, 2)], 0));
+    stage.node.restart();
+    let mut b = stage.member("b");
+    assert_eq!(b.fetch(100), [(2, 2, 1)]);
+    let request = FetchRequest {
+        max_bytes: 1 << 20,
+        topics: vec![fetch::FetchTopic {
+            topic_id: create(
+                &stage.node,
+                "dlq.t",
+                &[("errors.deadletterqueue.group.enable", "true")],
+            ),
+            partitions: vec![fetch::FetchPartition {
+                partition_max_bytes: 1 << 20,
+                ..fetch::FetchPartition::default()
+            }],
+            ..fetch::FetchTopic::default()
+        }],
+        ..FetchRequest::default()
+    };
+    let letters = eventually(|| {
+        let answer = b.client.call(16, &request);
+        Some(records(answer.responses[0].partitions[0].records.as_ref()?)).filter(|all| !all.is_empty())
+    });
+    let text = |letter: &Record| {
+        let parts = letter
+            .headers
+            .iter()
+            .map(|header| header.value)
+            .chain([letter.value.clone()]);
+        let parts: Vec<String> = parts
+            .map(|part| String::from_utf8(part.unwrap().into()).unwrap())
+            .collect();
+        parts.join("|")
+    };
+    let expected = [
+        "t|0|0|g|1|Offset rejected by client.|0",
+        "t|0|1|g|2|Offset delivery count exceeded the threshold.|1",
+    ];
+    assert_eq!(letters.iter().map(text).collect::<Vec<_>>(), expected);
+}

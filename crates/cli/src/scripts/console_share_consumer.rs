@@ -1,0 +1,201 @@
+//! `kafka-console-share-consumer`: its flags. It prints records and ends as [`super::console_consumer`] does.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use client::{Acknowledge, Client, ClientConfig, ShareConsumerConfig, ShareRecord};
+
+use super::console_consumer::{ending, formatter, say_total};
+use super::options::{Flag, Misuse, Parsed, Script, flag, option};
+use crate::args::with_runtime;
+use crate::commands::consume::Limits;
+use crate::commands::consume_shared::{Sharing, read};
+
+pub(super) const SCRIPT: Script = Script {
+    about: "This script reads records of a topic in a share group and prints them.",
+    flags: &FLAGS,
+    program: None,
+};
+
+/// The name of the client, and of its group where none is given.
+const NAME: &str = "console-share-consumer";
+
+const FLAGS: [Flag; 19] = [
+    option(
+        "bootstrap-server",
+        "String: server to connect to",
+        "REQUIRED: brokers to ask first, host:port,..",
+    ),
+    option(
+        "command-config",
+        "String: file",
+        "A file with settings of the consumer.",
+    ),
+    option(
+        "command-property",
+        "String: key=value",
+        "A setting of the consumer. Several times for several.",
+    ),
+    option(
+        "consumer-config",
+        "String: file",
+        "(DEPRECATED) The old name of --command-config.",
+    ),
+    option(
+        "consumer-property",
+        "String: key=value",
+        "(DEPRECATED) The old name of --command-property.",
+    ),
+    flag(
+        "enable-systest-events",
+        "Also print that the consumer was closed.",
+    ),
+    option(
+        "formatter",
+        "String: class",
+        "How records are printed: one of Kafka's formatters.",
+    ),
+    option(
+        "formatter-config",
+        "String: file",
+        "A file with settings of the formatter.",
+    ),
+    option(
+        "formatter-property",
+        "String: key=value",
+        "What is printed: print.delivery, and all that kafka-console-consumer knows.",
+    ),
+    option(
+        "group",
+        "String: share group id",
+        "The share group (default: console-share-consumer).",
+    ),
+    option("key-deserializer", "String: class", "How keys are read."),
+    option(
+        "max-messages",
+        "Integer: num_messages",
+        "End after this many records.",
+    ),
+    option(
+        "property",
+        "String: key=value",
+        "(DEPRECATED) The old name of --formatter-property.",
+    ),
+    flag("reject", "Reject records once they are printed."),
+    flag(
+        "reject-message-on-error",
+        "Reject a record that cannot be printed; here every one can.",
+    ),
+    flag("release", "Release records once they are printed."),
+    option(
+        "timeout-ms",
+        "Integer: timeout_ms",
+        "End when no record came for so long.",
+    ),
+    option("topic", "String: topic", "The topic to read."),
+    option("value-deserializer", "String: class", "How values are read."),
+];
+
+/// Old names and their new ones.
+const RENAMED: [(&str, &str); 3] = [
+    ("consumer-property", "command-property"),
+    ("consumer-config", "command-config"),
+    ("property", "formatter-property"),
+];
+
+pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+    let topic = parsed.get("topic");
+    let topics = [topic
+        .ok_or_else(|| Misuse::with_usage("--topic is a required argument"))?
+        .to_owned()];
+    let (client, config) = configs(parsed)?;
+    let sharing = Sharing {
+        config,
+        topics: &topics,
+        verdict: verdict(parsed)?,
+    };
+    crate::output::text(&parsed.renamed(&RENAMED, "Option")?)?;
+    let formatter = formatter(parsed)?;
+    // Negative numbers stand for no limit.
+    let limit =
+        |name: &str| Ok::<_, Misuse>(parsed.number::<i64>(name)?.and_then(|it| u64::try_from(it).ok()));
+    let limits = Limits {
+        max: limit("max-messages")?,
+        idle: limit("timeout-ms")?.map(Duration::from_millis),
+        ends: None,
+    };
+    let write = |it: &ShareRecord, out: &mut Vec<u8>| {
+        formatter.write_delivered(&it.record, Some(it.delivery_count), out);
+        true
+    };
+    with_runtime(async {
+        let tally = read(Client::new(client)?, sharing, &limits, write).await?;
+        say_total(parsed, &tally)?;
+        ending(&tally)
+    })
+}
+
+fn verdict(parsed: &Parsed) -> Result<Acknowledge, Misuse> {
+    match (parsed.has("reject"), parsed.has("release")) {
+        (true, true) => Err(Misuse::with_usage(
+            "At most one of --reject and --release may be specified.",
+        )),
+        (true, false) => Ok(Acknowledge::Reject),
+        (false, true) => Ok(Acknowledge::Release),
+        (false, false) => Ok(Acknowledge::Accept),
+    }
+}
+
+fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ShareConsumerConfig)> {
+    let mut settings = parsed.settings(
+        &["consumer-config", "command-config"],
+        &["consumer-property", "command-property"],
+    )?;
+    settings.push((
+        "bootstrap.servers".to_owned(),
+        parsed.require("bootstrap-server")?.to_owned(),
+    ));
+    settings.extend(
+        parsed
+            .get("group")
+            .map(|group| ("group.id".to_owned(), group.to_owned())),
+    );
+    let named = settings.iter().filter(|(key, _)| key == "group.id");
+    let groups: BTreeSet<String> = named.map(|(_, group)| format!("'{group}'")).collect();
+    if groups.len() > 1 {
+        let groups = Vec::from_iter(groups).join(", ");
+        let message =
+            format!("The group ids provided in different places do not match. Detected group ids: {groups}");
+        return Err(Misuse::with_usage(message).into());
+    }
+    let mut client = ClientConfig {
+        client_id: NAME.to_owned(),
+        ..ClientConfig::default()
+    };
+    let mut consumer = ShareConsumerConfig {
+        group_id: Some(NAME.to_owned()),
+        ..ShareConsumerConfig::default()
+    };
+    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+    client::apply_settings(&mut [&mut consumer, &mut client], pairs)?;
+    Ok((client, consumer))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn group(line: &str) -> Result<String, String> {
+        let arguments: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
+        let configs = configs(&SCRIPT.parse(&arguments).unwrap());
+        Ok(configs.map_err(|error| error.to_string())?.1.group_id.unwrap())
+    }
+
+    #[test]
+    fn the_group_is_named_in_one_way_or_in_several_that_agree() {
+        assert_eq!(group("--bootstrap-server h:1").as_deref(), Ok(NAME));
+        let twice = "--bootstrap-server h:1 --group g --command-property group.id";
+        assert_eq!(group(&format!("{twice}=g")).as_deref(), Ok("g"));
+        assert!(group(&format!("{twice}=h")).unwrap_err().ends_with("'g', 'h'"));
+    }
+}

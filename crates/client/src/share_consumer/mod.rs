@@ -1,0 +1,284 @@
+//! The share consumer (KIP-932): one of any number of members that take records from the same partitions, hold each for a
+//! while, and say what is to become of it.
+//!
+//! Nothing is fetched ahead: a record's lock runs from the moment a broker gives it out. Requests run in tasks, so that
+//! every future of this consumer may be dropped.
+
+mod delivered;
+mod membership;
+mod session;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use model::Uuid;
+use tokio::task::{JoinError, JoinSet};
+use tokio::time::{Instant, sleep_until};
+
+use crate::client::Client;
+use crate::config::{AcknowledgementMode, ShareConsumerConfig};
+use crate::consumer::ConsumerRecord;
+use crate::error::ClientError;
+use membership::Membership;
+use session::{Errand, Outcome, Session, Verdicts};
+
+/// A partition as share groups name it: the id of its topic, and its index.
+type Key = (Uuid, i32);
+
+/// A record that this member holds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShareRecord {
+    /// It.
+    pub record: ConsumerRecord,
+    /// How often it was delivered to the group, this time included.
+    pub delivery_count: i16,
+    topic_id: Uuid,
+}
+
+impl ShareRecord {
+    fn place(&self) -> (Key, i64) {
+        (
+            (self.topic_id, self.record.partition.partition),
+            self.record.offset,
+        )
+    }
+}
+
+/// What is to become of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Acknowledge {
+    /// It is dealt with.
+    Accept = 1,
+    /// It is to be delivered again, to whichever member.
+    Release = 2,
+    /// It cannot be dealt with: it goes to the group's dead-letter topic, if that has one.
+    Reject = 3,
+    /// Its lock is to run anew (KIP-1222). It stays with the caller, who acknowledges it later.
+    Renew = 4,
+}
+
+/// Who reads, and how.
+#[derive(Debug)]
+struct Reader {
+    client: Client,
+    config: ShareConsumerConfig,
+    group: String,
+    member_id: String,
+}
+
+/// Reads records as a member of a share group.
+#[derive(Debug)]
+pub struct ShareConsumer {
+    reader: Arc<Reader>,
+    membership: Membership,
+    /// By broker; `None` while a task has it.
+    sessions: BTreeMap<i32, Option<Session>>,
+    under_way: JoinSet<(Session, Outcome)>,
+    /// What has come and was not given out yet, with the broker that it is from.
+    ready: Vec<(i32, ShareRecord)>,
+    /// What was given out and is not done with, with its broker.
+    held: BTreeMap<(Key, i64), i32>,
+    /// Those of them of which nothing was said yet.
+    unjudged: BTreeSet<(Key, i64)>,
+    /// What is yet to be sent, by broker.
+    verdicts: BTreeMap<i32, Verdicts>,
+    /// The brokers whose request under way has some.
+    carrying: BTreeSet<i32>,
+    /// Why the first acknowledgement since the last commit that did not count did not.
+    uncounted: Option<ClientError>,
+    /// What the next poll has to say.
+    failure: Option<ClientError>,
+}
+
+impl ShareConsumer {
+    /// A consumer that reads nothing yet; must be made inside a tokio runtime.
+    pub fn new(client: Client, config: ShareConsumerConfig) -> Result<ShareConsumer, ClientError> {
+        let group = config.group_id.clone();
+        let reader = Arc::new(Reader {
+            group: group
+                .ok_or_else(|| ClientError::refused("a share consumer takes a group; set group.id"))?,
+            member_id: membership::new_member_id(),
+            client,
+            config,
+        });
+        Ok(ShareConsumer {
+            membership: Membership::start(reader.clone()),
+            reader,
+            sessions: BTreeMap::new(),
+            under_way: JoinSet::new(),
+            ready: Vec::new(),
+            held: BTreeMap::new(),
+            unjudged: BTreeSet::new(),
+            verdicts: BTreeMap::new(),
+            carrying: BTreeSet::new(),
+            uncounted: None,
+            failure: None,
+        })
+    }
+
+    /// Reads these topics, together with the other members. Where a new group begins is the group's setting
+    /// `share.auto.offset.reset`.
+    pub fn subscribe(&mut self, topics: &[String]) {
+        self.membership.subscribe(topics.to_vec());
+    }
+
+    /// The next records, or none after `patience`. Those of the poll before are accepted by this, or have to be
+    /// acknowledged before, as `share.acknowledgement.mode` says.
+    pub async fn poll(&mut self, patience: Duration) -> Result<Vec<ShareRecord>, ClientError> {
+        let deadline = Instant::now().checked_add(patience);
+        self.accept_by_the_way();
+        if !self.unjudged.is_empty() {
+            return Err(ClientError::refused(format!(
+                "{} records of the last poll are not acknowledged, as share.acknowledgement.mode=explicit asks",
+                self.unjudged.len()
+            )));
+        }
+        loop {
+            self.failure.take().map_or(Ok(()), Err)?;
+            if !self.ready.is_empty() {
+                // These brokers get no fetch now, which would have taken them along.
+                self.send_verdicts();
+                return Ok(self.give_out());
+            }
+            self.fetch()?;
+            tokio::select! {
+                Some(ended) = self.under_way.join_next() => self.take(ended)?,
+                () = self.membership.changed() => {}
+                () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => return Ok(Vec::new()),
+            }
+        }
+    }
+
+    /// Says what is to become of a record. The next poll, commit or close sends it.
+    pub fn acknowledge(&mut self, record: &ShareRecord, verdict: Acknowledge) -> Result<(), ClientError> {
+        let place = record.place();
+        if !self.held.contains_key(&place) {
+            let ConsumerRecord {
+                partition, offset, ..
+            } = &record.record;
+            return Err(ClientError::refused(format!(
+                "offset {offset} of {partition} is not held: it was acknowledged before"
+            )));
+        }
+        self.judge(place, verdict);
+        Ok(())
+    }
+
+    /// Sends what was acknowledged, and waits until the brokers have made it durable. An error says that some
+    /// acknowledgement since the last commit did not count, as when its lock had run out: that record comes again.
+    pub async fn commit(&mut self) -> Result<(), ClientError> {
+        self.accept_by_the_way();
+        while !self.verdicts.is_empty() || !self.carrying.is_empty() {
+            self.send_verdicts();
+            let ended = self.under_way.join_next().await;
+            self.take(ended.ok_or(ClientError::Closed)?)?;
+        }
+        self.uncounted.take().map_or(Ok(()), Err)
+    }
+
+    /// Sends what was acknowledged, gives back all other records, and leaves the group. Errors as of a commit.
+    pub async fn close(mut self) -> Result<(), ClientError> {
+        self.finish().await?;
+        for broker in self.sessions.keys().copied().collect::<Vec<i32>>() {
+            self.begin(broker, Errand::Close);
+        }
+        self.finish().await?;
+        self.membership.leave(&self.reader).await;
+        self.uncounted.take().map_or(Ok(()), Err)
+    }
+
+    /// Waits for the requests that are under way.
+    async fn finish(&mut self) -> Result<(), ClientError> {
+        while let Some(ended) = self.under_way.join_next().await {
+            self.take(ended)?;
+        }
+        Ok(())
+    }
+
+    fn judge(&mut self, place: (Key, i64), verdict: Acknowledge) {
+        self.unjudged.remove(&place);
+        let broker = match verdict {
+            Acknowledge::Renew => self.held.get(&place).copied(),
+            _ => self.held.remove(&place),
+        };
+        if let Some(broker) = broker {
+            let (key, offset) = place;
+            self.verdicts
+                .entry(broker)
+                .or_default()
+                .add(key, offset..=offset, verdict as i8);
+        }
+    }
+
+    fn accept_by_the_way(&mut self) {
+        if self.reader.config.acknowledgement_mode == AcknowledgementMode::Implicit {
+            for place in std::mem::take(&mut self.unjudged) {
+                self.judge(place, Acknowledge::Accept);
+            }
+        }
+    }
+
+    fn give_out(&mut self) -> Vec<ShareRecord> {
+        for (broker, record) in &self.ready {
+            self.held.insert(record.place(), *broker);
+            self.unjudged.insert(record.place());
+        }
+        self.ready.drain(..).map(|(_, record)| record).collect()
+    }
+
+    /// Asks every broker that leads something of this member's, and is not being asked.
+    fn fetch(&mut self) -> Result<(), ClientError> {
+        for (broker, partitions) in self.membership.assignment()? {
+            // A request that renews locks fetches nothing.
+            if !self.verdicts.get(&broker).is_some_and(Verdicts::has_renewals) {
+                self.begin(broker, Errand::Fetch(partitions));
+            }
+        }
+        self.send_verdicts();
+        Ok(())
+    }
+
+    fn send_verdicts(&mut self) {
+        for broker in self.verdicts.keys().copied().collect::<Vec<i32>>() {
+            self.begin(broker, Errand::Acknowledge);
+        }
+    }
+
+    /// Unless the session is in use: its requests follow one another.
+    fn begin(&mut self, broker: i32, errand: Errand) {
+        let new = || Some(Session::new(self.reader.clone(), broker));
+        if let Some(session) = self.sessions.entry(broker).or_insert_with(new).take() {
+            let verdicts = self.verdicts.remove(&broker).unwrap_or_default();
+            if !verdicts.is_empty() {
+                self.carrying.insert(broker);
+            }
+            self.under_way.spawn(session.run(errand, verdicts));
+        }
+    }
+
+    fn take(&mut self, ended: Result<(Session, Outcome), JoinError>) -> Result<(), ClientError> {
+        // A task that did not come to its end went down with its runtime.
+        let (session, outcome) = ended.map_err(|_| ClientError::Closed)?;
+        let broker = session.broker();
+        self.sessions.insert(broker, Some(session));
+        self.carrying.remove(&broker);
+        self.ready
+            .extend(outcome.records.into_iter().map(|record| (broker, record)));
+        if !outcome.verdicts.is_empty() {
+            self.verdicts.entry(broker).or_default().append(outcome.verdicts);
+        }
+        if let Some(error) = outcome.uncounted {
+            tracing::warn!("{error}; the records are delivered again");
+            self.uncounted.get_or_insert(error);
+        }
+        match outcome.failure {
+            Some(error) if session::may_pass(&error) => {
+                tracing::debug!(broker, %error, "fetching again");
+                self.membership.look_again();
+            }
+            failure => self.failure = self.failure.take().or(failure),
+        }
+        Ok(())
+    }
+}
