@@ -16,6 +16,8 @@ mod of_listener;
 mod reader;
 mod review;
 mod scrubber;
+mod share_groups;
+mod share_partitions;
 mod topic;
 mod transactions;
 
@@ -38,5 +40,7 @@ pub use of_listener::ListenerConfig;
 pub use reader::ConfigErrors;
 pub use review::{Lonely, Review, UnknownKey, nearest_key};
 pub use scrubber::ScrubberConfig;
+pub use share_groups::ShareGroupsConfig;
+pub use share_partitions::SharePartitionsConfig;
 pub use topic::TopicConfig;
 pub use transactions::TransactionsConfig;

@@ -14,6 +14,8 @@ mod quotas;
 mod reactor;
 mod readiness;
 mod scrubbing;
+mod share_fetch;
+mod share_state;
 mod start;
 mod support;
 mod telemetry;

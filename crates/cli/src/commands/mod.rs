@@ -3,6 +3,7 @@
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod consume;
+pub(crate) mod consume_shared;
 pub(crate) mod dev;
 pub(crate) mod group;
 pub(crate) mod log;
@@ -20,6 +21,7 @@ pub(crate) mod reset;
 mod seed;
 pub(crate) mod server;
 pub(crate) mod settings;
+pub(crate) mod share_group;
 pub(crate) mod storage;
 pub(crate) mod top;
 pub(crate) mod topic;
