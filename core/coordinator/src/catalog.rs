@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use model::Uuid;
 
+use crate::streams::StreamsSettings;
+
 /// A topic, as far as assigning goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TopicShape {
@@ -48,6 +50,11 @@ pub trait Catalog: Debug + Send + Sync {
 
     /// The names that a regular expression matches. This alone may take long, and is never called under a lock.
     fn matching(&self, pattern: &str) -> Vec<Arc<str>>;
+
+    /// What holds for a streams group.
+    fn streams(&self, _group: &str) -> StreamsSettings {
+        StreamsSettings::default()
+    }
 
     /// What holds for a consumer group.
     fn timing(&self, _group: &str) -> Timing {

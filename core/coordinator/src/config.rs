@@ -29,6 +29,10 @@ pub struct GroupConfig {
     pub initial_rebalance_delay_ms: i32,
     /// How long a new member that never heard back may hold up its group.
     pub new_member_join_timeout_ms: i32,
+    /// `group.streams.max.size`, at most [`GroupConfig::MAX_CONSUMER_MEMBERS`] unless the operator says otherwise.
+    pub max_streams_members: usize,
+    /// Whether `group.streams.topology.description.plugin.class` is set.
+    pub keeps_topology_descriptions: bool,
     /// `group.max.size`, at most [`GroupConfig::MAX_MEMBERS`] unless the operator says otherwise.
     pub max_members: usize,
     /// The most that the members of one group may say and be assigned together, in bytes. Their record must fit into the
@@ -83,6 +87,8 @@ impl Default for GroupConfig {
             max_session_timeout_ms: 1_800_000,
             initial_rebalance_delay_ms: 3_000,
             new_member_join_timeout_ms: 300_000,
+            max_streams_members: GroupConfig::MAX_CONSUMER_MEMBERS,
+            keeps_topology_descriptions: false,
             max_members: GroupConfig::MAX_MEMBERS,
             max_group_bytes: 64 * 1024 * 1024,
             max_node_bytes: 512 * 1024 * 1024,

@@ -69,6 +69,21 @@ pub enum GroupError {
     /// A commit in a version that could not be told [`GroupError::StaleMemberEpoch`].
     #[error("members of the consumer protocol commit with OffsetCommit 9 or later")]
     CommitTooOld,
+    /// The group of that name is of another kind.
+    #[error("the group is no streams group")]
+    NoStreamsGroup,
+    /// A member brings another topology than its group has.
+    #[error(
+        "Topology updates are not supported yet. Stop the application and delete its group, or give it another \
+         application.id."
+    )]
+    OtherTopology,
+    /// A description of a topology that the group does not run.
+    #[error("the group's topology has another epoch")]
+    OtherTopologyEpoch,
+    /// A member claims a task that the topology does not have.
+    #[error("the member names a task that does not exist in the topology")]
+    UnknownTask,
     /// This shard gave up its partition.
     #[error("this broker is no longer the coordinator")]
     NotCoordinator,

@@ -28,8 +28,10 @@ mod request;
 mod shard;
 mod share;
 mod share_state;
+mod streams;
 mod time;
 mod transaction;
+mod watch;
 
 pub use batch::{EncodeBatchError, Passed, encode_batch, encode_write};
 pub use catalog::{Catalog, Timing, TopicShape};
@@ -40,7 +42,7 @@ pub use consumer::{
     Subscriber, TargetEpoch, TopicNames, by_topic,
 };
 pub use error::{GroupError, NoUpgrade, WriteError};
-pub use ledger::{ForeignFact, GroupType};
+pub use ledger::GroupType;
 pub use machine::{Machine, Outcome};
 pub use record::{DecodeRecordError, GroupMember, GroupMetadata, OffsetCommit, Record, RecordBytes};
 pub use request::{
@@ -58,6 +60,12 @@ pub use share::{
 pub use share_state::{
     NOT_BEGUN, ShareAnswer, ShareConfig, ShareKey, ShareRecord, ShareShard, ShareState, ShareStateError,
     Snapshot, StateBatch, StateChange, StateEntry, StateRequest, Update,
+};
+pub use streams::{
+    Copartitioned, DescribeTopology, DescribedStreamsGroup, DescribedWorker, Endpoint, Endpoints, HeldTasks,
+    InternalTopic, InvalidTopology, Layout, Pairs, Progress, Role, Status, StreamsEpoch, StreamsFact,
+    StreamsHeartbeat, StreamsMembership, StreamsPlan, StreamsPlanning, StreamsSettings, Subtopology, TaskId,
+    TaskOffsets, Tasks, Topology, Worker, Workload, by_subtopology,
 };
 pub use time::Now;
 pub use transaction::{

@@ -17,8 +17,8 @@ use wire::internal::{from_key_bytes, from_versioned_bytes, key_type, to_key_byte
 use wire::{DecodeError, EncodeError, Keyed, Message, Reader, Str};
 
 use crate::consumer::{self, ConsumerFact};
-use crate::ledger::{ForeignFact, GroupType};
 use crate::share::{self, ShareFact};
+use crate::streams::{self, StreamsFact};
 
 const GROUP_METADATA_VERSION: i16 = 3;
 const OFFSET_VERSION: i16 = 4;
@@ -114,16 +114,12 @@ pub enum Record {
         /// What is said of it.
         fact: ShareFact,
     },
-    /// Something of a group of another protocol: known by its key, and by as much of its value as its state needs.
-    Foreign {
+    /// Something of a streams group.
+    Streams {
         /// The group.
         group: Arc<str>,
-        /// The kind of group.
-        group_type: GroupType,
-        /// The whole key.
-        key: Bytes,
-        /// What the value says.
-        fact: Option<ForeignFact>,
+        /// What is said of it.
+        fact: StreamsFact,
     },
 }
 
@@ -152,7 +148,10 @@ pub type RecordBytes = (Bytes, Option<Bytes>);
 impl Record {
     /// Whether its group applied it when it was decided, and not only once it is committed (ADR 0043).
     pub(crate) fn is_decided_ahead(&self) -> bool {
-        matches!(self, Record::Consumer { .. } | Record::Share { .. })
+        matches!(
+            self,
+            Record::Consumer { .. } | Record::Share { .. } | Record::Streams { .. }
+        )
     }
 
     /// The group of which this is the last tombstone, unless that is a classic one.
@@ -165,6 +164,10 @@ impl Record {
             | Record::Share {
                 group,
                 fact: ShareFact::Epoch(None),
+            }
+            | Record::Streams {
+                group,
+                fact: StreamsFact::Epoch(None),
             } => Some(group),
             _ => None,
         }
@@ -198,8 +201,7 @@ impl Record {
             }
             Record::Consumer { group, fact } => consumer::record::encode(group, fact),
             Record::Share { group, fact } => share::record::encode(group, fact),
-            // This crate only ever removes such records.
-            Record::Foreign { key, .. } => Ok((key.clone(), None)),
+            Record::Streams { group, fact } => streams::record::encode(group, fact),
         }
     }
 
@@ -233,8 +235,9 @@ impl Record {
                 })
             }
             kind @ 10..=15 => share::record::decode(kind, key, value),
+            kind @ 17..=23 => streams::record::decode(kind, key, value),
             kind => consumer::record::decode(kind, key, value)?
-                .map_or_else(|| decode_foreign(kind, key, value), Ok),
+                .ok_or(DecodeRecordError::Unknown { kind, version: -1 }),
         }
     }
 }
@@ -347,46 +350,6 @@ pub(crate) fn versioned<M: Message>(kind: i16, value: &Bytes) -> Result<M, Decod
         return Err(DecodeRecordError::Unknown { kind, version });
     }
     Ok(from_versioned_bytes(value.clone())?.1)
-}
-
-/// A record of a group of another protocol. The numbers of its kinds are those of `wire::internal`; every such key
-/// begins with the group's name, and every such value with the numbers that the group's state depends on.
-fn decode_foreign(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
-    let group_type = match kind {
-        17..=23 => GroupType::Streams,
-        _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
-    };
-    let mut reader = Reader::new(key.clone());
-    reader.read_i16()?;
-    let GroupMetadataKey { group } = GroupMetadataKey::decode(&mut reader, 0)?;
-    Ok(Record::Foreign {
-        group: shared(&group),
-        group_type,
-        key: Bytes::copy_from_slice(key),
-        fact: value.map(|value| decode_fact(kind, value)).transpose()?,
-    })
-}
-
-fn decode_fact(kind: i16, value: &Bytes) -> Result<ForeignFact, DecodeRecordError> {
-    let mut reader = Reader::new(value.clone());
-    let version = reader.read_i16()?;
-    if version != 0 {
-        return Err(DecodeRecordError::Unknown { kind, version });
-    }
-    Ok(match kind {
-        11 | 17 => ForeignFact::GroupEpoch(reader.read_i32()?),
-        12 | 20 => ForeignFact::TargetEpoch(reader.read_i32()?),
-        10 | 19 => ForeignFact::Member,
-        14 | 22 => {
-            let epoch = reader.read_i32()?;
-            let _previous_epoch = reader.read_i32()?;
-            let settled = reader.read_i8()? == 0;
-            ForeignFact::MemberAt {
-                settled_epoch: settled.then_some(epoch),
-            }
-        }
-        _ => ForeignFact::Other,
-    })
 }
 
 /// The topics in a subscription of Kafka's consumers; `None` where it cannot be read. Every version begins like the

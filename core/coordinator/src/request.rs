@@ -9,6 +9,7 @@ use crate::consumer::Membership;
 use crate::error::GroupError;
 use crate::ledger::GroupType;
 use crate::share::Errand;
+use crate::streams::StreamsMembership;
 
 /// One way of assigning that a member offers, with what the leader needs to know of the member. Opaque to the group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -375,6 +376,8 @@ pub enum Answer {
     Membership(Result<Membership, GroupError>),
     /// To what concerns the state of a share group: what the host has to do for it, if anything.
     Errand(Result<Option<Errand>, GroupError>),
+    /// To [`StreamsHeartbeat`](crate::StreamsHeartbeat).
+    Tasks(Result<StreamsMembership, GroupError>),
     /// To [`SyncGroup`].
     Sync(Result<Synced, GroupError>),
     /// To [`LeaveGroup`]: one entry a member, in order.
@@ -403,6 +406,7 @@ impl Answer {
                 error,
                 member: Arc::default(),
             })),
+            Answer::Tasks(_) => Answer::Tasks(Err(error)),
             Answer::Sync(_) => Answer::Sync(Err(error)),
             Answer::Leave(_) => Answer::Leave(Err(error)),
             Answer::Commit(_) => Answer::Commit(Err(error)),

@@ -137,7 +137,7 @@ impl ConsumerGroup {
         self.plan(context);
         let holding = self.reconcile(context, id, self.facts.holding(id).epoch, Some(&owned));
         if holding.revoking.is_empty() {
-            self.discharge(id);
+            self.watch.discharge(id);
         }
         self.oblige(id, context.now);
         Ok(Joined {
@@ -186,7 +186,7 @@ impl ConsumerGroup {
                 self.oblige(id, context.now);
                 return Err(GroupError::RebalanceInProgress);
             }
-            self.discharge(id);
+            self.watch.discharge(id);
         }
         Ok(Synced {
             protocol_type: request.protocol_type.clone(),

@@ -257,7 +257,7 @@ impl Facts {
     }
 }
 
-fn put<V>(
+pub(crate) fn put<V>(
     map: &mut SharedMap<Arc<str>, Arc<V>>,
     bytes: &mut usize,
     key: Arc<str>,

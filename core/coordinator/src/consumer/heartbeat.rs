@@ -9,7 +9,10 @@ use crate::error::GroupError;
 use crate::shard::Context;
 
 /// How soon a member comes again that waits for something. At the usual interval every step of a rebalance would take seconds.
-pub(crate) const IMPATIENT_MS: i32 = 100;
+/// Some two thousand heartbeats a second at most, however large the group.
+pub(crate) fn impatient_ms(members: usize) -> i32 {
+    i32::try_from(members / 2).unwrap_or(i32::MAX).max(100)
+}
 
 /// A member joins, is alive, or leaves. What is `None` is as it was.
 #[derive(Clone, Debug, Default)]
@@ -111,9 +114,7 @@ impl ConsumerGroup {
         let waits = holding.state == MemberState::UnreleasedPartitions || self.awaits_plan();
         // Amid a change of protocol Apache Kafka's tests insist on the usual interval.
         if waits && self.index.classic == 0 {
-            // Some two thousand heartbeats a second, however large the group.
-            let spread = i32::try_from(self.members() / 2).unwrap_or(i32::MAX);
-            return usual.min(IMPATIENT_MS.max(spread));
+            return usual.min(impatient_ms(self.members()));
         }
         usual
     }
@@ -211,7 +212,7 @@ impl ConsumerGroup {
             ..Holding::default()
         };
         self.record(ConsumerFact::Holding(id.clone(), Some(Arc::new(holding))));
-        self.discharge(id);
+        self.watch.discharge(id);
     }
 
     /// Who asks for no more than it has is let in also when the group or the node holds all it may.

@@ -23,10 +23,10 @@ pub use facts::{
     ClassicOffer, ConsumerFact, GroupEpoch, Holding, MemberState, PartitionId, Partitions, Resolved,
     Subscriber, TargetEpoch, TopicNames, by_topic,
 };
-pub(crate) use facts::{ENTRY_BYTES, Facts};
-pub(crate) use heartbeat::IMPATIENT_MS;
+pub(crate) use facts::{ENTRY_BYTES, Facts, put};
+pub(crate) use heartbeat::impatient_ms;
 pub use heartbeat::{ConsumerHeartbeat, Membership};
-pub(crate) use plan::{FULL_MS, hash};
+pub(crate) use plan::{FULL_MS, SMALL, fnv, hash};
 pub use plan::{Plan, Planning};
 pub use view::{DescribedConsumer, DescribedConsumerGroup};
 
@@ -35,22 +35,11 @@ use crate::error::GroupError;
 use crate::record::Record;
 use crate::shard::{Context, Happening};
 use crate::time::Now;
-
-/// All members are looked at in a tick: those whose time ends within this go together.
-const TICK_MS: i32 = 100;
-
-/// When a member is out, by the steady clock.
-#[derive(Debug, Default)]
-struct Deadlines {
-    /// Unless it is heard of.
-    session: i64,
-    /// Unless it has done what it was told: given partitions up, or in the classic protocol joined or synced.
-    duty: Option<i64>,
-}
+use crate::watch::{TICK_MS, Watch};
 
 /// How many have each of something.
 #[derive(Debug)]
-struct Tally<K>(BTreeMap<K, usize>);
+pub(crate) struct Tally<K>(pub(crate) BTreeMap<K, usize>);
 
 impl<K> Default for Tally<K> {
     fn default() -> Tally<K> {
@@ -59,11 +48,11 @@ impl<K> Default for Tally<K> {
 }
 
 impl<K: Ord + Clone> Tally<K> {
-    fn of(&self, key: &K) -> usize {
+    pub(crate) fn of(&self, key: &K) -> usize {
         self.0.get(key).copied().unwrap_or(0)
     }
 
-    fn add(&mut self, key: &K, change: isize) {
+    pub(crate) fn add(&mut self, key: &K, change: isize) {
         match self.of(key).saturating_add_signed(change) {
             0 => self.0.remove(key),
             count => self.0.insert(key.clone(), count),
@@ -119,12 +108,10 @@ pub(crate) struct ConsumerGroup {
     pub(crate) id: Arc<str>,
     facts: Facts,
     index: Index,
-    deadlines: BTreeMap<Arc<str>, Deadlines>,
+    pub(crate) watch: Watch,
     schedule: plan::Schedule,
     /// What the decision at hand has recorded.
     unwritten: Vec<Record>,
-    /// When the group must be looked at, at the latest, by the steady clock.
-    pub(crate) wake: Option<i64>,
 }
 
 impl ConsumerGroup {
@@ -153,14 +140,9 @@ impl ConsumerGroup {
     /// The same in place of one whose write failed. Who was silent gets no more time by that, and a log that refuses is not
     /// offered a plan with each heartbeat.
     pub(crate) fn succeed(&mut self, failed: &ConsumerGroup, now: Now) {
-        for (id, deadlines) in &mut self.deadlines {
-            deadlines.session = failed
-                .deadlines
-                .get(id)
-                .map_or(deadlines.session, |it| it.session);
-        }
+        self.watch.succeed(&failed.watch);
         self.schedule.assigned_at = Some(now.steady_ms);
-        self.wake_by(now.after(10 * TICK_MS));
+        self.watch.wake_by(now.after(10 * TICK_MS));
     }
 
     /// A group that the log does not have yet.
@@ -260,7 +242,7 @@ impl ConsumerGroup {
         self.record(ConsumerFact::Holding(id.clone(), None));
         self.record(ConsumerFact::Target(id.clone(), None));
         self.record(ConsumerFact::Member(id.clone(), None));
-        self.deadlines.remove(id);
+        self.watch.forget(id);
     }
 
     fn drop_unused_patterns(&mut self) {
@@ -278,12 +260,8 @@ impl ConsumerGroup {
         match self.members() {
             0 => context.tell(&self.id, self.facts.group_epoch(), Happening::Empty),
             // The heartbeats of classic members have nothing assigned.
-            _ => self.wake_by(context.now.after(10 * TICK_MS)),
+            _ => self.watch.wake_by(context.now.after(10 * TICK_MS)),
         }
-    }
-
-    fn wake_by(&mut self, at: i64) {
-        self.wake = Some(self.wake.map_or(at, |wake| wake.min(at)));
     }
 
     /// A member was heard of.
@@ -294,37 +272,23 @@ impl ConsumerGroup {
                 None => config.catalog.timing(&self.id).session_timeout_ms,
             },
         );
-        self.deadlines.entry(id.clone()).or_default().session = at;
-        self.wake_by(at);
+        self.watch.expect(id, at);
     }
 
     /// A member has its rebalance time-out to do what it is told, counted from when it was told first.
     fn oblige(&mut self, id: &str, now: Now) {
-        if let (Some(member), Some(deadlines)) = (self.facts.members.get(id), self.deadlines.get_mut(id)) {
-            let at = *deadlines
-                .duty
-                .get_or_insert(now.after(member.rebalance_timeout_ms));
-            self.wake_by(at);
-        }
-    }
-
-    fn discharge(&mut self, id: &str) {
-        if let Some(deadlines) = self.deadlines.get_mut(id) {
-            deadlines.duty = None;
+        if let Some(member) = self.facts.members.get(id) {
+            self.watch.oblige(id, now.after(member.rebalance_timeout_ms));
         }
     }
 
     /// Does what is due, and sets when to look again.
     pub(crate) fn tick<T>(&mut self, context: &mut Context<'_, T>) {
-        let first = |it: &Deadlines| it.duty.map_or(it.session, |duty| duty.min(it.session));
-        let is_due = |_: &Arc<str>, it: &mut Deadlines| first(it) <= context.now.steady_ms;
-        let expired: Vec<_> = self.deadlines.extract_if(.., is_due).collect();
-        let next = self.deadlines.values().map(first).min();
-        self.wake = next.map(|at| at.max(context.now.after(TICK_MS)));
+        let expired = self.watch.expire(context.now);
         if expired.is_empty() {
             return self.plan(context);
         }
-        for (id, _) in expired {
+        for id in expired {
             self.erase(&id);
             context.tell(&self.id, self.facts.group_epoch(), Happening::Expired(id));
         }

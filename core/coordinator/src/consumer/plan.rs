@@ -12,7 +12,7 @@ use crate::config::GroupConfig;
 use crate::shard::{Context, Happening};
 
 /// Up to so many members, subscriptions and partitions together, assigning takes about a millisecond.
-const SMALL: usize = 4_000;
+pub(crate) const SMALL: usize = 4_000;
 
 /// A plan for which there was no room is made again after this.
 pub(crate) const FULL_MS: i32 = 30_000;
@@ -165,9 +165,13 @@ impl Planning {
     }
 }
 
-/// FNV-1a. Apache Kafka hashes otherwise: whoever takes over from the other assigns once more, and nothing moves.
+/// Apache Kafka hashes otherwise: whoever takes over from the other assigns once more, and nothing moves.
 pub(crate) fn hash(topic: &TopicShape) -> i64 {
-    let bytes = topic.partitions.to_be_bytes().into_iter().chain(topic.id.0);
+    fnv(topic.partitions.to_be_bytes().into_iter().chain(topic.id.0))
+}
+
+/// FNV-1a.
+pub(crate) fn fnv(bytes: impl Iterator<Item = u8>) -> i64 {
     let mix = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
     bytes.fold(0xcbf2_9ce4_8422_2325, mix).cast_signed()
 }
@@ -191,7 +195,7 @@ impl ConsumerGroup {
         let interval_ms = i64::from(catalog.timing(&self.id).assignment_interval_ms);
         let due = self.schedule.assigned_at.map(|at| at.saturating_add(interval_ms));
         if let Some(due) = due.filter(|due| *due > context.now.steady_ms) {
-            return self.wake_by(due);
+            return self.watch.wake_by(due);
         }
         self.schedule.ticket = Some(Arc::new(()));
         match self.planning(context.config).filter(Planning::is_small) {
@@ -241,7 +245,7 @@ impl ConsumerGroup {
         }
         let mut epoch = plan.of.facts.group_epoch();
         if epoch < self.facts.group_epoch() {
-            self.wake_by(context.now.steady_ms);
+            self.watch.wake_by(context.now.steady_ms);
         }
         if plan.targets.is_some() && epoch <= self.facts.assignment_epoch() {
             // Only topics had changed. That takes an epoch, unless members have taken the next one.

@@ -28,7 +28,7 @@ impl ConsumerGroup {
         let wanted = self.wanted(&*context.config.catalog, id);
         let mut assigned = held.assigned.clone();
         let revoking: BTreeMap<_, _> = assigned.extract_if(.., |it, _| !wanted.contains(it)).collect();
-        self.discharge(id);
+        self.watch.discharge(id);
         let next = if may_read(&revoking) {
             self.oblige(id, context.now);
             Holding {

@@ -1,20 +1,20 @@
 //! What is committed: groups and offsets as the records of the partition tell. Only [`Ledger::apply`] and
 //! [`Ledger::apply_marker`] change it, and replaying the log gives the same ledger again.
 
-mod foreign;
+mod group_type;
 mod offsets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(crate) use foreign::ForeignGroup;
-pub use foreign::{ForeignFact, GroupType};
+pub use group_type::GroupType;
 pub(crate) use offsets::{CommittedOffset, RetentionFrom};
 
 use crate::consumer::Facts;
 use crate::record::{GroupMetadata, Record};
 use crate::shard::Marker;
 use crate::share::ShareFacts;
+use crate::streams;
 
 /// What the log knows of one group.
 #[derive(Debug, Default, PartialEq)]
@@ -25,8 +25,8 @@ pub(crate) struct LedgerGroup {
     pub(crate) consumer: Option<Box<Facts>>,
     /// The share group of that name.
     pub(crate) share: Option<Box<ShareFacts>>,
-    /// The group of another protocol of that name.
-    pub(crate) foreign: Option<ForeignGroup>,
+    /// The streams group of that name.
+    pub(crate) streams: Option<Box<streams::Facts>>,
     /// Topic to partition to offset.
     pub(crate) offsets: BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>,
     /// Partitions whose offset an open transaction may set, with those transactions' producers (rule 140).
@@ -66,7 +66,7 @@ impl LedgerGroup {
         self.classic.is_none()
             && self.consumer.is_none()
             && self.share.is_none()
-            && self.foreign.is_none()
+            && self.streams.is_none()
             && self.offsets.is_empty()
             && self.open.is_empty()
     }
@@ -117,13 +117,9 @@ impl Ledger {
                 entry.share.get_or_insert_default().apply(fact);
                 entry.share.take_if(|facts| facts.is_vacant());
             }),
-            Record::Foreign {
-                group,
-                group_type,
-                key,
-                fact,
-            } => self.entry(group, |entry| {
-                ForeignGroup::apply(&mut entry.foreign, group_type, key, fact);
+            Record::Streams { group, fact } => self.entry(group, |entry| {
+                entry.streams.get_or_insert_default().apply(fact);
+                entry.streams.take_if(|facts| facts.is_vacant());
             }),
             Record::Offset {
                 group,

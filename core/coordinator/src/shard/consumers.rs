@@ -72,7 +72,7 @@ impl<T> GroupShard<T> {
             return Err(GroupError::NoConsumerGroup);
         }
         let entry = self.ledger.group(id);
-        if request.epoch != ConsumerHeartbeat::JOINS || entry.is_some_and(|entry| entry.foreign.is_some()) {
+        if request.epoch != ConsumerHeartbeat::JOINS {
             return Err(self.no_consumers(id));
         }
         let free_bytes = self.free_bytes();
@@ -179,6 +179,7 @@ impl<T> GroupShard<T> {
     /// Makes a group anew, of whichever kind, from the ledger and the writes that the log has.
     fn reseat(&mut self, now: Now, id: &Arc<str>) {
         self.reseat_shares(now, id);
+        self.reseat_streams(now, id);
         let failed = self.consumers.remove(id);
         let entry = self.ledger.group(id);
         let mut classic = entry.and_then(|entry| entry.classic.as_ref());

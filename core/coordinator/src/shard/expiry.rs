@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::{Completion, Decision, GroupShard, Proposal, Step};
 use crate::group::{Group, Phase};
-use crate::ledger::{CommittedOffset, ForeignGroup, LedgerGroup, OffsetPlace, RetentionFrom};
+use crate::ledger::{CommittedOffset, LedgerGroup, OffsetPlace, RetentionFrom};
 use crate::record::Record;
 use crate::time::Now;
 use model::Uuid;
@@ -53,7 +53,14 @@ impl<T> GroupShard<T> {
                     subscribed,
                     empty: group.members() == 0,
                 }),
-                None => retention(entry, self.room.get(id)),
+                None => match self.streams.get(id) {
+                    Some(group) => Some(Retention {
+                        from: RetentionFrom::Commit,
+                        subscribed: group.subscribed_topics(),
+                        empty: group.members() == 0,
+                    }),
+                    None => retention(entry, self.room.get(id)),
+                },
             };
             if let Some(retention) = retention {
                 let tombstones = self.expired(now, id, entry, &retention);
@@ -87,9 +94,6 @@ impl<T> GroupShard<T> {
             }
             if let Some(group) = self.recorded(id) {
                 tombstones.extend(group.tombstones());
-            }
-            if let Some(foreign) = &entry.foreign {
-                tombstones.extend(foreign_tombstones(id, foreign));
             }
         }
         tombstones
@@ -184,14 +188,6 @@ impl<T> GroupShard<T> {
 
 /// What may be forgotten of a group; `None` while it rebalances, or is in use in a way that is not understood.
 fn retention<T>(entry: &LedgerGroup, present: Option<&Group<T>>) -> Option<Retention> {
-    if let Some(foreign) = &entry.foreign {
-        let nobody = Retention {
-            from: RetentionFrom::Commit,
-            subscribed: BTreeSet::new(),
-            empty: true,
-        };
-        return foreign.is_empty().then_some(nobody);
-    }
     if let Some(group) = present
         && !matches!(group.phase, Phase::Empty)
     {
@@ -243,17 +239,6 @@ pub(super) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i3
         partition,
         commit: None,
     }
-}
-
-/// Tombstones for everything of a group of another protocol.
-pub(super) fn foreign_tombstones(group: &Arc<str>, foreign: &ForeignGroup) -> Vec<Record> {
-    let tombstone = |key: &bytes::Bytes| Record::Foreign {
-        group: Arc::clone(group),
-        group_type: foreign.group_type,
-        key: key.clone(),
-        fact: None,
-    };
-    foreign.keys().map(tombstone).collect()
 }
 
 fn forget<T>(group: &Arc<str>, tombstones: Vec<Record>, decision: &mut Decision<T>) {

@@ -79,7 +79,7 @@ impl<T> GroupShard<T> {
         let entry = self
             .ledger
             .group(group)
-            .filter(|entry| entry.foreign.is_none() && self.recorded(group).is_none())?;
+            .filter(|_| self.recorded(group).is_none())?;
         Some(DescribedGroup {
             state: "Empty",
             protocol_type: protocol_type(entry),
@@ -98,18 +98,10 @@ fn protocol_type(entry: &LedgerGroup) -> Arc<str> {
 }
 
 fn list_committed(id: &Arc<str>, entry: &LedgerGroup) -> ListedGroup {
-    let (protocol_type, state, group_type) = match &entry.foreign {
-        Some(foreign) => (
-            foreign.group_type.protocol_type().into(),
-            foreign.state(),
-            foreign.group_type,
-        ),
-        None => (protocol_type(entry), "Empty", GroupType::Classic),
-    };
     ListedGroup {
         group: Arc::clone(id),
-        protocol_type,
-        state,
-        group_type,
+        protocol_type: protocol_type(entry),
+        state: "Empty",
+        group_type: GroupType::Classic,
     }
 }

@@ -100,10 +100,6 @@ impl<T> GroupShard<T> {
             return refuse_join(token, GroupError::InconsistentProtocol, &Arc::default());
         }
         let entry = self.ledger.group(&request.group);
-        let foreign = entry.and_then(|entry| entry.foreign.as_ref());
-        if foreign.is_some_and(|foreign| !foreign.is_empty() || foreign.group_type == GroupType::Share) {
-            return refuse_join(token, GroupError::InconsistentProtocol, &Arc::default());
-        }
         if !request.member.is_empty() {
             return refuse_join(token, GroupError::UnknownMember, &request.member);
         }
@@ -251,9 +247,7 @@ fn founding_records(
     now: Now,
 ) -> Vec<Record> {
     let mut records = Vec::new();
-    if let Some(foreign) = entry.and_then(|entry| entry.foreign.as_ref()) {
-        records.extend(super::expiry::foreign_tombstones(id, foreign));
-    } else if let Some(recorded) = recorded {
+    if let Some(recorded) = recorded {
         records.extend(recorded.tombstones());
     } else if entry.is_some() {
         return records; // Known, if only by its offsets.

@@ -13,6 +13,7 @@ mod removal;
 mod room;
 mod shares;
 mod step;
+mod streams;
 
 use std::sync::Arc;
 
@@ -36,6 +37,7 @@ use crate::ledger::Ledger;
 use crate::record::Record;
 use crate::request::Answer;
 use crate::share::ShareGroup;
+use crate::streams::StreamsGroup;
 use crate::time::Now;
 
 /// How a transaction ended.
@@ -66,6 +68,8 @@ pub struct GroupShard<T> {
     consumers: Room<ConsumerGroup>,
     /// Every share group, likewise.
     shares: Room<ShareGroup>,
+    /// Every streams group, likewise.
+    streams: Room<StreamsGroup>,
     flights: Flights<T>,
     removals: Removals<T>,
     /// Offsets of topics that are gone, until the log has been seen to have forgotten them.
@@ -89,6 +93,7 @@ impl<T> GroupShard<T> {
             room: Room::new(),
             consumers: Room::new(),
             shares: Room::new(),
+            streams: Room::new(),
             flights: Flights::new(),
             removals: Removals::new(),
             doomed: Doomed::new(),
@@ -123,6 +128,11 @@ impl<T> GroupShard<T> {
             if let Some(facts) = &entry.consumer {
                 self.consumers
                     .insert(ConsumerGroup::restore(Arc::clone(id), facts, now, &self.config));
+                continue;
+            }
+            if let Some(facts) = &entry.streams {
+                self.streams
+                    .insert(StreamsGroup::restore(Arc::clone(id), facts, now, &self.config));
                 continue;
             }
             let Some(metadata) = entry
@@ -171,7 +181,10 @@ impl<T> GroupShard<T> {
 
     /// What the members of all groups say and are assigned, in bytes.
     pub fn held_bytes(&self) -> usize {
-        self.room.held_bytes() + self.consumers.held_bytes() + self.shares.held_bytes()
+        self.room.held_bytes()
+            + self.consumers.held_bytes()
+            + self.shares.held_bytes()
+            + self.streams.held_bytes()
     }
 
     /// The other shards of the node hold so much, as of now.
@@ -190,6 +203,7 @@ impl<T> GroupShard<T> {
             self.room.next_alarm(),
             self.consumers.next_alarm(),
             self.shares.next_alarm(),
+            self.streams.next_alarm(),
             self.flights.next_deadline(),
             self.next_sweep,
         ]
@@ -209,6 +223,9 @@ impl<T> GroupShard<T> {
         }
         for group in self.shares.due(now.steady_ms) {
             self.with_shares(now, &group, &mut decision, |group, context| group.tick(context));
+        }
+        for group in self.streams.due(now.steady_ms) {
+            self.with_streams(now, &group, &mut decision, |group, context| group.tick(context));
         }
         while let Some(answer) = self.flights.expire_fetch(now.steady_ms) {
             decision.answers.push(answer);

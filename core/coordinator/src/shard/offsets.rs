@@ -147,18 +147,16 @@ impl<T> GroupShard<T> {
         if self.shares.get(&request.group).is_some() {
             return Err(GroupError::NoConsumerGroup);
         }
+        if let Some(group) = self.streams.get_mut(&request.group) {
+            return group
+                .judge_commit(request, in_transaction)
+                .map(|()| group.note_commit(request));
+        }
         let from_outside = request.generation < 0;
         match self.ledger.group(&request.group) {
-            None if from_outside => Ok(()),
+            _ if from_outside => Ok(()),
             None => Err(GroupError::GroupNotFound),
-            Some(entry) => {
-                let empty = entry.foreign.as_ref().is_none_or(|foreign| foreign.is_empty());
-                if from_outside && empty {
-                    Ok(())
-                } else {
-                    Err(GroupError::UnknownMember)
-                }
-            }
+            Some(_) => Err(GroupError::UnknownMember),
         }
     }
 
@@ -197,7 +195,9 @@ impl<T> GroupShard<T> {
         {
             if let Some(group) = self.consumers.get(&request.group) {
                 group.judge_fetch(member, *epoch)?;
-            } else if entry.is_some_and(|entry| entry.foreign.is_some()) {
+            } else if let Some(group) = self.streams.get(&request.group) {
+                group.judge_fetch(member, *epoch)?;
+            } else if self.recorded(&request.group).is_some() {
                 return Err(GroupError::UnknownMember);
             }
         }

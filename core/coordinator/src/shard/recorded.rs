@@ -58,18 +58,25 @@ impl<G: Recorded> Room<G> {
 impl<T> GroupShard<T> {
     /// The group of a name, unless it is classic.
     pub(super) fn recorded(&self, id: &str) -> Option<&dyn Recorded> {
-        self.consumers.recorded(id).or_else(|| self.shares.recorded(id))
+        self.consumers
+            .recorded(id)
+            .or_else(|| self.shares.recorded(id))
+            .or_else(|| self.streams.recorded(id))
     }
 
     /// All groups that are not classic.
     pub(super) fn all_recorded(&self) -> impl Iterator<Item = &dyn Recorded> {
-        self.consumers.all_recorded().chain(self.shares.all_recorded())
+        self.consumers
+            .all_recorded()
+            .chain(self.shares.all_recorded())
+            .chain(self.streams.all_recorded())
     }
 
     /// The last tombstone of a group is decided.
     pub(super) fn unseat(&mut self, id: &str) {
         self.consumers.remove(id);
         self.shares.remove(id);
+        self.streams.remove(id);
     }
 
     /// Lets a group act, and has written what it recorded. `None` where the room has no such group.

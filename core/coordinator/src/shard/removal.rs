@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::expiry::{foreign_tombstones, in_batches, offset_tombstone};
+use super::expiry::{in_batches, offset_tombstone};
 use super::{Completion, Decision, GroupShard, Proposal, Step};
 use crate::error::GroupError;
 use crate::group::Phase;
@@ -81,14 +81,9 @@ impl<T> GroupShard<T> {
                 let mut tombstones: Vec<Record> = places
                     .map(|(topic, partition)| offset_tombstone(group, &topic, partition))
                     .collect();
-                let entry = self.ledger.group(group);
-                match (
-                    self.recorded(group),
-                    entry.and_then(|entry| entry.foreign.as_ref()),
-                ) {
-                    (Some(recorded), _) => tombstones.extend(recorded.tombstones()),
-                    (_, Some(foreign)) => tombstones.extend(foreign_tombstones(group, foreign)),
-                    (None, None) => tombstones.push(Record::Group {
+                match self.recorded(group) {
+                    Some(recorded) => tombstones.extend(recorded.tombstones()),
+                    None => tombstones.push(Record::Group {
                         group: Arc::clone(group),
                         metadata: None,
                     }),
@@ -163,10 +158,8 @@ impl<T> GroupShard<T> {
         if present.is_none() && entry.is_none() && !self.flights.concern(id) {
             return Err(GroupError::GroupNotFound);
         }
-        let foreign = entry.and_then(|entry| entry.foreign.as_ref());
         let is_empty = present.is_none_or(|group| matches!(group.phase, Phase::Empty))
-            && self.recorded(id).is_none_or(|group| group.members() == 0)
-            && foreign.is_none_or(|foreign| foreign.is_empty());
+            && self.recorded(id).is_none_or(|group| group.members() == 0);
         is_empty.then_some(()).ok_or(GroupError::NonEmptyGroup)
     }
 
@@ -182,6 +175,9 @@ impl<T> GroupShard<T> {
             return Ok(group
                 .subscribed_topics()
                 .map_or(Subscribed::Everything, Subscribed::Topics));
+        }
+        if let Some(group) = self.streams.get(id) {
+            return Ok(Subscribed::Topics(group.subscribed_topics()));
         }
         match (self.judge_removal(id), self.room.get(id)) {
             (Ok(()), _) => Ok(Subscribed::Topics(BTreeSet::new())),

@@ -35,7 +35,7 @@ impl Occupant for ConsumerGroup {
     }
 
     fn wake(&self) -> Option<i64> {
-        self.wake
+        self.watch.wake
     }
 
     fn held_bytes(&self) -> usize {

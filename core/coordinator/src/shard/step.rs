@@ -68,7 +68,7 @@ pub enum Happening {
     Assigned(usize),
     /// They have not, for want of room.
     NotAssigned,
-    /// The host is to run [`GroupShard::planning`](super::GroupShard::planning).
+    /// The host is to run [`GroupShard::planning`](super::GroupShard::planning), or the same of a streams group.
     PlanningDue,
     /// The host is to fetch [`GroupShard::share_errand`](super::GroupShard::share_errand).
     ErrandDue,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{ShareFact, ShareGroup};
 use crate::config::GroupConfig;
-use crate::consumer::{Holding, IMPATIENT_MS, Membership, Subscriber, TopicNames, by_topic};
+use crate::consumer::{Holding, Membership, Subscriber, TopicNames, by_topic, impatient_ms};
 use crate::error::GroupError;
 use crate::shard::{Context, Recorded as _};
 
@@ -119,7 +119,7 @@ impl ShareGroup {
     fn interval_ms(&self, config: &GroupConfig) -> i32 {
         let usual = config.catalog.share_timing(&self.id).heartbeat_interval_ms;
         match self.awaits_assignment() || self.awaits_state() {
-            true => usual.min(IMPATIENT_MS.max(i32::try_from(self.members() / 2).unwrap_or(i32::MAX))),
+            true => usual.min(impatient_ms(self.members())),
             false => usual,
         }
     }

@@ -5,7 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use coordinator::{
     Answer, Catalog, CommitOffsets, ConsumerHeartbeat, GroupConfig, GroupError, GroupShard, Machine,
-    Membership, Now, OffsetToCommit, Record, RecordBytes, Step, Timing, TopicShape, Write, WriteError,
+    Membership, Now, OffsetToCommit, Record, RecordBytes, Step, StreamsSettings, Timing, TopicShape, Write,
+    WriteError,
 };
 use model::Uuid;
 
@@ -15,6 +16,7 @@ pub(crate) const SESSION_MS: i32 = 10_000;
 #[derive(Debug, Default)]
 pub(crate) struct Topics {
     pub(crate) sizes: Mutex<BTreeMap<u8, i32>>,
+    pub(crate) streams: Mutex<StreamsSettings>,
     assignment_interval_ms: i32,
 }
 
@@ -40,6 +42,13 @@ impl Catalog for Topics {
         letters(pattern)
             .filter(|name| self.topic(name).is_some())
             .collect()
+    }
+
+    fn streams(&self, group: &str) -> StreamsSettings {
+        StreamsSettings {
+            timing: self.timing(group),
+            ..self.streams.lock().unwrap().clone()
+        }
     }
 
     fn timing(&self, _: &str) -> Timing {
@@ -72,6 +81,7 @@ impl Host {
     pub(crate) fn new(config: GroupConfig, assignment_interval_ms: i32) -> Host {
         let topics = Arc::new(Topics {
             sizes: Mutex::new([(b't', 4)].into()),
+            streams: Mutex::default(),
             assignment_interval_ms,
         });
         let config = GroupConfig {
@@ -185,7 +195,7 @@ impl Host {
         assert_eq!(self.told(), expected);
     }
 
-    fn commit_offset(&mut self, member: &str, generation: i32, partition: i32) -> String {
+    pub(crate) fn commit_offset(&mut self, member: &str, generation: i32, partition: i32) -> String {
         let offset = OffsetToCommit {
             topic: "t".into(),
             topic_id: T,

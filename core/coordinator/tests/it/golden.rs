@@ -174,15 +174,13 @@ fn our_records_have_kafkas_bytes() {
         for record in batch.records(DecompressionLimit::default()).unwrap() {
             let record = record.unwrap();
             let decoded = Record::decode(record.key.as_ref(), record.value.as_ref()).unwrap();
-            if !matches!(decoded, Record::Foreign { .. }) {
-                let (key, value) = decoded.encode().unwrap();
-                assert_eq!(
-                    (Some(key), value),
-                    (record.key, record.value),
-                    "offset {}",
-                    record.offset
-                );
-            }
+            let (key, value) = decoded.encode().unwrap();
+            assert_eq!(
+                (Some(key), value),
+                (record.key, record.value),
+                "offset {}",
+                record.offset
+            );
         }
     }
 }

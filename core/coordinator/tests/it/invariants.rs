@@ -426,7 +426,7 @@ impl World {
     fn hear(&mut self, token: &Token, answer: Answer) {
         let client = &mut self.clients[token.client];
         match answer {
-            Answer::Membership(_) | Answer::Errand(_) => {
+            Answer::Membership(_) | Answer::Errand(_) | Answer::Tasks(_) => {
                 unreachable!("everybody here speaks the classic protocol")
             }
             Answer::Join(Err(refused)) if refused.error == GroupError::MemberIdRequired => {

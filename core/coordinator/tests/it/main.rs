@@ -19,6 +19,8 @@ mod shares;
 mod shares_by_seed;
 mod stage;
 mod static_members;
+mod streams;
+mod streams_by_seed;
 mod sync;
 mod timers;
 mod transactional_ids;

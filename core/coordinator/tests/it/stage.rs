@@ -193,11 +193,7 @@ impl Stage {
             match logged.clone() {
                 Logged::Record { producer, record } => {
                     let (key, value) = record.encode().unwrap();
-                    // What this crate cannot write, it did not write: it stands in the log as a test put it there.
-                    let read = match record {
-                        Record::Foreign { .. } => record,
-                        _ => Record::decode(Some(&key), value.as_ref()).unwrap(),
-                    };
+                    let read = Record::decode(Some(&key), value.as_ref()).unwrap();
                     self.shard.load(offset as i64, producer, read);
                 }
                 Logged::Marker { producer, marker } => self.shard.end_transaction(producer, marker),
@@ -655,6 +651,7 @@ fn show_answer(answer: &Answer) -> String {
         Answer::Fetch(Ok(topics)) if topics.is_empty() => "nothing".into(),
         Answer::Membership(result) => format!("{result:?}"),
         Answer::Errand(result) => format!("{result:?}"),
+        Answer::Tasks(result) => format!("{result:?}"),
         Answer::Marked(result) => format!("marked {result:?}"),
         Answer::Fetch(Ok(topics)) => topics.iter().map(show_fetched).collect::<Vec<_>>().join(" "),
         Answer::Delete(Ok(())) => "gone".into(),
@@ -759,14 +756,7 @@ fn show_record(record: &Record) -> String {
         },
         Record::Consumer { group, fact } => format!("{group} {fact:?}"),
         Record::Share { group, fact } => format!("{group} {fact:?}"),
-        Record::Foreign {
-            group,
-            group_type,
-            key,
-            ..
-        } => {
-            format!("{group} {group_type} {} gone", key[1])
-        }
+        Record::Streams { group, fact } => format!("{group} {fact:?}"),
     }
 }
 

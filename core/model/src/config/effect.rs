@@ -55,7 +55,6 @@ const REASONS: &[(&str, Effect)] = &[
         "throttled replication.quota. alter.log.dirs",
         NotServedYet("moving replicas, and its throttles"),
     ),
-    ("streams.", NotServedYet("streams groups")),
     (
         "assignor.offload",
         NoSuchPart("small groups are assigned on the spot, large ones on a thread of their own"),

@@ -35,14 +35,34 @@ resource_keys! {
         "Whether members of a share group may renew their locks on records.";
     "share.session.timeout.ms" Int "45000", at_least(1), same("group.share.session.timeout.ms"),
         "How long a member of a share group may be silent.";
-    "streams.assignment.interval.ms" Int "1000", at_least(0), same("group.streams.assignment.interval.ms"), LATER;
-    "streams.assignor.name" String "sticky", ANY, same("group.streams.assignors"), LATER;
-    "streams.heartbeat.interval.ms" Int "5000", at_least(1), same("group.streams.heartbeat.interval.ms"), LATER;
-    "streams.initial.rebalance.delay.ms" Int "3000", at_least(0), same("group.streams.initial.rebalance.delay.ms"), LATER;
-    "streams.num.standby.replicas" Int "0", at_least(0), same("group.streams.num.standby.replicas"), LATER;
-    "streams.rack.aware.assignment.tags" List "", ANY, same("group.streams.rack.aware.assignment.tags"), LATER;
-    "streams.session.timeout.ms" Int "45000", at_least(1), same("group.streams.session.timeout.ms"), LATER;
+    "streams.acceptable.recovery.lag" Long "10000", at_least(0), same("group.streams.acceptable.recovery.lag"),
+        "A task is warmed up before it moves to a member that lacks more records of its state than this.";
+    "streams.assignment.interval.ms" Int "1000", at_least(0), same("group.streams.assignment.interval.ms"),
+        "The least time between two assignments of a streams group: who joins or leaves meanwhile is taken together.";
+    "streams.assignor.name" String "sticky", ANY, same("group.streams.assignors"),
+        "There is `sticky` alone.";
+    "streams.heartbeat.interval.ms" Int "5000", at_least(1), same("group.streams.heartbeat.interval.ms"),
+        "How often members of a streams group send a heartbeat. Those that wait for tasks are told to come sooner.";
+    "streams.initial.rebalance.delay.ms" Int "3000", at_least(0), same("group.streams.initial.rebalance.delay.ms"),
+        "How long a streams group that was empty waits for more members before it assigns.";
+    "streams.num.standby.replicas" Int "0", at_least(0), same("group.streams.num.standby.replicas"),
+        "How many other processes of a streams group keep a copy of each task with state.";
+    "streams.num.warmup.replicas" Int "2", at_least(0), same("group.streams.num.warmup.replicas"),
+        "How many tasks of a streams group are warmed up at a time. With 0 they move at once, as in Apache Kafka 4.4.0.";
+    "streams.rack.aware.assignment.tags" List "", ANY, same("group.streams.rack.aware.assignment.tags"),
+        "Members of a streams group that lack one of these `client.tag` keys are told so. As in Apache Kafka 4.4.0, tags do not steer the assignor.";
+    "streams.session.timeout.ms" Int "45000", at_least(1), same("group.streams.session.timeout.ms"),
+        "How long a member of a streams group may be silent.";
+    "streams.task.offset.interval.ms" Int "60000", at_least(1), same("group.streams.task.offset.interval.ms"),
+        "How often members of a streams group say how far the state of their tasks is.";
 }
+
+/// Keys that DescribeConfigs shows only of a group that has them.
+pub const HIDDEN_GROUP_KEYS: [&str; 3] = [
+    "streams.acceptable.recovery.lag",
+    "streams.num.warmup.replicas",
+    "streams.task.offset.interval.ms",
+];
 
 /// Every key of a group, by name.
 pub fn group_keys() -> &'static [ConfigKey] {

@@ -23,7 +23,7 @@ fn the_table_has_the_keys_of_kafka_and_our_own() {
         37 + 1,
         "37 and internal.segment.bytes"
     );
-    assert_eq!(group_keys().len(), 21);
+    assert_eq!(group_keys().len(), 24);
 }
 
 #[test]

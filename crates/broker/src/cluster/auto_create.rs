@@ -24,9 +24,16 @@ const ACTED_ON: Duration = Duration::from_secs(5);
 /// Has topics made that were asked for by name, and returns once this node has acted on them. Yields why some were not
 /// made; one that somebody made meanwhile is not among them.
 pub(crate) async fn auto_create(node: &Arc<Node>, names: &[Arc<str>]) -> Vec<NotMade> {
+    let topics = names.iter().map(|name| template(&node.config, name));
+    create(node, topics.collect()).await
+}
+
+/// The same of topics that are described in full.
+pub(crate) async fn create(node: &Arc<Node>, topics: Vec<CreatableTopic>) -> Vec<NotMade> {
     let is_here = node.controller.is_active();
+    let names: Vec<Arc<str>> = topics.iter().map(|topic| Arc::from(&*topic.name)).collect();
     let request = CreateTopicsRequest {
-        topics: names.iter().map(|name| template(&node.config, name)).collect(),
+        topics,
         timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
         ..CreateTopicsRequest::default()
     };
@@ -77,8 +84,8 @@ pub(crate) async fn auto_create(node: &Arc<Node>, names: &[Arc<str>]) -> Vec<Not
 /// A topic that was asked for and not made.
 #[derive(Debug)]
 pub(crate) struct NotMade {
-    name: Arc<str>,
-    reason: String,
+    pub(crate) name: Arc<str>,
+    pub(crate) reason: String,
 }
 
 /// Why a topic was not made, and what to set so that it can be, for whoever asked for it.

@@ -18,6 +18,7 @@ mod review;
 mod scrubber;
 mod share_groups;
 mod share_partitions;
+mod streams_groups;
 mod topic;
 mod transactions;
 
@@ -42,5 +43,6 @@ pub use review::{Lonely, Review, UnknownKey};
 pub use scrubber::ScrubberConfig;
 pub use share_groups::ShareGroupsConfig;
 pub use share_partitions::SharePartitionsConfig;
+pub use streams_groups::StreamsGroupsConfig;
 pub use topic::TopicConfig;
 pub use transactions::TransactionsConfig;

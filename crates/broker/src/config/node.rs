@@ -11,6 +11,7 @@ use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::scrubber::ScrubberConfig;
 use super::share_groups::ShareGroupsConfig;
 use super::share_partitions::SharePartitionsConfig;
+use super::streams_groups::StreamsGroupsConfig;
 use super::transactions::TransactionsConfig;
 use model::BrokerId;
 use model::config::{NOT_ENFORCED, Value};
@@ -74,6 +75,8 @@ pub struct NodeConfig {
     pub transactions: TransactionsConfig,
     /// Share groups, at the leaders of partitions.
     pub share_partitions: SharePartitionsConfig,
+    /// Streams groups.
+    pub streams_groups: StreamsGroupsConfig,
     /// How quotas are reckoned.
     pub quotas: QuotasConfig,
     /// Where metrics are pushed to, if anywhere.
@@ -294,6 +297,7 @@ impl NodeConfig {
             share_groups: ShareGroupsConfig::read(&reader),
             scrubber: ScrubberConfig::read(&reader),
             share_partitions: SharePartitionsConfig::read(&reader),
+            streams_groups: StreamsGroupsConfig::read(&reader),
             cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
             ..self.clone()
         };
@@ -349,6 +353,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         consumer_groups: consumer_groups(reader),
         share_groups: ShareGroupsConfig::read(reader),
         transactions: TransactionsConfig::read(reader),
+        streams_groups: StreamsGroupsConfig::read(reader),
         quotas: quotas(reader),
         share_partitions: SharePartitionsConfig::read(reader),
         collector: CollectorConfig::read(reader),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use coordinator::{Catalog, Timing, TopicShape};
+use coordinator::{Catalog, StreamsSettings, Timing, TopicShape};
 use metadata::image::ConfigKind;
 use model::Uuid;
 
@@ -69,6 +69,13 @@ impl Catalog for NodeCatalog {
             .filter(|name| pattern.is_match(name.as_bytes()))
             .cloned()
             .collect()
+    }
+
+    fn streams(&self, group: &str) -> StreamsSettings {
+        let (image, config) = (self.metadata.image(), self.running.config());
+        config
+            .streams_groups
+            .of(image.configs.of(ConfigKind::GROUP, group))
     }
 
     fn timing(&self, group: &str) -> Timing {

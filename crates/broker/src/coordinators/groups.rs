@@ -70,6 +70,10 @@ impl Groups {
                 // A shard that has moved is planned for where it is now.
                 let _ = self.decide(&group, |shard, now| shard.planned(now, plan));
             }
+            if let Ok(Some(planning)) = self.look(&group, |shard, _| shard.streams_planning(&group)) {
+                let plan = planning.run();
+                let _ = self.decide(&group, |shard, now| shard.streams_planned(now, plan));
+            }
         }
     }
 }
@@ -92,6 +96,11 @@ fn group_config(config: &NodeConfig, catalog: Arc<dyn Catalog>) -> GroupConfig {
         min_session_timeout_ms: groups.min_session_timeout_ms,
         max_session_timeout_ms: groups.max_session_timeout_ms,
         initial_rebalance_delay_ms: groups.initial_rebalance_delay_ms,
+        max_streams_members: config
+            .streams_groups
+            .max_size
+            .unwrap_or(defaults.max_streams_members),
+        keeps_topology_descriptions: config.streams_groups.keeps_descriptions,
         max_members: if groups.max_size == unlimited {
             GroupConfig::MAX_MEMBERS
         } else {

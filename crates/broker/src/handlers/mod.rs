@@ -16,6 +16,9 @@ use std::collections::BTreeSet;
 use crate::dispatch::{Api, api};
 use groups::consumer_group_describe::ConsumerGroupDescribe;
 use groups::consumer_group_heartbeat::ConsumerGroupHeartbeat;
+use groups::streams_group_describe::StreamsGroupDescribe;
+use groups::streams_group_heartbeat::StreamsGroupHeartbeat;
+use groups::streams_group_topology_description_update::StreamsGroupTopologyDescriptionUpdate;
 use share::alter_share_group_offsets::AlterShareGroupOffsets;
 use share::delete_share_group_offsets::DeleteShareGroupOffsets;
 use share::delete_share_group_state::DeleteShareGroupState;
@@ -98,9 +101,12 @@ pub static APIS: &[Api] = &[
     api::<WriteShareGroupState>(),                                        // 85
     api::<DeleteShareGroupState>(),                                       // 86
     api::<ReadShareGroupStateSummary>(),                                  // 87
+    api::<StreamsGroupHeartbeat>(),                                       // 88
+    api::<StreamsGroupDescribe>(),                                        // 89
     api::<DescribeShareGroupOffsets>(),                                   // 90
     api::<AlterShareGroupOffsets>(),                                      // 91
     api::<DeleteShareGroupOffsets>(),                                     // 92
+    api::<StreamsGroupTopologyDescriptionUpdate>(),                       // 93
 ];
 
 /// The members of `all`, each once, in their order.
@@ -146,6 +152,9 @@ mod tests {
             "ReadShareGroupState",
             "DeleteShareGroupState",
             "ReadShareGroupStateSummary",
+            "StreamsGroupHeartbeat",
+            "StreamsGroupDescribe",
+            "StreamsGroupTopologyDescriptionUpdate",
         ];
         assert_eq!(at(Place::RequestHandler), long);
         // They append to a log.

@@ -74,8 +74,9 @@ fn features_are_told_as_far_as_a_reader_can_take_them() {
         // Clients begin an epoch with each transaction from level 2 on.
         assert_eq!(level("transaction.version"), Some(2));
         assert_eq!(level("group.version"), Some(1));
+        assert_eq!(level("streams.version"), Some(1));
         // Clients that hear of these use them, and none of their APIs is served.
-        for name in ["kraft.version", "share.version", "streams.version"] {
+        for name in ["kraft.version", "share.version"] {
             assert_eq!(level(name), None, "{name}");
         }
     }

@@ -63,7 +63,7 @@ fn with_topic() -> (Node, Client, Uuid) {
     (node, client, created.topics[0].topic_id)
 }
 
-fn join(group: &str, member: &str) -> JoinGroupRequest {
+pub(crate) fn join(group: &str, member: &str) -> JoinGroupRequest {
     JoinGroupRequest {
         group_id: group.into(),
         session_timeout_ms: 10_000,

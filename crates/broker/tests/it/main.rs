@@ -17,6 +17,7 @@ mod scrubbing;
 mod share_fetch;
 mod share_state;
 mod start;
+mod streams_groups;
 mod support;
 mod telemetry;
 mod topics;

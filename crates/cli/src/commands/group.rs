@@ -14,6 +14,7 @@ use serde_json::json;
 
 use super::partitions::{self, shown};
 use super::share_group::{self, Keeping};
+use super::streams_group;
 use crate::args::Format;
 use crate::commands::reset::{self, Target};
 use crate::commands::topic::ClusterArgs;
@@ -200,10 +201,14 @@ async fn describe_one(client: &Client, id: &str) -> Result<(String, serde_json::
         return share_group::describe(client, &group).await;
     }
     let states = partition_states(client, &group).await?;
-    Ok((
+    let (mut page, mut value) = (
         page(&group, &states),
         group_json(&group, partitions_json(&states)),
-    ))
+    );
+    if group.protocol_type == "streams" {
+        streams_group::add_tasks(&client.describe_streams_group(id).await?, &mut page, &mut value);
+    }
+    Ok((page, value))
 }
 
 /// A group of any kind.

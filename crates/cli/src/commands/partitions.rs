@@ -60,7 +60,7 @@ pub(super) async fn contents(
 }
 
 /// The same offset of many partitions, in one request a leader.
-pub(super) async fn offsets(
+pub(crate) async fn offsets(
     client: &Client,
     partitions: &[TopicPartition],
     spec: OffsetSpec,
@@ -74,7 +74,7 @@ pub(super) async fn offsets(
         .await
 }
 
-pub(super) fn offset(found: &FoundOffsets, partition: &TopicPartition) -> Option<i64> {
+pub(crate) fn offset(found: &FoundOffsets, partition: &TopicPartition) -> Option<i64> {
     found.get(partition)?.as_ref().ok()?.offset
 }
 

@@ -138,7 +138,7 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
             "describe" => describe(&client, parsed).await,
             "delete" => delete(&client, parsed).await,
             "reset-offsets" => reset_offsets(&client, parsed).await,
-            _ => delete_offsets(&client, parsed).await,
+            _ => delete_offsets(&client, parsed, parsed.all("topic")).await,
         }
     });
     // The script says what went wrong, and still ends with 0.
@@ -523,11 +523,15 @@ pub(super) fn say_deleted(kind: &str, outcomes: &[(String, Result<(), String>)])
     ))
 }
 
-async fn delete_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
+pub(super) async fn delete_offsets(
+    client: &Client,
+    parsed: &Parsed,
+    topics: Vec<String>,
+) -> anyhow::Result<()> {
     let group = parsed.require("group")?;
     let mut rows: Vec<Vec<String>> = Vec::new();
     let mut has_failed = false;
-    for topic in parsed.all("topic") {
+    for topic in topics {
         let partitions = match reset::scope(client, std::slice::from_ref(&topic)).await {
             Ok(partitions) => partitions,
             Err(error) => match error.downcast::<ClientError>() {
@@ -619,7 +623,7 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
             ))?;
             continue;
         }
-        for (partition, offset) in reset_group(client, parsed, group).await? {
+        for (partition, offset) in reset_group(client, parsed, group, &parsed.all("topic")).await? {
             let (topic, index) = (partition.topic.to_string(), partition.partition.to_string());
             rows.push(vec![group.clone(), topic, index, offset.to_string()]);
         }
@@ -630,12 +634,7 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
 /// Prints rows of group, topic, partition and offset.
 pub(super) fn say_moved(parsed: &Parsed, rows: &[Vec<String>], groups: &[String]) -> anyhow::Result<()> {
     if parsed.has("export") {
-        let first = usize::from(groups.len() == 1);
-        let lines: String = rows
-            .iter()
-            .map(|row| row.get(first..).unwrap_or_default().join(",") + "\n")
-            .collect();
-        return output::line(&lines);
+        return output::line(&exported(rows, groups));
     }
     let columns = [
         Column::at_least("GROUP", 15),
@@ -646,8 +645,17 @@ pub(super) fn say_moved(parsed: &Parsed, rows: &[Vec<String>], groups: &[String]
     output::text(&format!("\n{}", table(&columns, rows, Align::Ragged)))
 }
 
+/// Rows of group, topic, partition and offset as `--from-file` reads them.
+pub(super) fn exported(rows: &[Vec<String>], groups: &[String]) -> String {
+    let first = usize::from(groups.len() == 1);
+    let lines = rows
+        .iter()
+        .map(|row| row.get(first..).unwrap_or_default().join(",") + "\n");
+    lines.collect()
+}
+
 /// The state of a group that cannot be moved because it has members.
-async fn active_state(client: &Client, group: &str) -> anyhow::Result<Option<String>> {
+pub(super) async fn active_state(client: &Client, group: &str) -> anyhow::Result<Option<String>> {
     match client.describe_group(group).await {
         Ok(described) => {
             Ok(Some(described.state).filter(|state| !matches!(state.as_str(), "Empty" | "Dead")))
@@ -658,20 +666,22 @@ async fn active_state(client: &Client, group: &str) -> anyhow::Result<Option<Str
     }
 }
 
-async fn reset_group(
+pub(super) async fn reset_group(
     client: &Client,
     parsed: &Parsed,
     group: &str,
+    topics: &[String],
 ) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
     let committed = client.committed_offsets(group).await?;
     let (partitions, target) = match target(parsed)? {
         Some(target) if parsed.has("all-topics") => (committed.keys().cloned().collect(), target),
-        Some(target) => {
-            parsed.require("topic").map_err(|_| {
-                Misuse::with_usage("One of the reset scopes should be defined: --all-topics, --topic.")
-            })?;
-            (reset::scope(client, &parsed.all("topic")).await?, target)
+        Some(_) if topics.is_empty() => {
+            return Err(Misuse::with_usage(
+                "One of the reset scopes should be defined: --all-topics, --topic.",
+            )
+            .into());
         }
+        Some(target) => (reset::scope(client, topics).await?, target),
         None => {
             let offsets = read_csv(parsed.get("from-file").unwrap_or_default(), group)?;
             (offsets.keys().cloned().collect(), Target::Each(offsets))

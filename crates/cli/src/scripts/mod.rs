@@ -32,6 +32,7 @@ mod perf_output;
 mod producer_perf;
 mod server_stop;
 mod share_groups;
+mod streams_groups;
 mod topics;
 
 use options::{Misuse, Parsed, Script};
@@ -60,6 +61,7 @@ enum Name {
     ServerStart,
     ServerStop,
     Storage,
+    StreamsGroups,
     Cluster,
     Configs,
     Features,
@@ -72,7 +74,7 @@ enum Name {
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 24] = [
+const NAMES: [(&str, Name); 25] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
@@ -88,6 +90,7 @@ const NAMES: [(&str, Name); 24] = [
     ("kafka-server-start", Name::ServerStart),
     ("kafka-server-stop", Name::ServerStop),
     ("kafka-storage", Name::Storage),
+    ("kafka-streams-groups", Name::StreamsGroups),
     ("kafka-cluster", Name::Cluster),
     ("kafka-configs", Name::Configs),
     ("kafka-features", Name::Features),
@@ -104,7 +107,7 @@ const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugi
     kafka-delegation-tokens kafka-jmx \
     kafka-metadata-shell kafka-reassign-partitions \
     kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test \
-    kafka-streams-application-reset kafka-streams-groups kafka-transactions kafka-verifiable-consumer \
+    kafka-streams-application-reset kafka-transactions kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
 
 impl Name {
@@ -162,6 +165,7 @@ impl Invocation {
             Name::ServerStart => node::server_start(&self.arguments),
             Name::ServerStop => node::run("kafka-server-stop", &self.arguments, server_stop::run),
             Name::Storage => node::storage(&self.arguments),
+            Name::StreamsGroups => run(&streams_groups::SCRIPT, &self.arguments, streams_groups::run),
             Name::Cluster => node::run("kafka-cluster", &self.arguments, cluster::run),
             Name::Configs => run(&configs::SCRIPT, &self.arguments, configs::run),
             Name::Features => node::run("kafka-features", &self.arguments, features::run),

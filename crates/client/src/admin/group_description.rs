@@ -71,7 +71,15 @@ impl Client {
                 Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
                 described => return described,
             }
-            self.describe_classic_group(group, &what).await
+            let classic = self.describe_classic_group(group, &what).await;
+            let is_missing = match &classic {
+                Ok(classic) => classic.state == "Dead",
+                Err(error) => error.code() == Some(ErrorCode::GroupIdNotFound),
+            };
+            if is_missing && let Ok(streams) = self.describe_streams_group(group).await {
+                return Ok(streams.group);
+            }
+            classic
         })
         .await
     }

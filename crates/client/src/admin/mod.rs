@@ -14,6 +14,7 @@ mod quorum;
 mod quotas;
 mod records;
 mod share_groups;
+mod streams_groups;
 mod topics;
 mod transactions;
 
@@ -30,6 +31,7 @@ pub use quorum::{QuorumDescription, QuorumReplica};
 pub use quotas::{QuotaEntity, QuotaMatch};
 pub use records::{DeletedRecords, RecordsToDelete};
 pub use share_groups::ShareOffset;
+pub use streams_groups::{StreamsGroupDescription, StreamsMember, StreamsTasks, Subtopology, TaskIds};
 pub use topics::{CreateMode, NewTopic, PartitionDescription, TopicDescription};
 pub use transactions::TransactionDescription;
 

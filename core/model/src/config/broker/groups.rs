@@ -31,7 +31,7 @@ broker_keys! {
     "group.coordinator.background.threads" Int "2", at_least(1), ReadOnly, LATER;
     "group.coordinator.cached.buffer.max.bytes" Int "1048588", at_least(524_288), ClusterWide, LATER;
     "group.coordinator.rebalance.protocols" List "classic,consumer,streams", LIST_OF(&["consumer", "classic", "share", "streams"]), ReadOnly,
-        "Without `consumer`, groups of that protocol are refused. Classic groups are always served.";
+        "Without `consumer` or `streams`, groups of that protocol are refused. Classic groups are always served.";
     "group.coordinator.threads" Int "4", at_least(1), ReadOnly, LATER;
     "group.initial.rebalance.delay.ms" Int "3000", ANY, ReadOnly,
         "How long a new classic group waits for more members before its first rebalance.";
@@ -82,22 +82,38 @@ broker_keys! {
         "How long a member of a share group has a record to itself before another may get it.";
     "group.share.session.timeout.ms" Int "45000", at_least(1), ReadOnly,
         "How long a member of a share group may be silent.";
-    "group.streams.assignment.interval.ms" Int "1000", at_least(0), ClusterWide, LATER;
-    "group.streams.assignors" List "sticky", ANY, ReadOnly, LATER;
-    "group.streams.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly, LATER;
-    "group.streams.initial.rebalance.delay.ms" Int "3000", at_least(0), ReadOnly, LATER;
-    "group.streams.max.assignment.interval.ms" Int "15000", at_least(0), ReadOnly, LATER;
-    "group.streams.max.heartbeat.interval.ms" Int "15000", at_least(1), ReadOnly, LATER;
-    "group.streams.max.session.timeout.ms" Int "60000", at_least(1), ReadOnly, LATER;
-    "group.streams.max.size" Int "2147483647", at_least(1), ReadOnly, LATER;
-    "group.streams.max.standby.replicas" Int "2", at_least(0), ReadOnly, LATER;
-    "group.streams.min.assignment.interval.ms" Int "0", at_least(0), ReadOnly, LATER;
-    "group.streams.min.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly, LATER;
-    "group.streams.min.session.timeout.ms" Int "45000", at_least(1), ReadOnly, LATER;
-    "group.streams.num.standby.replicas" Int "0", at_least(0), ReadOnly, LATER;
-    "group.streams.rack.aware.assignment.tags" List "", ANY, ReadOnly, LATER;
-    "group.streams.session.timeout.ms" Int "45000", at_least(1), ReadOnly, LATER;
-    "group.streams.topology.description.plugin.class" Class NONE, ANY, ReadOnly, LATER;
+    "group.streams.assignment.interval.ms" Int "1000", at_least(0), ClusterWide,
+        "The least time between two assignments of a streams group: who joins or leaves meanwhile is taken together.";
+    "group.streams.assignors" List "sticky", ANY, ReadOnly,
+        "There is `sticky` alone.";
+    "group.streams.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly,
+        "How often members of a streams group send a heartbeat. Those that wait for tasks are told to come sooner.";
+    "group.streams.initial.rebalance.delay.ms" Int "3000", at_least(0), ReadOnly,
+        "How long a streams group that was empty waits for more members before it assigns.";
+    "group.streams.max.assignment.interval.ms" Int "15000", at_least(0), ReadOnly,
+        "The highest `streams.assignment.interval.ms` that a group may be given.";
+    "group.streams.max.heartbeat.interval.ms" Int "15000", at_least(1), ReadOnly,
+        "The highest `streams.heartbeat.interval.ms` that a group may be given.";
+    "group.streams.max.session.timeout.ms" Int "60000", at_least(1), ReadOnly,
+        "The highest `streams.session.timeout.ms` that a group may be given.";
+    "group.streams.max.size" Int "2147483647", at_least(1), ReadOnly,
+        "The most members of a streams group; 20,000 where it is not set. Besides, a topology and what a member says may take 2 MiB each, a group holds 64 MiB (some 150,000 tasks and standbys), and all groups of a node 512 MiB.";
+    "group.streams.max.standby.replicas" Int "2", at_least(0), ReadOnly,
+        "The highest `streams.num.standby.replicas` that a group may be given.";
+    "group.streams.min.assignment.interval.ms" Int "0", at_least(0), ReadOnly,
+        "The lowest `streams.assignment.interval.ms` that a group may be given.";
+    "group.streams.min.heartbeat.interval.ms" Int "5000", at_least(1), ReadOnly,
+        "The lowest `streams.heartbeat.interval.ms` that a group may be given.";
+    "group.streams.min.session.timeout.ms" Int "45000", at_least(1), ReadOnly,
+        "The lowest `streams.session.timeout.ms` that a group may be given.";
+    "group.streams.num.standby.replicas" Int "0", at_least(0), ReadOnly,
+        "How many other processes of a streams group keep a copy of each task with state.";
+    "group.streams.rack.aware.assignment.tags" List "", ANY, ReadOnly,
+        "Members of a streams group that lack one of these `client.tag` keys are told so. As in Apache Kafka 4.4.0, tags do not steer the assignor.";
+    "group.streams.session.timeout.ms" Int "45000", at_least(1), ReadOnly,
+        "How long a member of a streams group may be silent.";
+    "group.streams.topology.description.plugin.class" Class NONE, ANY, ReadOnly,
+        "With any value, coordinators ask streams applications for descriptions of their topologies and keep them in memory. No class is loaded.";
     "offset.metadata.max.bytes" Int "4096", ANY, ReadOnly,
         "The longest metadata a client may commit with an offset.";
     "offsets.commit.timeout.ms" Int "5000", at_least(1), ReadOnly,

@@ -12,12 +12,17 @@ broker_keys! {
     "group.share.dlq.manager.class.name" String "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager", ANY, ReadOnly, LATER;
     "group.share.initialize.retry.interval.ms" Int "30000", at_least(1), ReadOnly, LATER;
     "group.share.persister.class.name" String "org.apache.kafka.server.share.persister.DefaultStatePersister", ANY, ReadOnly, LATER;
-    "group.streams.acceptable.recovery.lag" Long "10000", at_least(0), ReadOnly, LATER;
+    "group.streams.acceptable.recovery.lag" Long "10000", at_least(0), ReadOnly,
+        "A task is warmed up before it moves to a member that lacks more records of its state than this.";
     "group.streams.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
-    "group.streams.max.warmup.replicas" Int "20", at_least(0), ReadOnly, LATER;
-    "group.streams.min.task.offset.interval.ms" Int "15000", at_least(1), ReadOnly, LATER;
-    "group.streams.num.warmup.replicas" Int "2", at_least(0), ReadOnly, LATER;
-    "group.streams.task.offset.interval.ms" Int "60000", at_least(1), ReadOnly, LATER;
+    "group.streams.max.warmup.replicas" Int "20", at_least(0), ReadOnly,
+        "The highest `streams.num.warmup.replicas` that a group may be given.";
+    "group.streams.min.task.offset.interval.ms" Int "15000", at_least(1), ReadOnly,
+        "The lowest `streams.task.offset.interval.ms` that a group may be given.";
+    "group.streams.num.warmup.replicas" Int "2", at_least(0), ReadOnly,
+        "How many tasks of a streams group are warmed up at a time. With 0 they move at once, as in Apache Kafka 4.4.0.";
+    "group.streams.task.offset.interval.ms" Int "60000", at_least(1), ReadOnly,
+        "How often members of a streams group say how far the state of their tasks is.";
     "internal.metadata.delete.delay.millis" Long "60000", ANY, ReadOnly, LATER;
     "internal.metadata.log.segment.bytes" Int NONE, ANY, ReadOnly, LATER;
     "internal.metadata.max.batch.size.in.bytes" Int "8388608", ANY, ReadOnly, LATER;

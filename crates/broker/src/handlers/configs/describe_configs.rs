@@ -13,7 +13,8 @@ use std::sync::Arc;
 use metadata::Image;
 use metadata::image::ConfigKind;
 use model::config::{
-    ConfigKey, Update, broker_keys, client_metrics_keys, group_keys, is_secret, named_broker_key, topic_keys,
+    ConfigKey, HIDDEN_GROUP_KEYS, Update, broker_keys, client_metrics_keys, group_keys, is_secret,
+    named_broker_key, topic_keys,
 };
 use model::{ErrorCode, validate_topic_name};
 use wire::Str;
@@ -224,8 +225,10 @@ impl Description<'_> {
             return Err((ErrorCode::InvalidRequest, format!("{what} must not be empty")));
         }
         let layers = Layers::of_resource(self.image, self.node, kind, name);
+        let given = self.image.configs.of(kind, name);
         Ok(keys
             .iter()
+            .filter(|key| !HIDDEN_GROUP_KEYS.contains(&key.name) || given.contains_key(key.name))
             .filter(|key| self.asks_for(key.name))
             .map(|key| self.entry(&layers, key))
             .collect())

@@ -13,6 +13,9 @@ pub mod list_groups;
 pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
+pub mod streams_group_describe;
+pub mod streams_group_heartbeat;
+pub mod streams_group_topology_description_update;
 pub mod sync_group;
 
 use std::sync::Arc;
@@ -49,6 +52,10 @@ pub(crate) fn code(error: GroupError) -> ErrorCode {
         GroupError::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
         GroupError::CommitTooOld => ErrorCode::UnsupportedVersion,
         GroupError::Busy => ErrorCode::CoordinatorLoadInProgress,
+        GroupError::NoStreamsGroup => ErrorCode::GroupIdNotFound,
+        GroupError::OtherTopology | GroupError::OtherTopologyEpoch | GroupError::UnknownTask => {
+            ErrorCode::InvalidRequest
+        }
         GroupError::NotCoordinator => ErrorCode::NotCoordinator,
         GroupError::Write(error) => match error {
             WriteError::NotLeader | WriteError::Storage => ErrorCode::NotCoordinator,
@@ -69,6 +76,7 @@ pub(in crate::handlers) fn message(group: &str, error: GroupError) -> String {
         GroupError::NoUpgrade(why) => {
             format!("Cannot upgrade classic group {group} to consumer group because {why}.")
         }
+        GroupError::NoStreamsGroup => format!("Group {group} is not a streams group."),
         _ => error.to_string(),
     }
 }
@@ -78,12 +86,27 @@ fn serves_consumer_groups(node: &Node) -> bool {
     node.config.consumer_groups.enabled && node.metadata.image().features.level("group.version") > 0
 }
 
+/// The same of streams groups.
+fn serves_streams_groups(node: &Node) -> bool {
+    node.config.streams_groups.enabled && node.metadata.image().features.level("streams.version") > 0
+}
+
 /// Brings a request to its group's shard. `respond` makes a response of the answer, or of the code of an error.
 pub(in crate::handlers) fn ask<R: Send + 'static>(
     node: &Arc<Node>,
     group: &str,
     decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
     respond: impl FnOnce(Result<Answer, ErrorCode>) -> R + Send + 'static,
+) -> Reply<R> {
+    ask_and_go_on(node, group, decide, |answer| Reply::Now(respond(answer)))
+}
+
+/// The same where more is to be done before the response.
+fn ask_and_go_on<R: Send + 'static>(
+    node: &Arc<Node>,
+    group: &str,
+    decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
+    go_on: impl FnOnce(Result<Answer, ErrorCode>) -> Reply<R> + Send + 'static,
 ) -> Reply<R> {
     let (sender, receiver) = oneshot::channel();
     // A connection that is gone waits for nothing.
@@ -92,8 +115,8 @@ pub(in crate::handlers) fn ask<R: Send + 'static>(
         .groups()
         .decide(group, |shard, now| decide(shard, now, waiter))
     {
-        Ok(()) => Reply::after(receiver, Keeps::Request, |answer| Reply::Now(respond(Ok(answer)))),
-        Err(unavailable) => Reply::Now(respond(Err(unavailable.code()))),
+        Ok(()) => Reply::after(receiver, Keeps::Request, |answer| go_on(Ok(answer))),
+        Err(unavailable) => go_on(Err(unavailable.code())),
     }
 }
 

@@ -1,0 +1,185 @@
+//! Streams groups in their shard: how they come, and how they are rebuilt.
+
+use std::sync::Arc;
+
+use super::members::check_name;
+use super::{Completion, Context, Decision, GroupShard, Occupant, Recorded, Step};
+use crate::consumer::ConsumerHeartbeat;
+use crate::error::GroupError;
+use crate::ledger::GroupType;
+use crate::record::Record;
+use crate::request::Answer;
+use crate::streams::{
+    DescribeTopology, DescribedStreamsGroup, StreamsGroup, StreamsHeartbeat, StreamsMembership, StreamsPlan,
+    StreamsPlanning,
+};
+use crate::time::Now;
+
+impl Occupant for StreamsGroup {
+    fn id(&self) -> &Arc<str> {
+        &self.id
+    }
+
+    fn wake(&self) -> Option<i64> {
+        self.watch.wake
+    }
+
+    fn held_bytes(&self) -> usize {
+        StreamsGroup::held_bytes(self)
+    }
+}
+
+impl Recorded for StreamsGroup {
+    fn group_type(&self) -> GroupType {
+        GroupType::Streams
+    }
+
+    fn members(&self) -> usize {
+        StreamsGroup::members(self)
+    }
+
+    fn state(&self) -> &'static str {
+        StreamsGroup::state(self)
+    }
+
+    fn tombstones(&self) -> Vec<Record> {
+        StreamsGroup::tombstones(self)
+    }
+
+    fn take_records(&mut self) -> Vec<Record> {
+        StreamsGroup::take_records(self)
+    }
+}
+
+impl<T> GroupShard<T> {
+    /// Decides on a StreamsGroupHeartbeat.
+    pub fn streams_heartbeat(&mut self, now: Now, request: &StreamsHeartbeat, token: T) -> Step<T> {
+        let mut decision = Decision::new();
+        let result = self
+            .with_streams(now, &request.group, &mut decision, |group, context| {
+                group.heartbeat(context, request)
+            })
+            .unwrap_or_else(|| self.found_streams(now, request, &mut decision));
+        self.tell(&request.group, token, Answer::Tasks(result), &mut decision);
+        self.depart(now, decision)
+    }
+
+    /// As [`GroupShard::planning`], of a streams group.
+    pub fn streams_planning(&self, group: &str) -> Option<StreamsPlanning> {
+        self.streams.get(group)?.planning(&self.config)
+    }
+
+    /// Takes what came of that.
+    pub fn streams_planned(&mut self, now: Now, plan: StreamsPlan) -> Step<T> {
+        let (id, mut decision) = (Arc::clone(plan.group()), Decision::new());
+        self.with_streams(now, &id, &mut decision, |group, context| {
+            group.planned(context, plan)
+        });
+        self.depart(now, decision)
+    }
+
+    /// Keeps the description of a topology. Nothing is written.
+    ///
+    /// # Errors
+    /// There is no such group, member or topology; or no room.
+    pub fn describe_topology(&mut self, now: Now, request: DescribeTopology) -> Result<(), GroupError> {
+        let id = Arc::clone(&request.group);
+        self.with_streams(now, &id, &mut Decision::new(), |group, context| {
+            group.keep_description(context, request)
+        })
+        .unwrap_or_else(|| Err(self.no_streams(&id)))
+    }
+
+    /// A streams group.
+    ///
+    /// # Errors
+    /// There is no such group, or it is of another kind.
+    pub fn describe_streams(&self, id: &str) -> Result<DescribedStreamsGroup, GroupError> {
+        Ok(self
+            .streams
+            .get(id)
+            .ok_or_else(|| self.no_streams(id))?
+            .describe())
+    }
+
+    fn no_streams(&self, id: &str) -> GroupError {
+        match self.is_known(id) {
+            true => GroupError::NoStreamsGroup,
+            false => GroupError::GroupNotFound,
+        }
+    }
+
+    /// The first member makes the group: of nothing, or of a classic one that is empty. If it is refused, all stays as it was.
+    fn found_streams(
+        &mut self,
+        now: Now,
+        request: &StreamsHeartbeat,
+        decision: &mut Decision<T>,
+    ) -> Result<StreamsMembership, GroupError> {
+        let id = &request.group;
+        check_name(id)?;
+        let is_taken = self.recorded(id).is_some() || self.room.get(id).is_some_and(|it| it.members() > 0);
+        if request.epoch != ConsumerHeartbeat::JOINS || is_taken {
+            return Err(self.no_streams(id));
+        }
+        let free_bytes = self.free_bytes();
+        let context = &mut Context {
+            now,
+            config: &self.config,
+            free_bytes,
+            decision,
+        };
+        let mut group = StreamsGroup::found(Arc::clone(id));
+        let membership = group.heartbeat(context, request)?;
+        let mut records = Vec::new();
+        // Offsets alone, be they still under way, are a classic group to Apache Kafka's loader.
+        if self.is_known(id) || self.flights.concern(id) {
+            records.push(Record::Group {
+                group: Arc::clone(id),
+                metadata: None,
+            });
+        }
+        if let Some(mut classic) = self.room.remove(id) {
+            classic.dissolve(context, GroupError::InconsistentProtocol);
+        }
+        records.extend(group.take_records());
+        context.write(id, records, Completion::Told(Vec::new()));
+        self.streams.insert(group);
+        Ok(membership)
+    }
+
+    pub(super) fn with_streams<R>(
+        &mut self,
+        now: Now,
+        id: &Arc<str>,
+        decision: &mut Decision<T>,
+        act: impl FnOnce(&mut StreamsGroup, &mut Context<'_, T>) -> R,
+    ) -> Option<R> {
+        self.with_recorded(
+            now,
+            id,
+            decision,
+            |shard| (&mut shard.streams, &shard.config),
+            act,
+        )
+    }
+
+    /// Makes a streams group anew from the ledger and the writes that the log has, if those know of one.
+    pub(super) fn reseat_streams(&mut self, now: Now, id: &Arc<str>) {
+        let failed = self.streams.remove(id);
+        let written = self.ledger.group(id).and_then(|entry| entry.streams.clone());
+        let mut facts = written.unwrap_or_default();
+        for record in self.flights.records() {
+            if let Record::Streams { group, fact } = record
+                && group == id
+            {
+                facts.apply(fact.clone());
+            }
+        }
+        if !facts.is_vacant() {
+            let mut group = StreamsGroup::restore(Arc::clone(id), &facts, now, &self.config);
+            group.succeed(failed.unwrap_or_default(), now);
+            self.streams.insert(group);
+        }
+    }
+}

@@ -1,0 +1,324 @@
+//! The facts of streams groups from and to Apache Kafka's bytes.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use wire::internal::streams_groups::{
+    self as kafka, StreamsGroupCurrentMemberAssignmentKey as WorkloadKey,
+    StreamsGroupCurrentMemberAssignmentValue as WorkloadValue,
+    StreamsGroupCurrentMemberAssignmentValueTaskIds as HeldIds, StreamsGroupMemberMetadataKey as MemberKey,
+    StreamsGroupMemberMetadataValue as MemberValue, StreamsGroupMetadataKey as EpochKey,
+    StreamsGroupMetadataValue as EpochValue, StreamsGroupTargetAssignmentMemberKey as TargetKey,
+    StreamsGroupTargetAssignmentMemberValue as TargetValue,
+    StreamsGroupTargetAssignmentMemberValueTaskIds as TargetIds,
+    StreamsGroupTargetAssignmentMetadataKey as TargetEpochKey,
+    StreamsGroupTargetAssignmentMetadataValue as TargetEpochValue, StreamsGroupTopologyKey as TopologyKey,
+    StreamsGroupTopologyValue as TopologyValue,
+};
+use wire::{EncodeError, Keyed, Str};
+
+use super::facts::{
+    Endpoint, HeldTasks, Role, StreamsEpoch, StreamsFact, Tasks, Worker, Workload, by_subtopology, roles,
+};
+use super::topology::{Copartitioned, InternalTopic, Pairs, Subtopology, Topology};
+use crate::consumer::record::{read, write};
+use crate::consumer::{MemberState, TargetEpoch};
+use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text};
+
+pub(crate) fn encode(group: &Arc<str>, fact: &StreamsFact) -> Result<RecordBytes, EncodeError> {
+    let group_id = text(group);
+    match fact {
+        StreamsFact::Epoch(it) => write(&EpochKey { group_id }, it.as_deref().map(epoch_value)),
+        StreamsFact::TargetEpoch(it) => {
+            let value = it.map(|it| TargetEpochValue {
+                assignment_epoch: it.epoch,
+                assignment_timestamp: it.timestamp_ms,
+            });
+            write(&TargetEpochKey { group_id }, value)
+        }
+        StreamsFact::Topology(it) => write(&TopologyKey { group_id }, it.as_deref().map(topology_value)),
+        StreamsFact::Member(id, it) => {
+            let (member_id, value) = (text(id), it.as_deref().map(member_value));
+            write(&MemberKey { group_id, member_id }, value)
+        }
+        StreamsFact::Target(id, it) => {
+            let (member_id, value) = (text(id), it.as_deref().map(target_value));
+            write(&TargetKey { group_id, member_id }, value)
+        }
+        StreamsFact::Workload(id, it) => {
+            let (member_id, value) = (text(id), it.as_deref().map(workload_value));
+            write(&WorkloadKey { group_id, member_id }, value)
+        }
+    }
+}
+
+pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
+    let (group, fact) = match kind {
+        EpochKey::KEY => {
+            let (key, it) = read::<EpochKey, _>(key, value)?;
+            (key.group_id, StreamsFact::Epoch(it.map(epoch)))
+        }
+        TargetEpochKey::KEY => {
+            let (key, it) = read::<TargetEpochKey, TargetEpochValue>(key, value)?;
+            let it = it.map(|it| TargetEpoch {
+                epoch: it.assignment_epoch,
+                timestamp_ms: it.assignment_timestamp,
+            });
+            (key.group_id, StreamsFact::TargetEpoch(it))
+        }
+        TopologyKey::KEY => {
+            let (key, it) = read::<TopologyKey, _>(key, value)?;
+            (key.group_id, StreamsFact::Topology(it.map(topology)))
+        }
+        MemberKey::KEY => {
+            let (MemberKey { group_id, member_id }, it) = read(key, value)?;
+            (group_id, StreamsFact::Member(shared(&member_id), it.map(member)))
+        }
+        TargetKey::KEY => {
+            let (TargetKey { group_id, member_id }, it) = read(key, value)?;
+            (group_id, StreamsFact::Target(shared(&member_id), it.map(target)))
+        }
+        WorkloadKey::KEY => {
+            let (WorkloadKey { group_id, member_id }, it) = read(key, value)?;
+            (
+                group_id,
+                StreamsFact::Workload(shared(&member_id), it.map(workload)),
+            )
+        }
+        _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
+    };
+    let group = shared(&group);
+    Ok(Record::Streams { group, fact })
+}
+
+/// Each record has a type of its own for a key and a value.
+fn entries<E>(pairs: &Pairs, entry: impl Fn(Str, Str) -> E) -> Vec<E> {
+    let pairs = pairs.iter();
+    pairs.map(|(key, value)| entry(text(key), text(value))).collect()
+}
+
+fn pair(key: &Str, value: &Str) -> (Arc<str>, Arc<str>) {
+    (shared(key), shared(value))
+}
+
+fn epoch_value(it: &StreamsEpoch) -> EpochValue {
+    let settings = entries(&it.settings, |key, value| kafka::LastAssignmentConfig {
+        key,
+        value,
+    });
+    EpochValue {
+        epoch: it.epoch,
+        metadata_hash: it.topics_hash,
+        validated_topology_epoch: it.ready_topology,
+        last_assignment_configs: Some(settings),
+        stored_description_topology_epoch: it.described.0,
+        failed_description_topology_epoch: it.described.1,
+    }
+}
+
+fn epoch(value: EpochValue) -> Arc<StreamsEpoch> {
+    let settings = value.last_assignment_configs.iter().flatten();
+    Arc::new(StreamsEpoch {
+        epoch: value.epoch,
+        topics_hash: value.metadata_hash,
+        ready_topology: value.validated_topology_epoch,
+        settings: settings.map(|it| pair(&it.key, &it.value)).collect(),
+        described: (
+            value.stored_description_topology_epoch,
+            value.failed_description_topology_epoch,
+        ),
+    })
+}
+
+fn topology_value(topology: &Topology) -> TopologyValue {
+    let topic = |it: &InternalTopic| kafka::TopicInfo {
+        name: text(&it.name),
+        partitions: it.partitions,
+        replication_factor: it.replication_factor,
+        topic_configs: entries(&it.configs, |key, value| kafka::TopicConfig { key, value }),
+    };
+    let joined = |it: &Copartitioned| kafka::CopartitionGroup {
+        source_topics: it.sources.clone(),
+        source_topic_regex: Vec::new(),
+        repartition_source_topics: it.repartition_sources.clone(),
+    };
+    let part = |(id, it): (&Arc<str>, &Subtopology)| kafka::Subtopology {
+        subtopology_id: text(id),
+        source_topics: it.sources.iter().map(text).collect(),
+        source_topic_regex: Vec::new(),
+        state_changelog_topics: it.changelogs.iter().map(topic).collect(),
+        repartition_sink_topics: it.repartition_sinks.iter().map(text).collect(),
+        repartition_source_topics: it.repartition_sources.iter().map(topic).collect(),
+        copartition_groups: it.copartitioned.iter().map(joined).collect(),
+    };
+    TopologyValue {
+        epoch: topology.epoch,
+        subtopologies: topology.subtopologies.iter().map(part).collect(),
+    }
+}
+
+fn topology(value: TopologyValue) -> Arc<Topology> {
+    let topic = |it: &kafka::TopicInfo| InternalTopic {
+        name: shared(&it.name),
+        partitions: it.partitions,
+        replication_factor: it.replication_factor,
+        configs: it
+            .topic_configs
+            .iter()
+            .map(|it| pair(&it.key, &it.value))
+            .collect(),
+    };
+    let joined = |it: &kafka::CopartitionGroup| Copartitioned {
+        sources: it.source_topics.clone(),
+        repartition_sources: it.repartition_source_topics.clone(),
+    };
+    let part = |it: &kafka::Subtopology| {
+        let part = Subtopology {
+            sources: it.source_topics.iter().map(shared).collect(),
+            repartition_sources: it.repartition_source_topics.iter().map(topic).collect(),
+            repartition_sinks: it.repartition_sink_topics.iter().map(shared).collect(),
+            changelogs: it.state_changelog_topics.iter().map(topic).collect(),
+            copartitioned: it.copartition_groups.iter().map(joined).collect(),
+        };
+        (shared(&it.subtopology_id), part)
+    };
+    Arc::new(Topology {
+        epoch: value.epoch,
+        subtopologies: value.subtopologies.iter().map(part).collect(),
+    })
+}
+
+fn member_value(member: &Worker) -> MemberValue {
+    MemberValue {
+        instance_id: member.instance.as_ref().map(text),
+        rack_id: member.rack.as_ref().map(text),
+        client_id: text(&member.client_id),
+        client_host: text(&member.client_host),
+        rebalance_timeout_ms: member.rebalance_timeout_ms,
+        topology_epoch: member.topology_epoch,
+        process_id: text(&member.process),
+        user_endpoint: member.endpoint.as_ref().map(|it| kafka::Endpoint {
+            host: text(&it.host),
+            port: it.port,
+        }),
+        client_tags: entries(&member.tags, |key, value| kafka::KeyValue { key, value }),
+    }
+}
+
+fn member(value: MemberValue) -> Arc<Worker> {
+    Arc::new(Worker {
+        instance: value.instance_id.as_ref().map(shared),
+        rack: value.rack_id.as_ref().map(shared),
+        client_id: shared(&value.client_id),
+        client_host: shared(&value.client_host),
+        rebalance_timeout_ms: value.rebalance_timeout_ms,
+        topology_epoch: value.topology_epoch,
+        process: shared(&value.process_id),
+        endpoint: value.user_endpoint.map(|it| Endpoint {
+            host: shared(&it.host),
+            port: it.port,
+        }),
+        tags: value
+            .client_tags
+            .iter()
+            .map(|it| pair(&it.key, &it.value))
+            .collect(),
+    })
+}
+
+fn target_value(target: &Tasks) -> TargetValue {
+    let ids = |role| {
+        let parts = by_subtopology(target, role).into_iter();
+        let ids = parts.map(|(id, partitions)| TargetIds {
+            subtopology_id: text(id),
+            partitions,
+        });
+        ids.collect()
+    };
+    TargetValue {
+        active_tasks: ids(Role::Active),
+        standby_tasks: ids(Role::Standby),
+        warmup_tasks: ids(Role::Warmup),
+    }
+}
+
+fn target(value: TargetValue) -> Arc<Tasks> {
+    let mut tasks = Tasks::new();
+    for (role, all) in [
+        (Role::Warmup, value.warmup_tasks),
+        (Role::Standby, value.standby_tasks),
+        (Role::Active, value.active_tasks),
+    ] {
+        for ids in all {
+            let id = shared(&ids.subtopology_id);
+            tasks.extend(ids.partitions.iter().map(|it| ((id.clone(), *it), role)));
+        }
+    }
+    Arc::new(tasks)
+}
+
+fn workload_value(workload: &Workload) -> WorkloadValue {
+    let ids = |held: &HeldTasks, role| {
+        let active = held
+            .values()
+            .filter(|(it, _)| *it == role && role == Role::Active);
+        let mut epochs = active.map(|(_, since)| *since);
+        let parts = by_subtopology(roles(held), role).into_iter();
+        let ids = parts.map(|(id, partitions)| HeldIds {
+            subtopology_id: text(id),
+            assignment_epochs: Some(epochs.by_ref().take(partitions.len()).collect()),
+            partitions,
+        });
+        ids.collect()
+    };
+    WorkloadValue {
+        member_epoch: workload.epoch,
+        previous_member_epoch: workload.previous_epoch,
+        // Unlike those of consumers these count from 1.
+        state: workload.state as i8 + 1,
+        active_tasks: ids(&workload.assigned, Role::Active),
+        standby_tasks: ids(&workload.assigned, Role::Standby),
+        warmup_tasks: ids(&workload.assigned, Role::Warmup),
+        active_tasks_pending_revocation: ids(&workload.revoking, Role::Active),
+        standby_tasks_pending_revocation: ids(&workload.revoking, Role::Standby),
+        warmup_tasks_pending_revocation: ids(&workload.revoking, Role::Warmup),
+    }
+}
+
+fn workload(value: WorkloadValue) -> Arc<Workload> {
+    let held = |lists: [&[HeldIds]; 3]| {
+        let mut held = HeldTasks::new();
+        for (role, all) in [Role::Warmup, Role::Standby, Role::Active].into_iter().zip(lists) {
+            // Older brokers kept no epochs.
+            let unknown = if role == Role::Active {
+                value.member_epoch.max(0)
+            } else {
+                0
+            };
+            for ids in all {
+                let id = shared(&ids.subtopology_id);
+                let kept = ids.assignment_epochs.iter().flatten().copied();
+                let epochs = kept.chain(std::iter::repeat(unknown));
+                let tasks = ids.partitions.iter().map(|it| (id.clone(), *it));
+                held.extend(tasks.zip(epochs.map(|since| (role, since))));
+            }
+        }
+        held
+    };
+    Arc::new(Workload {
+        epoch: value.member_epoch,
+        previous_epoch: value.previous_member_epoch,
+        state: match value.state {
+            1 => MemberState::Stable,
+            3 => MemberState::UnreleasedPartitions,
+            // Of a state that only a later Kafka knows, the most careful is assumed.
+            _ => MemberState::UnrevokedPartitions,
+        },
+        assigned: held([&value.warmup_tasks, &value.standby_tasks, &value.active_tasks]),
+        revoking: held([
+            &value.warmup_tasks_pending_revocation,
+            &value.standby_tasks_pending_revocation,
+            &value.active_tasks_pending_revocation,
+        ]),
+    })
+}

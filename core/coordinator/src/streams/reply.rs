@@ -1,0 +1,156 @@
+//! What a member of a streams group is told.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::facts::{Endpoint, Role, Tasks, Workload};
+use super::heartbeat::StreamsHeartbeat;
+use super::layout::Layout;
+use super::status::Status;
+use super::topology::Topology;
+use super::{StreamsGroup, StreamsSettings};
+use crate::consumer::{MemberState, impatient_ms};
+use crate::shard::Context;
+
+/// The answer to a heartbeat. To one that left only the epoch means something.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StreamsMembership {
+    /// Its epoch.
+    pub epoch: i32,
+    /// When to come again.
+    pub heartbeat_interval_ms: i32,
+    /// How often to say how far its tasks are.
+    pub task_offset_interval_ms: i32,
+    /// It says so at once of a task that it has warmed up to within so many records.
+    pub acceptable_lag: i64,
+    /// What it may run; `None` where it knows.
+    pub tasks: Option<Tasks>,
+    /// What is amiss.
+    pub statuses: Vec<Status>,
+    /// Changes with the endpoints.
+    pub endpoints_epoch: i32,
+    /// Who answers queries for what; `None` where it knows.
+    pub endpoints: Option<Endpoints>,
+    /// Has the topics that the host is to make.
+    pub layout: Arc<Layout>,
+    /// Whether it is to send a description of its topology.
+    pub is_to_describe: bool,
+}
+
+/// Members that answer interactive queries, as they were at one moment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Endpoints {
+    members: Vec<(Endpoint, Arc<Workload>)>,
+    topology: Arc<Topology>,
+    layout: Arc<Layout>,
+}
+
+impl Endpoints {
+    /// For each endpoint, by topic, the partitions that its tasks in one role read. It is as large as the application.
+    pub fn partitions(&self, role: Role) -> BTreeMap<&Endpoint, BTreeMap<&Arc<str>, Vec<i32>>> {
+        let mut all: BTreeMap<_, BTreeMap<_, Vec<i32>>> = BTreeMap::new();
+        for (endpoint, held) in &self.members {
+            let topics = all.entry(endpoint).or_default();
+            for ((id, partition), _) in held.tasks().filter(|(_, it)| **it == role) {
+                let inputs = self
+                    .topology
+                    .subtopologies
+                    .get(id)
+                    .into_iter()
+                    .flat_map(|it| it.inputs());
+                for topic in inputs.filter(|topic| Some(*partition) < self.layout.partitions(topic)) {
+                    topics.entry(topic).or_default().push(*partition);
+                }
+            }
+        }
+        all
+    }
+}
+
+impl StreamsGroup {
+    /// The member had `before` when its heartbeat came.
+    pub(super) fn reply<T>(
+        &mut self,
+        context: &Context<'_, T>,
+        request: &StreamsHeartbeat,
+        before: &Arc<Workload>,
+        settings: &StreamsSettings,
+    ) -> StreamsMembership {
+        let held = self.facts.workload(&request.member);
+        let is_news = !Arc::ptr_eq(before, &held) && before.tasks().ne(held.tasks());
+        // A client says what it runs after an error: the answer that it lacks may have had news.
+        let differs = request
+            .owned
+            .as_ref()
+            .is_some_and(|owned| owned.iter().ne(held.tasks()));
+        let tells = is_news || differs || request.epoch != before.epoch || request.topology.is_some();
+        let endpoints_epoch = self.endpoints_epoch();
+        StreamsMembership {
+            epoch: held.epoch,
+            heartbeat_interval_ms: self.interval_ms(context.now.steady_ms, &held, settings),
+            task_offset_interval_ms: settings.task_offset_interval_ms,
+            acceptable_lag: settings.acceptable_lag,
+            tasks: tells.then(|| held.tasks().map(|(task, role)| (task.clone(), *role)).collect()),
+            statuses: self.statuses(&request.member, settings),
+            endpoints_epoch,
+            endpoints: (endpoints_epoch != request.endpoints_epoch).then(|| self.endpoints()),
+            layout: self.layout.clone(),
+            is_to_describe: self.wants_description(context, &request.member),
+        }
+    }
+
+    fn interval_ms(&self, steady_ms: i64, held: &Workload, settings: &StreamsSettings) -> i32 {
+        let usual = settings.timing.heartbeat_interval_ms;
+        // Clients give missing source topics two intervals to appear.
+        if self.layout.hindrance.is_some() {
+            return usual;
+        }
+        let wait_ms = match held.state {
+            MemberState::UnreleasedPartitions => 0,
+            _ if self.is_assigning() => self.schedule.wait_ms(steady_ms),
+            _ => return usual,
+        };
+        usual.min(impatient_ms(self.members()).max(i32::try_from(wait_ms).unwrap_or(0)))
+    }
+
+    fn statuses(&self, id: &str, settings: &StreamsSettings) -> Vec<Status> {
+        let mut all = Vec::new();
+        let Some(member) = self.facts.members.get(id) else {
+            return all;
+        };
+        let topology_epoch = self.facts.topology.as_ref().map_or(0, |it| it.epoch);
+        if member.topology_epoch < topology_epoch {
+            all.push(Status::StaleTopology(member.topology_epoch, topology_epoch));
+        }
+        if self.is_assigning() {
+            all.push(Status::AssignmentDelayed(self.schedule.delay()));
+        }
+        all.extend(self.layout.hindrance.clone());
+        all.extend(self.shutdown.clone().map(Status::ShutdownApplication));
+        let lacks = |key: &&Arc<str>| member.tags.iter().all(|(it, _)| it != *key);
+        let lacking: Vec<&str> = settings.rack_tags.iter().filter(lacks).map(|it| &**it).collect();
+        if !lacking.is_empty() {
+            all.push(Status::MissingClientTags(lacking.join(", ")));
+        }
+        all
+    }
+
+    /// A hash, not a counter: clients only bring it back, and so it means the same to the next coordinator.
+    fn endpoints_epoch(&self) -> i32 {
+        if self.index.endpoints_hash == 0 {
+            return 0;
+        }
+        let hash = self.index.endpoints_hash ^ self.layout.topics_hash;
+        ((hash ^ hash >> 32) as i32 & i32::MAX).max(1)
+    }
+
+    fn endpoints(&self) -> Endpoints {
+        let members = self.facts.members.iter();
+        let members = members.filter_map(|(id, it)| Some((it.endpoint.clone()?, self.facts.workload(id))));
+        Endpoints {
+            members: members.collect(),
+            topology: self.facts.topology.clone().unwrap_or_default(),
+            layout: self.layout.clone(),
+        }
+    }
+}

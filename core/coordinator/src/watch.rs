@@ -1,0 +1,73 @@
+//! When the members of a group whose coordinator assigns are out, by the steady clock.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::time::Now;
+
+/// All members are looked at in a tick: those whose time ends within this go together.
+pub(crate) const TICK_MS: i32 = 100;
+
+/// When a member is out.
+#[derive(Debug, Default)]
+struct Deadlines {
+    /// Unless it is heard of.
+    session: i64,
+    /// Unless it has done what it was told: given something up, or in the classic protocol joined or synced.
+    duty: Option<i64>,
+}
+
+/// The deadlines of a group.
+#[derive(Debug, Default)]
+pub(crate) struct Watch {
+    members: BTreeMap<Arc<str>, Deadlines>,
+    /// When the group must be looked at, at the latest.
+    pub(crate) wake: Option<i64>,
+}
+
+impl Watch {
+    pub(crate) fn wake_by(&mut self, at: i64) {
+        self.wake = Some(self.wake.map_or(at, |wake| wake.min(at)));
+    }
+
+    /// A member was heard of, and may be silent until then.
+    pub(crate) fn expect(&mut self, id: &Arc<str>, until: i64) {
+        self.members.entry(id.clone()).or_default().session = until;
+        self.wake_by(until);
+    }
+
+    /// A member has until then to do what it is told, unless it was told before.
+    pub(crate) fn oblige(&mut self, id: &str, until: i64) {
+        if let Some(deadlines) = self.members.get_mut(id) {
+            let at = *deadlines.duty.get_or_insert(until);
+            self.wake_by(at);
+        }
+    }
+
+    pub(crate) fn discharge(&mut self, id: &str) {
+        if let Some(deadlines) = self.members.get_mut(id) {
+            deadlines.duty = None;
+        }
+    }
+
+    pub(crate) fn forget(&mut self, id: &str) {
+        self.members.remove(id);
+    }
+
+    /// Who was silent gets no more time because the group was rebuilt.
+    pub(crate) fn succeed(&mut self, failed: &Watch) {
+        for (id, deadlines) in &mut self.members {
+            deadlines.session = failed.members.get(id).map_or(deadlines.session, |it| it.session);
+        }
+    }
+
+    /// Those whose time is up. Sets when to look again.
+    pub(crate) fn expire(&mut self, now: Now) -> Vec<Arc<str>> {
+        let first = |it: &Deadlines| it.duty.map_or(it.session, |duty| duty.min(it.session));
+        let is_due = |_: &Arc<str>, it: &mut Deadlines| first(it) <= now.steady_ms;
+        let expired = self.members.extract_if(.., is_due).map(|(id, _)| id).collect();
+        let next = self.members.values().map(first).min();
+        self.wake = next.map(|at| at.max(now.after(TICK_MS)));
+        expired
+    }
+}

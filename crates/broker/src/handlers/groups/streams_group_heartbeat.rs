@@ -1,0 +1,247 @@
+//! `StreamsGroupHeartbeat` (KIP-1071): a thread of a streams application joins with its topology, is alive, or leaves; and is
+//! told its tasks. Internal topics that are missing are made before it is answered.
+//!
+//! - v1: a member is told the acceptable lag, which tags it lacks, and whether to describe its topology.
+
+mod answer;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use coordinator::{
+    Answer, ConsumerHeartbeat, Copartitioned, Endpoint, InternalTopic, Pairs, Role, StreamsHeartbeat,
+    Subtopology, TaskOffsets, Tasks, Topology,
+};
+use model::ErrorCode;
+use wire::Str;
+use wire::messages::streams_group_heartbeat::{
+    self as said, StreamsGroupHeartbeatRequest as Request, StreamsGroupHeartbeatResponse as Response,
+};
+
+use super::{MISMATCH, ask_and_go_on, code, message, own, own_some, serves_streams_groups};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// More tasks than a whole group has room for.
+const MAX_TASKS: usize = 200_000;
+
+/// The handler.
+pub struct StreamsGroupHeartbeat;
+
+impl Handler for StreamsGroupHeartbeat {
+    type Request = Request;
+    // It checks topologies, and assigns small groups.
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        if !serves_streams_groups(node) {
+            return refused(ErrorCode::UnsupportedVersion, None);
+        }
+        if let Some(mistake) = mistake(&request) {
+            return refused(ErrorCode::InvalidRequest, Some(mistake.into()));
+        }
+        let topology = match request.topology.as_ref().map(checked).transpose() {
+            Ok(topology) => topology,
+            Err(why) => return refused(ErrorCode::StreamsInvalidTopology, Some(why)),
+        };
+        let heartbeat = to_domain(context, &request, topology);
+        let (group, member) = (request.group_id, request.member_id);
+        let (own_node, version) = (node.clone(), context.api_version);
+        ask_and_go_on(
+            node,
+            &heartbeat.group,
+            |shard, now, waiter| shard.streams_heartbeat(now, &heartbeat, waiter),
+            move |told| match told {
+                Ok(Answer::Tasks(Ok(membership))) => answer::accepted(own_node, version, member, membership),
+                Ok(Answer::Tasks(Err(error))) => refused(code(error), Some(message(&group, error))),
+                Ok(_) => refused(MISMATCH, None),
+                Err(error) => refused(error, None),
+            },
+        )
+    }
+}
+
+/// Apache Kafka's tests know these words.
+fn mistake(request: &Request) -> Option<&'static str> {
+    let is_blank = |text: &Str| text.trim().is_empty();
+    let epoch = request.member_epoch;
+    let joins = epoch == ConsumerHeartbeat::JOINS;
+    let owned = [
+        &request.active_tasks,
+        &request.standby_tasks,
+        &request.warmup_tasks,
+    ];
+    let [active, standby, warmup] =
+        owned.map(|tasks| joins && tasks.as_ref().is_none_or(|it| !it.is_empty()));
+    let named = || owned.into_iter().flatten().flatten();
+    let mut parts = request.topology.iter().flat_map(|it| &it.subtopologies);
+    let mistakes = [
+        (
+            parts.any(|it| !it.source_topic_regex.is_empty()),
+            "Regular expressions for source topics are not supported yet.",
+        ),
+        (is_blank(&request.member_id), "MemberId can't be empty."),
+        (is_blank(&request.group_id), "GroupId can't be empty."),
+        (
+            request.instance_id.as_ref().is_some_and(is_blank),
+            "InstanceId can't be empty.",
+        ),
+        (
+            request.rack_id.as_ref().is_some_and(is_blank),
+            "RackId can't be empty.",
+        ),
+        (
+            joins && request.rebalance_timeout_ms == -1,
+            "RebalanceTimeoutMs must be provided in first request.",
+        ),
+        (active, "ActiveTasks must be empty when (re-)joining."),
+        (standby, "StandbyTasks must be empty when (re-)joining."),
+        (warmup, "WarmupTasks must be empty when (re-)joining."),
+        (
+            joins && request.topology.is_none(),
+            "Topology must be non-null when (re-)joining.",
+        ),
+        (
+            epoch == ConsumerHeartbeat::PAUSES && request.instance_id.is_none(),
+            "InstanceId can't be null.",
+        ),
+        (
+            epoch < ConsumerHeartbeat::PAUSES,
+            "MemberEpoch must be greater than or equal to -2.",
+        ),
+        (
+            owned
+                .iter()
+                .any(|it| it.is_some() != request.active_tasks.is_some()),
+            "If one task-type is non-null, all must be non-null.",
+        ),
+        (
+            !joins && request.topology.is_some(),
+            "Topology can only be provided when (re-)joining.",
+        ),
+        (
+            named().any(|it| it.subtopology_id.len() > Topology::MAX_ID_BYTES)
+                || named().map(|it| it.partitions.len()).sum::<usize>() > MAX_TASKS,
+            "No topology has such tasks.",
+        ),
+    ];
+    mistakes
+        .into_iter()
+        .find_map(|(is_made, mistake)| is_made.then_some(mistake))
+}
+
+/// A topology that could run, or why this one cannot.
+fn checked(said: &said::Topology) -> Result<Arc<Topology>, String> {
+    let topology = Topology {
+        epoch: said.epoch,
+        subtopologies: said.subtopologies.iter().map(subtopology).collect(),
+    };
+    if topology.subtopologies.len() < said.subtopologies.len() {
+        return Err("two subtopologies have the same id".into());
+    }
+    let those = |are_wrong: fn(&str) -> bool| {
+        let wrong: BTreeSet<&str> = topology
+            .topics()
+            .map(|it| &**it)
+            .filter(|it| are_wrong(it))
+            .take(100)
+            .collect();
+        (!wrong.is_empty()).then(|| Vec::from_iter(wrong).join(","))
+    };
+    if let Some(names) = those(model::is_internal) {
+        return Err(format!(
+            "Use of Kafka internal topics {names} in a Kafka Streams topology is prohibited."
+        ));
+    }
+    if let Some(names) = those(|name| model::validate_topic_name(name).is_err()) {
+        return Err(format!("Topic names {names:.1000} are not valid topic names."));
+    }
+    topology.check().map_err(|why| why.to_string())?;
+    Ok(Arc::new(topology))
+}
+
+fn subtopology(said: &said::Subtopology) -> (Arc<str>, Subtopology) {
+    let topic = |it: &said::TopicInfo| InternalTopic {
+        name: own(&it.name),
+        partitions: it.partitions,
+        replication_factor: it.replication_factor,
+        configs: pairs(&it.topic_configs),
+    };
+    let joined = |it: &said::CopartitionGroup| Copartitioned {
+        sources: it.source_topics.clone(),
+        repartition_sources: it.repartition_source_topics.clone(),
+    };
+    let part = Subtopology {
+        sources: said.source_topics.iter().map(own).collect(),
+        repartition_sources: said.repartition_source_topics.iter().map(topic).collect(),
+        repartition_sinks: said.repartition_sink_topics.iter().map(own).collect(),
+        changelogs: said.state_changelog_topics.iter().map(topic).collect(),
+        copartitioned: said.copartition_groups.iter().map(joined).collect(),
+    };
+    (own(&said.subtopology_id), part)
+}
+
+fn pairs(said: &[said::KeyValue]) -> Pairs {
+    said.iter().map(|it| (own(&it.key), own(&it.value))).collect()
+}
+
+/// A task that is named in two roles counts in the weightier one.
+fn owned(request: &Request) -> Option<Tasks> {
+    let mut tasks = Tasks::new();
+    for (role, all) in [
+        (Role::Warmup, &request.warmup_tasks),
+        (Role::Standby, &request.standby_tasks),
+        (Role::Active, &request.active_tasks),
+    ] {
+        for ids in all.as_ref()? {
+            let id = own(&ids.subtopology_id);
+            tasks.extend(ids.partitions.iter().map(|it| ((id.clone(), *it), role)));
+        }
+    }
+    Some(tasks)
+}
+
+fn offsets(said: &[said::TaskOffset]) -> Arc<TaskOffsets> {
+    let offsets = said
+        .iter()
+        .map(|it| ((own(&it.subtopology_id), it.partition), it.offset));
+    Arc::new(offsets.collect())
+}
+
+fn to_domain(
+    context: &RequestContext,
+    request: &Request,
+    topology: Option<Arc<Topology>>,
+) -> StreamsHeartbeat {
+    let mut tags = request.client_tags.as_deref().map(pairs);
+    tags.iter_mut().for_each(|tags| tags.sort());
+    StreamsHeartbeat {
+        group: own(&request.group_id),
+        member: own(&request.member_id),
+        epoch: request.member_epoch,
+        instance: own_some(&request.instance_id),
+        rack: own_some(&request.rack_id),
+        client_id: context.client_id().into(),
+        client_host: context.client_host().into(),
+        rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout| *timeout != -1),
+        topology,
+        process: own_some(&request.process_id),
+        endpoint: request.user_endpoint.as_ref().map(|it| Endpoint {
+            host: own(&it.host),
+            port: it.port,
+        }),
+        tags,
+        owned: owned(request),
+        offsets: request.task_offsets.as_deref().map(offsets),
+        end_offsets: request.task_end_offsets.as_deref().map(offsets),
+        endpoints_epoch: request.endpoint_information_epoch,
+        shuts_down: request.shutdown_application,
+    }
+}
+
+fn refused(error: ErrorCode, why: Option<String>) -> Reply<Response> {
+    Reply::Now(Response {
+        error_code: error.code(),
+        error_message: why.map(Into::into),
+        ..Response::default()
+    })
+}

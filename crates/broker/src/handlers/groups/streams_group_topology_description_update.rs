@@ -1,0 +1,84 @@
+//! `StreamsGroupTopologyDescriptionUpdate`: a member that was asked for it sends the processors of its application, for
+//! `StreamsGroupDescribe` to show. As in Apache Kafka it is listed always, and refused unless
+//! `group.streams.topology.description.plugin.class` is set.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use coordinator::DescribeTopology;
+use model::ErrorCode;
+use wire::internal::{from_versioned_bytes, to_versioned_bytes};
+use wire::messages::streams_group_topology_description_update::{
+    StreamsGroupTopologyDescriptionUpdateRequest as Request,
+    StreamsGroupTopologyDescriptionUpdateResponse as Response, TopologyDescription,
+};
+
+use super::{code, message, own, serves_streams_groups};
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct StreamsGroupTopologyDescriptionUpdate;
+
+impl Handler for StreamsGroupTopologyDescriptionUpdate {
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let (error, why) = keep(node, &request).err().unwrap_or((ErrorCode::None, None));
+        Reply::Now(Response {
+            error_code: error.code(),
+            error_message: why.map(Into::into),
+            ..Response::default()
+        })
+    }
+}
+
+fn keep(node: &Node, request: &Request) -> Result<(), (ErrorCode, Option<String>)> {
+    if !serves_streams_groups(node) {
+        return Err((ErrorCode::UnsupportedVersion, None));
+    }
+    if !node.config.streams_groups.keeps_descriptions {
+        let why = "The broker has no streams group topology description plugin configured.";
+        return Err((ErrorCode::UnsupportedVersion, Some(why.into())));
+    }
+    let invalid = |why: String| (ErrorCode::InvalidRequest, Some(why));
+    for (id, name) in [(&request.member_id, "MemberId"), (&request.group_id, "GroupId")] {
+        if id.trim().is_empty() {
+            return Err(invalid(format!("{name} can't be empty.")));
+        }
+    }
+    let description = &request.topology_description;
+    let global = description
+        .global_stores
+        .iter()
+        .flat_map(|it| [&it.source, &it.processor]);
+    let mut nodes = description
+        .subtopologies
+        .iter()
+        .flat_map(|it| &it.nodes)
+        .chain(global);
+    // Tools could not read it.
+    if nodes.any(|it| !(1..=3).contains(&it.node_type)) {
+        return Err(invalid(
+            "a node is a source (1), a processor (2) or a sink (3)".into(),
+        ));
+    }
+    let written = to_versioned_bytes(request, 0).map_err(|error| invalid(error.to_string()))?;
+    let described = DescribeTopology {
+        group: own(&request.group_id),
+        member: own(&request.member_id),
+        topology_epoch: request.topology_epoch,
+        description: Bytes::copy_from_slice(&written),
+    };
+    let group = &request.group_id;
+    node.groups()
+        .look(group, |shard, now| shard.describe_topology(now, described))
+        .map_err(|unavailable| (unavailable.code(), None))?
+        .map_err(|error| (code(error), Some(message(group, error))))
+}
+
+/// What a group has kept of such a request.
+pub(super) fn read(kept: Bytes) -> Option<TopologyDescription> {
+    let (_, request) = from_versioned_bytes::<Request>(kept).ok()?;
+    Some(request.topology_description)
+}

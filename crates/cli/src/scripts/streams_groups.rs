@@ -1,0 +1,388 @@
+//! `kafka-streams-groups`: its flags, and what it moves and deletes. Unlike `kafka-consumer-groups` it ends with 1 when a call
+//! fails.
+
+mod tables;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{Client, ClientError, ListedGroup, StreamsGroupDescription};
+use model::ErrorCode;
+
+use super::columns::{Align, Column, table};
+use super::consumer_groups::{active_state, delete_offsets, exported, reset_group, say_deleted, target};
+use super::java;
+use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
+use super::topics::connect;
+use crate::args::with_runtime;
+use crate::output;
+
+pub(super) const SCRIPT: Script = Script {
+    about: "This script lists and describes streams groups, deletes them, their offsets and their internal topics, and moves them.",
+    flags: &FLAGS,
+    program: None,
+};
+
+const FLAGS: [Flag; 30] = [
+    flag("all-groups", "All streams groups."),
+    flag(
+        "all-input-topics",
+        "With --reset-offsets or --delete-offsets: all source topics the group has offsets of.",
+    ),
+    option(
+        "bootstrap-server",
+        "String: server",
+        "REQUIRED: brokers to ask first, host:port,..",
+    ),
+    option("by-duration", "String: PnDTnHnMnS", "Move to so long ago."),
+    option(
+        "command-config",
+        "String: file",
+        "A file with settings of the client.",
+    ),
+    flag("delete", "Delete groups."),
+    flag(
+        "delete-all-internal-topics",
+        "With --delete or --reset-offsets: delete changelogs and repartition topics.",
+    ),
+    option(
+        "delete-internal-topic",
+        "String: topic",
+        "With --reset-offsets: delete this one. Several times for several.",
+    ),
+    flag("delete-offsets", "Delete a group's offsets of topics."),
+    flag(
+        "describe",
+        "Show how far groups are, or their members, state or topology.",
+    ),
+    flag("dry-run", "With --reset-offsets: only show what would be set."),
+    flag("execute", "With --reset-offsets: set it."),
+    flag(
+        "export",
+        "With --reset-offsets: print lines of topic,partition,offset.",
+    ),
+    option(
+        "from-file",
+        "String: file",
+        "Move to the offsets that --export printed.",
+    ),
+    option(
+        "group",
+        "String: streams group",
+        "The group. Several times for several.",
+    ),
+    option(
+        "input-topic",
+        "String: topic",
+        "A source topic, or some of its partitions as topic:0,1. Several times for several.",
+    ),
+    flag("list", "List streams groups."),
+    flag("members", "With --describe: the members and their tasks."),
+    flag("offsets", "With --describe: the lag; also without this."),
+    flag("reset-offsets", "Move a group that has no members."),
+    option("shift-by", "Long: records", "Move so many records on, or back."),
+    optional(
+        "state",
+        "String",
+        "With --describe: the state. With --list: the states too, or only groups in them.",
+    ),
+    option(
+        "timeout",
+        "Long: ms",
+        "How long a request may take (default: 30000).",
+    ),
+    flag("to-current", "Move to where the group is."),
+    option(
+        "to-datetime",
+        "String: YYYY-MM-DDThh:mm:ss.sss",
+        "Move to a time.",
+    ),
+    flag("to-earliest", "Move to the first records."),
+    flag("to-latest", "Move to the end."),
+    option("to-offset", "Long: offset", "Move to an offset."),
+    flag(
+        "topology",
+        "With --describe: the processors, where the broker keeps them.",
+    ),
+    flag("verbose", "With --describe: more columns."),
+];
+
+const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];
+const STATES: [&str; 6] = ["NotReady", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
+
+pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+    let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
+        Misuse::with_usage(
+            "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or --delete-offsets.",
+        )
+    })?;
+    check(parsed, action)?;
+    with_runtime(async {
+        let client = connect(parsed)?;
+        match action {
+            "list" => list(&client, parsed).await,
+            "describe" => describe(&client, parsed).await,
+            "delete" => delete(&client, parsed).await,
+            "reset-offsets" => reset_offsets(&client, parsed).await,
+            _ => {
+                let topics = input_topics(&client, parsed, parsed.require("group")?).await?;
+                delete_offsets(&client, parsed, topics).await
+            }
+        }
+    })
+}
+
+fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
+    parsed.require("bootstrap-server")?;
+    parsed.forbid_with("group", &["all-groups", "list"])?;
+    parsed.forbid_with("list", &["members", "offsets", "topology"])?;
+    let count = |names: &[&str]| names.iter().filter(|name| parsed.has(name)).count();
+    let has_topics = count(&["input-topic", "all-input-topics"]) > 0;
+    let resets = action == "reset-offsets";
+    let mistakes = [
+        (
+            action != "list" && count(&["group", "all-groups"]) == 0,
+            "takes one of these options: [all-groups], [group]",
+        ),
+        (
+            action == "describe" && count(&["members", "offsets", "state", "topology"]) > 1,
+            "takes at most one of these options: [members], [offsets], [state], [topology]",
+        ),
+        (
+            action == "describe" && parsed.get("state").is_some(),
+            "does not take a value for [state]",
+        ),
+        (
+            action == "delete" && has_topics,
+            "deletes whole groups: it takes no topics",
+        ),
+        (
+            action == "delete-offsets" && !(has_topics && parsed.all("group").len() == 1),
+            "takes one [group] and one of these options: [all-input-topics], [input-topic]",
+        ),
+        (
+            count(&["execute", "dry-run"]) > usize::from(resets),
+            "takes [execute] or [dry-run] only to reset, and only one",
+        ),
+        (
+            resets && count(&["execute", "dry-run"]) == 0,
+            "takes the option: [execute] or [dry-run]",
+        ),
+        (
+            resets && !has_topics && !parsed.has("from-file"),
+            "takes one of these options: [all-input-topics], [input-topic], [from-file]",
+        ),
+        (
+            !resets
+                && (parsed.has("delete-internal-topic")
+                    || action != "delete" && parsed.has("delete-all-internal-topics")),
+            "does not delete such internal topics",
+        ),
+    ];
+    if let Some((_, mistake)) = mistakes.iter().find(|(is_made, _)| *is_made) {
+        return Err(Misuse::with_usage(format!("Option [{action}] {mistake}")));
+    }
+    if resets {
+        target(parsed)?;
+    }
+    Ok(())
+}
+
+async fn listed(client: &Client, states: &[String]) -> Result<Vec<ListedGroup>, ClientError> {
+    client.list_groups(states, &["streams".to_owned()]).await
+}
+
+/// The groups that `--group` or `--all-groups` names.
+async fn groups(client: &Client, parsed: &Parsed) -> Result<Vec<String>, ClientError> {
+    if !parsed.has("all-groups") {
+        return Ok(parsed.all("group"));
+    }
+    Ok(listed(client, &[])
+        .await?
+        .into_iter()
+        .map(|group| group.id)
+        .collect())
+}
+
+async fn list(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
+    let asked = parsed.get("state").unwrap_or_default();
+    let states = asked.split(',').map(str::trim).filter(|word| !word.is_empty());
+    let states: Vec<String> = states.map(str::to_owned).collect();
+    if states
+        .iter()
+        .any(|state| !STATES.iter().any(|known| known.eq_ignore_ascii_case(state)))
+    {
+        let known = STATES.join(", ");
+        return Err(
+            Misuse::with_usage(format!("Invalid state list '{asked}'. Valid states are: {known}")).into(),
+        );
+    }
+    let groups = listed(client, &states).await?.into_iter();
+    if !parsed.has("state") {
+        return output::text(&groups.map(|group| group.id + "\n").collect::<String>());
+    }
+    let rows: Vec<_> = groups.map(|group| vec![group.id, group.state]).collect();
+    let columns = [Column::at_least("GROUP", 15), Column::new("STATE", 0)];
+    output::text(&table(&columns, &rows, Align::Ragged))
+}
+
+async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
+    for id in groups(client, parsed).await? {
+        let streams = client.describe_streams_group(&id).await?;
+        if parsed.has("topology") {
+            let missing = || anyhow::anyhow!("No topology description is stored for streams group '{id}'.");
+            output::text(&streams.processors.ok_or_else(missing)?)?;
+            continue;
+        }
+        let is_empty = streams.members.is_empty();
+        if is_empty {
+            eprintln!("\nStreams group '{id}' has no active members.");
+        }
+        if parsed.has("state") {
+            output::text(&tables::state(&streams, parsed))?;
+        } else if parsed.has("members") && !is_empty {
+            output::text(&tables::members(&streams, parsed))?;
+        } else if !is_empty {
+            output::text(&tables::offsets(client, &streams, parsed).await?)?;
+        }
+    }
+    Ok(())
+}
+
+/// Changelogs and repartition topics that are the group's own by their names. A source topic may serve as a changelog.
+fn internal_topics(streams: &StreamsGroupDescription) -> Vec<String> {
+    let parts = || streams.subtopologies.values();
+    let sources: BTreeSet<&String> = parts().flat_map(|part| &part.sources).collect();
+    let named: BTreeSet<&String> = parts()
+        .flat_map(|it| it.repartitioned.iter().chain(&it.changelogs))
+        .collect();
+    let id = &streams.group.id;
+    let is_own = |name: &&&String| {
+        let ends = [
+            "-changelog",
+            "-repartition",
+            "-subscription-registration-topic",
+            "-subscription-response-topic",
+        ];
+        let is_made_up =
+            ends.iter().any(|end| name.ends_with(end)) || name.contains("-KTABLE-FK-JOIN-SUBSCRIPTION-");
+        let is_own = is_made_up && name.starts_with(&format!("{id}-"));
+        if !is_own {
+            eprintln!("The topic '{name}' is not named as an internal one of group '{id}', and is kept.");
+        }
+        is_own
+    };
+    named
+        .difference(&sources)
+        .filter(is_own)
+        .map(|name| (*name).clone())
+        .collect()
+}
+
+/// One that is gone already is no failure.
+async fn delete_topics(client: &Client, names: &[String]) -> anyhow::Result<()> {
+    if names.is_empty() {
+        return Ok(());
+    }
+    for (name, outcome) in client.delete_topics(names).await? {
+        if let Some(error) = outcome
+            .err()
+            .filter(|it| it.code != ErrorCode::UnknownTopicOrPartition)
+        {
+            anyhow::bail!(
+                "Failed to delete internal topic {name}: {}",
+                java::exception(&error)
+            );
+        }
+    }
+    Ok(())
+}
+
+async fn delete(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
+    let (mut outcomes, mut owners, mut topics) = (Vec::new(), Vec::new(), Vec::new());
+    for id in groups(client, parsed).await? {
+        // Described first: a group of another kind stays, and the topology goes with the group.
+        let outcome = async {
+            let streams = client.describe_streams_group(&id).await?;
+            client.delete_group(&id).await.map(|()| streams)
+        };
+        let outcome = outcome.await.map_err(|error| java::exception_of(&error));
+        if let Ok(streams) = &outcome
+            && parsed.has("delete-all-internal-topics")
+        {
+            topics.extend(internal_topics(streams));
+            owners.push(format!("'{id}'"));
+        }
+        outcomes.push((id, outcome.map(drop)));
+    }
+    say_deleted("streams", &outcomes)?;
+    if topics.is_empty() {
+        return Ok(());
+    }
+    delete_topics(client, &topics).await?;
+    let owners = owners.join(", ");
+    output::line(&format!(
+        "Deletion of associated internal topics of the streams groups ({owners}) was successful."
+    ))
+}
+
+/// What `--input-topic` or `--all-input-topics` names, in the form of the first.
+async fn input_topics(client: &Client, parsed: &Parsed, group: &str) -> anyhow::Result<Vec<String>> {
+    if !parsed.has("all-input-topics") {
+        return Ok(parsed.all("input-topic"));
+    }
+    let streams = client.describe_streams_group(group).await?;
+    let sources: BTreeSet<&String> = streams
+        .subtopologies
+        .values()
+        .flat_map(|it| &it.sources)
+        .collect();
+    let mut topics: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for partition in client.committed_offsets(group).await?.into_keys() {
+        let indexes = topics.entry(partition.topic.to_string()).or_default();
+        indexes.push(partition.partition.to_string());
+    }
+    topics.retain(|topic, _| sources.contains(topic));
+    Ok(topics
+        .iter()
+        .map(|(topic, indexes)| format!("{topic}:{}", indexes.join(",")))
+        .collect())
+}
+
+async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
+    let groups = groups(client, parsed).await?;
+    let mut rows = Vec::new();
+    for group in &groups {
+        if let Some(state) = active_state(client, group).await? {
+            output::line(&format!(
+                "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is \
+                 {state}."
+            ))?;
+            continue;
+        }
+        let topics = input_topics(client, parsed, group).await?;
+        if !topics.is_empty() || parsed.has("from-file") {
+            for (partition, offset) in reset_group(client, parsed, group, &topics).await? {
+                let (topic, index) = (partition.topic.to_string(), partition.partition.to_string());
+                rows.push(vec![group.clone(), topic, index, offset.to_string()]);
+            }
+        }
+        if parsed.has("execute") {
+            let doomed = match parsed.has("delete-all-internal-topics") {
+                true => internal_topics(&client.describe_streams_group(group).await?),
+                false => parsed.all("delete-internal-topic"),
+            };
+            delete_topics(client, &doomed).await?;
+        }
+    }
+    if parsed.has("export") {
+        return output::line(&exported(&rows, &groups));
+    }
+    let columns = [
+        ("GROUP", 30),
+        ("TOPIC", 30),
+        ("PARTITION", 10),
+        ("NEW-OFFSET", 15),
+    ];
+    let columns = columns.map(|(name, width)| Column::new(name, width));
+    output::text(&format!("\n{}", table(&columns, &rows, Align::Padded)))
+}
