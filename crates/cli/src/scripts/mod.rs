@@ -32,6 +32,7 @@ mod perf_output;
 mod producer_perf;
 mod server_stop;
 mod share_groups;
+mod streams_groups;
 mod topics;
 mod transactions;
 
@@ -61,6 +62,7 @@ enum Name {
     ServerStart,
     ServerStop,
     Storage,
+    StreamsGroups,
     Cluster,
     Configs,
     Features,
@@ -74,7 +76,7 @@ enum Name {
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 25] = [
+const NAMES: [(&str, Name); 26] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
@@ -90,6 +92,7 @@ const NAMES: [(&str, Name); 25] = [
     ("kafka-server-start", Name::ServerStart),
     ("kafka-server-stop", Name::ServerStop),
     ("kafka-storage", Name::Storage),
+    ("kafka-streams-groups", Name::StreamsGroups),
     ("kafka-cluster", Name::Cluster),
     ("kafka-configs", Name::Configs),
     ("kafka-features", Name::Features),
@@ -107,7 +110,7 @@ const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugi
     kafka-delegation-tokens kafka-jmx \
     kafka-metadata-shell kafka-reassign-partitions \
     kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test \
-    kafka-streams-application-reset kafka-streams-groups kafka-verifiable-consumer \
+    kafka-streams-application-reset kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
 
 impl Name {
@@ -165,6 +168,7 @@ impl Invocation {
             Name::ServerStart => node::server_start(&self.arguments),
             Name::ServerStop => node::run("kafka-server-stop", &self.arguments, server_stop::run),
             Name::Storage => node::storage(&self.arguments),
+            Name::StreamsGroups => run(&streams_groups::SCRIPT, &self.arguments, streams_groups::run),
             Name::Cluster => node::run("kafka-cluster", &self.arguments, cluster::run),
             Name::Configs => run(&configs::SCRIPT, &self.arguments, configs::run),
             Name::Features => node::run("kafka-features", &self.arguments, features::run),
