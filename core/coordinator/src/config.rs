@@ -29,6 +29,10 @@ pub struct GroupConfig {
     pub initial_rebalance_delay_ms: i32,
     /// How long a new member that never heard back may hold up its group.
     pub new_member_join_timeout_ms: i32,
+    /// `group.streams.max.size`, at most [`GroupConfig::MAX_CONSUMER_MEMBERS`] unless the operator says otherwise.
+    pub max_streams_members: usize,
+    /// Whether `group.streams.topology.description.plugin.class` is set.
+    pub keeps_topology_descriptions: bool,
     /// `group.max.size`, at most [`GroupConfig::MAX_MEMBERS`] unless the operator says otherwise.
     pub max_members: usize,
     /// The most that the members of one group may say and be assigned together, in bytes. Their record must fit into the
@@ -49,6 +53,8 @@ pub struct GroupConfig {
     pub commit_timeout_ms: i32,
     /// `group.consumer.max.size`, at most [`GroupConfig::MAX_CONSUMER_MEMBERS`] unless the operator says otherwise.
     pub max_consumer_members: usize,
+    /// `group.share.max.size`.
+    pub max_share_members: usize,
     /// `group.consumer.assignors`.
     pub assignors: Vec<Assignor>,
     /// `group.consumer.migration.policy`.
@@ -64,6 +70,8 @@ impl GroupConfig {
     pub const MAX_CONSUMER_MEMBERS: usize = 20_000;
     /// What one member of a consumer group may say: some 20,000 names. Each change of it is written whole.
     pub const MAX_MEMBER_BYTES: usize = 2 << 20;
+    /// Partitions that one share group has state of. They stand in one record.
+    pub const MAX_SHARE_PARTITIONS: usize = 100_000;
     /// Different regular expressions in one consumer group.
     pub const MAX_PATTERNS: usize = 256;
     /// Bytes of any other name in a group's record.
@@ -79,6 +87,8 @@ impl Default for GroupConfig {
             max_session_timeout_ms: 1_800_000,
             initial_rebalance_delay_ms: 3_000,
             new_member_join_timeout_ms: 300_000,
+            max_streams_members: GroupConfig::MAX_CONSUMER_MEMBERS,
+            keeps_topology_descriptions: false,
             max_members: GroupConfig::MAX_MEMBERS,
             max_group_bytes: 64 * 1024 * 1024,
             max_node_bytes: 512 * 1024 * 1024,
@@ -88,6 +98,7 @@ impl Default for GroupConfig {
             offsets_retention_check_interval_ms: 600_000,
             commit_timeout_ms: 5_000,
             max_consumer_members: GroupConfig::MAX_CONSUMER_MEMBERS,
+            max_share_members: 200,
             assignors: Assignor::ALL.into(),
             migration: MigrationPolicy::Bidirectional,
             catalog: Arc::new(NoTopics),

@@ -17,7 +17,8 @@ use wire::internal::{from_key_bytes, from_versioned_bytes, key_type, to_key_byte
 use wire::{DecodeError, EncodeError, Keyed, Message, Reader, Str};
 
 use crate::consumer::{self, ConsumerFact};
-use crate::ledger::{ForeignFact, GroupType};
+use crate::share::{self, ShareFact};
+use crate::streams::{self, StreamsFact};
 
 const GROUP_METADATA_VERSION: i16 = 3;
 const OFFSET_VERSION: i16 = 4;
@@ -106,16 +107,19 @@ pub enum Record {
         /// What is said of it.
         fact: ConsumerFact,
     },
-    /// Something of a group of another protocol: known by its key, and by as much of its value as its state needs.
-    Foreign {
+    /// Something of a share group.
+    Share {
         /// The group.
         group: Arc<str>,
-        /// The kind of group.
-        group_type: GroupType,
-        /// The whole key.
-        key: Bytes,
-        /// What the value says.
-        fact: Option<ForeignFact>,
+        /// What is said of it.
+        fact: ShareFact,
+    },
+    /// Something of a streams group.
+    Streams {
+        /// The group.
+        group: Arc<str>,
+        /// What is said of it.
+        fact: StreamsFact,
     },
 }
 
@@ -142,8 +146,31 @@ pub enum DecodeRecordError {
 pub type RecordBytes = (Bytes, Option<Bytes>);
 
 impl Record {
-    pub(crate) fn is_of_consumers(&self) -> bool {
-        matches!(self, Record::Consumer { .. })
+    /// Whether its group applied it when it was decided, and not only once it is committed (ADR 0043).
+    pub(crate) fn is_decided_ahead(&self) -> bool {
+        matches!(
+            self,
+            Record::Consumer { .. } | Record::Share { .. } | Record::Streams { .. }
+        )
+    }
+
+    /// The group of which this is the last tombstone, unless that is a classic one.
+    pub(crate) fn ends_group(&self) -> Option<&Arc<str>> {
+        match self {
+            Record::Consumer {
+                group,
+                fact: ConsumerFact::Epoch(None),
+            }
+            | Record::Share {
+                group,
+                fact: ShareFact::Epoch(None),
+            }
+            | Record::Streams {
+                group,
+                fact: StreamsFact::Epoch(None),
+            } => Some(group),
+            _ => None,
+        }
     }
 
     /// The record as it is written into the log.
@@ -173,8 +200,8 @@ impl Record {
                 ))
             }
             Record::Consumer { group, fact } => consumer::record::encode(group, fact),
-            // This crate only ever removes such records.
-            Record::Foreign { key, .. } => Ok((key.clone(), None)),
+            Record::Share { group, fact } => share::record::encode(group, fact),
+            Record::Streams { group, fact } => streams::record::encode(group, fact),
         }
     }
 
@@ -207,8 +234,10 @@ impl Record {
                     metadata,
                 })
             }
+            kind @ 10..=15 => share::record::decode(kind, key, value),
+            kind @ 17..=23 => streams::record::decode(kind, key, value),
             kind => consumer::record::decode(kind, key, value)?
-                .map_or_else(|| decode_foreign(kind, key, value), Ok),
+                .ok_or(DecodeRecordError::Unknown { kind, version: -1 }),
         }
     }
 }
@@ -321,47 +350,6 @@ pub(crate) fn versioned<M: Message>(kind: i16, value: &Bytes) -> Result<M, Decod
         return Err(DecodeRecordError::Unknown { kind, version });
     }
     Ok(from_versioned_bytes(value.clone())?.1)
-}
-
-/// A record of a group of another protocol. The numbers of its kinds are those of `wire::internal`; every such key
-/// begins with the group's name, and every such value with the numbers that the group's state depends on.
-fn decode_foreign(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
-    let group_type = match kind {
-        10..=15 => GroupType::Share,
-        17..=23 => GroupType::Streams,
-        _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
-    };
-    let mut reader = Reader::new(key.clone());
-    reader.read_i16()?;
-    let GroupMetadataKey { group } = GroupMetadataKey::decode(&mut reader, 0)?;
-    Ok(Record::Foreign {
-        group: shared(&group),
-        group_type,
-        key: Bytes::copy_from_slice(key),
-        fact: value.map(|value| decode_fact(kind, value)).transpose()?,
-    })
-}
-
-fn decode_fact(kind: i16, value: &Bytes) -> Result<ForeignFact, DecodeRecordError> {
-    let mut reader = Reader::new(value.clone());
-    let version = reader.read_i16()?;
-    if version != 0 {
-        return Err(DecodeRecordError::Unknown { kind, version });
-    }
-    Ok(match kind {
-        11 | 17 => ForeignFact::GroupEpoch(reader.read_i32()?),
-        12 | 20 => ForeignFact::TargetEpoch(reader.read_i32()?),
-        10 | 19 => ForeignFact::Member,
-        14 | 22 => {
-            let epoch = reader.read_i32()?;
-            let _previous_epoch = reader.read_i32()?;
-            let settled = reader.read_i8()? == 0;
-            ForeignFact::MemberAt {
-                settled_epoch: settled.then_some(epoch),
-            }
-        }
-        _ => ForeignFact::Other,
-    })
 }
 
 /// The topics in a subscription of Kafka's consumers; `None` where it cannot be read. Every version begins like the

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::{Completion, Decision, GroupShard, Proposal, Step};
 use crate::group::{Group, Phase};
-use crate::ledger::{CommittedOffset, ForeignGroup, LedgerGroup, OffsetPlace, RetentionFrom};
+use crate::ledger::{CommittedOffset, LedgerGroup, OffsetPlace, RetentionFrom};
 use crate::record::Record;
 use crate::time::Now;
 use model::Uuid;
@@ -41,10 +41,10 @@ impl Doom {
 }
 
 impl<T> GroupShard<T> {
-    /// Looks at every group. One with records under way is left for the next time.
+    /// Looks at every group. One with records under way is left for the next time; a share group stays until it is deleted.
     pub(super) fn sweep(&self, now: Now, decision: &mut Decision<T>) {
         for (id, entry) in self.ledger.groups() {
-            if self.flights.concern(id) {
+            if self.flights.concern(id) || entry.share.is_some() {
                 continue;
             }
             let retention = match self.consumers.get(id) {
@@ -53,7 +53,14 @@ impl<T> GroupShard<T> {
                     subscribed,
                     empty: group.members() == 0,
                 }),
-                None => retention(entry, self.room.get(id)),
+                None => match self.streams.get(id) {
+                    Some(group) => Some(Retention {
+                        from: RetentionFrom::Commit,
+                        subscribed: group.subscribed_topics(),
+                        empty: group.members() == 0,
+                    }),
+                    None => retention(entry, self.room.get(id)),
+                },
             };
             if let Some(retention) = retention {
                 let tombstones = self.expired(now, id, entry, &retention);
@@ -85,11 +92,8 @@ impl<T> GroupShard<T> {
                     metadata: None,
                 });
             }
-            if let Some(group) = self.consumers.get(id) {
+            if let Some(group) = self.recorded(id) {
                 tombstones.extend(group.tombstones());
-            }
-            if let Some(foreign) = &entry.foreign {
-                tombstones.extend(foreign_tombstones(id, foreign));
             }
         }
         tombstones
@@ -100,6 +104,7 @@ impl<T> GroupShard<T> {
     /// left to it, and goes later should the log not take that write.
     pub fn topic_deleted(&mut self, now: Now, topic: &Arc<str>, topic_id: Uuid) -> Step<T> {
         let mut decision = Decision::new();
+        self.forget_share_topic(now, topic_id, &mut decision);
         for (group, partitions) in self.newest_offsets_of(topic) {
             let is_gone = |kept: &Uuid| kept.is_zero() || topic_id.is_zero() || *kept == topic_id;
             for &partition in partitions.keys() {
@@ -183,14 +188,6 @@ impl<T> GroupShard<T> {
 
 /// What may be forgotten of a group; `None` while it rebalances, or is in use in a way that is not understood.
 fn retention<T>(entry: &LedgerGroup, present: Option<&Group<T>>) -> Option<Retention> {
-    if let Some(foreign) = &entry.foreign {
-        let nobody = Retention {
-            from: RetentionFrom::Commit,
-            subscribed: BTreeSet::new(),
-            empty: true,
-        };
-        return foreign.is_empty().then_some(nobody);
-    }
     if let Some(group) = present
         && !matches!(group.phase, Phase::Empty)
     {
@@ -242,17 +239,6 @@ pub(super) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i3
         partition,
         commit: None,
     }
-}
-
-/// Tombstones for everything of a group of another protocol.
-pub(super) fn foreign_tombstones(group: &Arc<str>, foreign: &ForeignGroup) -> Vec<Record> {
-    let tombstone = |key: &bytes::Bytes| Record::Foreign {
-        group: Arc::clone(group),
-        group_type: foreign.group_type,
-        key: key.clone(),
-        fact: None,
-    };
-    foreign.keys().map(tombstone).collect()
 }
 
 fn forget<T>(group: &Arc<str>, tombstones: Vec<Record>, decision: &mut Decision<T>) {

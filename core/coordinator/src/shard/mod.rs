@@ -8,9 +8,12 @@ mod listing;
 mod machine;
 mod members;
 mod offsets;
+mod recorded;
 mod removal;
 mod room;
+mod shares;
 mod step;
+mod streams;
 
 use std::sync::Arc;
 
@@ -18,19 +21,23 @@ use wire::records::{ControlRecordType, EndTransactionMarker};
 
 use expiry::Doomed;
 use flight::Flights;
+pub(crate) use recorded::Recorded;
 use removal::Removals;
+pub(crate) use room::Occupant;
 use room::Room;
 pub(crate) use step::{Completion, Context, Decision, Proposal};
 pub use step::{GroupEvent, Happening, Step, Write};
 use step::{refuse_all, refused_join};
 
 use crate::config::GroupConfig;
-use crate::consumer::{ConsumerFact, ConsumerGroup};
+use crate::consumer::ConsumerGroup;
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
 use crate::ledger::Ledger;
 use crate::record::Record;
 use crate::request::Answer;
+use crate::share::ShareGroup;
+use crate::streams::StreamsGroup;
 use crate::time::Now;
 
 /// How a transaction ended.
@@ -59,6 +66,10 @@ pub struct GroupShard<T> {
     room: Room<Group<T>>,
     /// Every consumer group, as decided last.
     consumers: Room<ConsumerGroup>,
+    /// Every share group, likewise.
+    shares: Room<ShareGroup>,
+    /// Every streams group, likewise.
+    streams: Room<StreamsGroup>,
     flights: Flights<T>,
     removals: Removals<T>,
     /// Offsets of topics that are gone, until the log has been seen to have forgotten them.
@@ -81,6 +92,8 @@ impl<T> GroupShard<T> {
             ledger: Ledger::default(),
             room: Room::new(),
             consumers: Room::new(),
+            shares: Room::new(),
+            streams: Room::new(),
             flights: Flights::new(),
             removals: Removals::new(),
             doomed: Doomed::new(),
@@ -107,9 +120,19 @@ impl<T> GroupShard<T> {
     pub fn activate(&mut self, now: Now) -> Step<T> {
         let mut decision = Decision::new();
         for (id, entry) in self.ledger.groups() {
+            if let Some(facts) = &entry.share {
+                self.shares
+                    .insert(ShareGroup::restore(Arc::clone(id), facts, now, &self.config));
+                continue;
+            }
             if let Some(facts) = &entry.consumer {
                 self.consumers
                     .insert(ConsumerGroup::restore(Arc::clone(id), facts, now, &self.config));
+                continue;
+            }
+            if let Some(facts) = &entry.streams {
+                self.streams
+                    .insert(StreamsGroup::restore(Arc::clone(id), facts, now, &self.config));
                 continue;
             }
             let Some(metadata) = entry
@@ -158,7 +181,10 @@ impl<T> GroupShard<T> {
 
     /// What the members of all groups say and are assigned, in bytes.
     pub fn held_bytes(&self) -> usize {
-        self.room.held_bytes() + self.consumers.held_bytes()
+        self.room.held_bytes()
+            + self.consumers.held_bytes()
+            + self.shares.held_bytes()
+            + self.streams.held_bytes()
     }
 
     /// The other shards of the node hold so much, as of now.
@@ -176,6 +202,8 @@ impl<T> GroupShard<T> {
         [
             self.room.next_alarm(),
             self.consumers.next_alarm(),
+            self.shares.next_alarm(),
+            self.streams.next_alarm(),
             self.flights.next_deadline(),
             self.next_sweep,
         ]
@@ -192,6 +220,12 @@ impl<T> GroupShard<T> {
         }
         for group in self.consumers.due(now.steady_ms) {
             self.with_consumers(now, &group, &mut decision, |group, context| group.tick(context));
+        }
+        for group in self.shares.due(now.steady_ms) {
+            self.with_shares(now, &group, &mut decision, |group, context| group.tick(context));
+        }
+        for group in self.streams.due(now.steady_ms) {
+            self.with_streams(now, &group, &mut decision, |group, context| group.tick(context));
         }
         while let Some(answer) = self.flights.expire_fetch(now.steady_ms) {
             decision.answers.push(answer);
@@ -222,7 +256,7 @@ impl<T> GroupShard<T> {
     pub fn append_failed(&mut self, now: Now, write: Write, error: WriteError) -> Step<T> {
         let mut decision = Decision::new();
         if let Some(failed) = self.flights.failed(&write) {
-            if write.records.iter().any(Record::is_of_consumers) {
+            if write.records.iter().any(Record::is_decided_ahead) {
                 self.roll_back(now, &failed.0, error, &mut decision);
             }
             // Tombstones that the log does not take wait for the next sweep.
@@ -265,12 +299,8 @@ impl<T> GroupShard<T> {
     fn depart(&mut self, now: Now, decision: Decision<T>) -> Step<T> {
         let deadline = now.after(self.config.commit_timeout_ms);
         for record in decision.writes.iter().flat_map(|write| &write.records) {
-            if let Record::Consumer {
-                group,
-                fact: ConsumerFact::Epoch(None),
-            } = record
-            {
-                self.consumers.remove(group);
+            if let Some(group) = record.ends_group() {
+                self.unseat(group);
             }
         }
         let flights = &mut self.flights;

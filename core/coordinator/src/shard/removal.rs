@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::expiry::{foreign_tombstones, in_batches, offset_tombstone};
+use super::expiry::{in_batches, offset_tombstone};
 use super::{Completion, Decision, GroupShard, Proposal, Step};
 use crate::error::GroupError;
 use crate::group::Phase;
@@ -63,9 +63,15 @@ impl<T> Removals<T> {
 }
 
 impl<T> GroupShard<T> {
-    /// Forgets a group that nobody is in, with its offsets.
+    /// Forgets a group that nobody is in, with its offsets. For a share group that has state the answer is an errand: when
+    /// that is done, this is to be asked again.
     pub fn delete(&mut self, now: Now, group: &Arc<str>, token: T) -> Step<T> {
-        let decision = match self.judge_removal(group) {
+        let mut decision = Decision::new();
+        if let Some(answer) = self.before_removal(now, group, &mut decision) {
+            self.tell(group, token, answer, &mut decision);
+            return self.depart(now, decision);
+        }
+        let removal = match self.judge_removal(group) {
             Err(error) => Decision::answered(token, Answer::Delete(Err(error))),
             Ok(()) => {
                 if let Some(present) = self.room.get_mut(group) {
@@ -75,14 +81,9 @@ impl<T> GroupShard<T> {
                 let mut tombstones: Vec<Record> = places
                     .map(|(topic, partition)| offset_tombstone(group, &topic, partition))
                     .collect();
-                let entry = self.ledger.group(group);
-                match (
-                    self.consumers.get(group),
-                    entry.and_then(|entry| entry.foreign.as_ref()),
-                ) {
-                    (Some(consumers), _) => tombstones.extend(consumers.tombstones()),
-                    (_, Some(foreign)) => tombstones.extend(foreign_tombstones(group, foreign)),
-                    (None, None) => tombstones.push(Record::Group {
+                match self.recorded(group) {
+                    Some(recorded) => tombstones.extend(recorded.tombstones()),
+                    None => tombstones.push(Record::Group {
                         group: Arc::clone(group),
                         metadata: None,
                     }),
@@ -90,6 +91,8 @@ impl<T> GroupShard<T> {
                 self.remove(group, tombstones, (token, Answer::Delete(Ok(()))))
             }
         };
+        decision.writes.extend(removal.writes);
+        decision.answers.extend(removal.answers);
         self.depart(now, decision)
     }
 
@@ -155,10 +158,8 @@ impl<T> GroupShard<T> {
         if present.is_none() && entry.is_none() && !self.flights.concern(id) {
             return Err(GroupError::GroupNotFound);
         }
-        let foreign = entry.and_then(|entry| entry.foreign.as_ref());
         let is_empty = present.is_none_or(|group| matches!(group.phase, Phase::Empty))
-            && self.consumers.get(id).is_none_or(|group| group.members() == 0)
-            && foreign.is_none_or(|foreign| foreign.is_empty());
+            && self.recorded(id).is_none_or(|group| group.members() == 0);
         is_empty.then_some(()).ok_or(GroupError::NonEmptyGroup)
     }
 
@@ -167,10 +168,16 @@ impl<T> GroupShard<T> {
         if id.is_empty() {
             return Err(GroupError::InvalidGroupId);
         }
+        if self.shares.get(id).is_some() {
+            return Err(GroupError::NoConsumerGroup);
+        }
         if let Some(group) = self.consumers.get(id) {
             return Ok(group
                 .subscribed_topics()
                 .map_or(Subscribed::Everything, Subscribed::Topics));
+        }
+        if let Some(group) = self.streams.get(id) {
+            return Ok(Subscribed::Topics(group.subscribed_topics()));
         }
         match (self.judge_removal(id), self.room.get(id)) {
             (Ok(()), _) => Ok(Subscribed::Topics(BTreeSet::new())),

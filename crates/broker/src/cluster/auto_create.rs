@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE};
+use model::{CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use tokio::time::timeout;
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 
@@ -24,9 +24,16 @@ const ACTED_ON: Duration = Duration::from_secs(5);
 /// Has topics made that were asked for by name, and returns once this node has acted on them. Yields why some were not
 /// made; one that somebody made meanwhile is not among them.
 pub(crate) async fn auto_create(node: &Arc<Node>, names: &[Arc<str>]) -> Vec<NotMade> {
+    let topics = names.iter().map(|name| template(&node.config, name));
+    create(node, topics.collect()).await
+}
+
+/// The same of topics that are described in full.
+pub(crate) async fn create(node: &Arc<Node>, topics: Vec<CreatableTopic>) -> Vec<NotMade> {
     let is_here = node.controller.is_active();
+    let names: Vec<Arc<str>> = topics.iter().map(|topic| Arc::from(&*topic.name)).collect();
     let request = CreateTopicsRequest {
-        topics: names.iter().map(|name| template(&node.config, name)).collect(),
+        topics,
         timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
         ..CreateTopicsRequest::default()
     };
@@ -77,8 +84,8 @@ pub(crate) async fn auto_create(node: &Arc<Node>, names: &[Arc<str>]) -> Vec<Not
 /// A topic that was asked for and not made.
 #[derive(Debug)]
 pub(crate) struct NotMade {
-    name: Arc<str>,
-    reason: String,
+    pub(crate) name: Arc<str>,
+    pub(crate) reason: String,
 }
 
 /// Why a topic was not made, and what to set so that it can be, for whoever asked for it.
@@ -92,6 +99,7 @@ fn remedy(name: &str, error: ErrorCode) -> String {
     let key = match name {
         CONSUMER_OFFSETS => "offsets.topic.replication.factor",
         TRANSACTION_STATE => "transaction.state.log.replication.factor",
+        SHARE_GROUP_STATE => "share.coordinator.state.topic.replication.factor",
         _ => "default.replication.factor",
     };
     match error {
@@ -114,6 +122,7 @@ fn template(config: &NodeConfig, name: &Arc<str>) -> CreatableTopic {
         name: name.into(),
         value: Some(value.into()),
     };
+    let shares = &config.share_groups;
     match &**name {
         CONSUMER_OFFSETS => CreatableTopic {
             num_partitions: config.groups.offsets_topic_num_partitions,
@@ -146,13 +155,27 @@ fn template(config: &NodeConfig, name: &Arc<str>) -> CreatableTopic {
             ],
             ..plain
         },
+        SHARE_GROUP_STATE => CreatableTopic {
+            num_partitions: shares.topic_num_partitions,
+            replication_factor: shares.topic_replication_factor,
+            configs: vec![
+                setting("compression.type", "producer".to_owned()),
+                setting("cleanup.policy", "delete".to_owned()),
+                setting("min.insync.replicas", shares.topic_min_isr.to_string()),
+                setting("segment.bytes", shares.topic_segment_bytes.to_string()),
+                setting("retention.ms", "-1".to_owned()),
+                // A limit of the broker's would take state that is needed.
+                setting("retention.bytes", "-1".to_owned()),
+            ],
+            ..plain
+        },
         _ => plain,
     }
 }
 
-/// Whether clients may have a topic made by asking for it: a name a topic can have, and of the internal ones only that
-/// which this version coordinates.
+/// Whether clients may have a topic made by asking for it: a name a topic can have, and of the internal ones only those
+/// of coordinators.
 pub(crate) fn may_be_asked_for(name: &str) -> bool {
-    [CONSUMER_OFFSETS, TRANSACTION_STATE].contains(&name)
+    [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE].contains(&name)
         || (model::validate_topic_name(name).is_ok() && !model::is_internal(name))
 }

@@ -16,6 +16,9 @@ mod of_listener;
 mod reader;
 mod review;
 mod scrubber;
+mod share_groups;
+mod share_partitions;
+mod streams_groups;
 mod topic;
 mod transactions;
 
@@ -38,5 +41,8 @@ pub use of_listener::ListenerConfig;
 pub use reader::ConfigErrors;
 pub use review::{Lonely, Review, UnknownKey, nearest_key};
 pub use scrubber::ScrubberConfig;
+pub use share_groups::ShareGroupsConfig;
+pub use share_partitions::SharePartitionsConfig;
+pub use streams_groups::StreamsGroupsConfig;
 pub use topic::TopicConfig;
 pub use transactions::TransactionsConfig;

@@ -9,6 +9,9 @@ use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
 use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::scrubber::ScrubberConfig;
+use super::share_groups::ShareGroupsConfig;
+use super::share_partitions::SharePartitionsConfig;
+use super::streams_groups::StreamsGroupsConfig;
 use super::transactions::TransactionsConfig;
 use model::BrokerId;
 use model::config::{NOT_ENFORCED, Value};
@@ -66,8 +69,14 @@ pub struct NodeConfig {
     pub groups: GroupsConfig,
     /// Groups of the consumer protocol.
     pub consumer_groups: ConsumerGroupsConfig,
+    /// Share groups.
+    pub share_groups: ShareGroupsConfig,
     /// Transactions.
     pub transactions: TransactionsConfig,
+    /// Share groups, at the leaders of partitions.
+    pub share_partitions: SharePartitionsConfig,
+    /// Streams groups.
+    pub streams_groups: StreamsGroupsConfig,
     /// How quotas are reckoned.
     pub quotas: QuotasConfig,
     /// Where metrics are pushed to, if anywhere.
@@ -285,7 +294,10 @@ impl NodeConfig {
             replication: ReplicationConfig::read(&reader),
             logs: logs(&reader),
             consumer_groups: consumer_groups(&reader),
+            share_groups: ShareGroupsConfig::read(&reader),
             scrubber: ScrubberConfig::read(&reader),
+            share_partitions: SharePartitionsConfig::read(&reader),
+            streams_groups: StreamsGroupsConfig::read(&reader),
             cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
             ..self.clone()
         };
@@ -339,8 +351,11 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         },
         groups: groups(reader),
         consumer_groups: consumer_groups(reader),
+        share_groups: ShareGroupsConfig::read(reader),
         transactions: TransactionsConfig::read(reader),
+        streams_groups: StreamsGroupsConfig::read(reader),
         quotas: quotas(reader),
+        share_partitions: SharePartitionsConfig::read(reader),
         collector: CollectorConfig::read(reader),
         telemetry_max_bytes: reader.number("telemetry.max.bytes"),
         metadata_log: metadata_log(reader),

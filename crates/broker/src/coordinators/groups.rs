@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use coordinator::{Catalog, GroupConfig, GroupEvent, Happening};
 use model::CONSUMER_OFFSETS;
-use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::all::{Coordinators, FindLog};
 use super::kind::OfGroups;
@@ -22,21 +22,30 @@ impl Groups {
         config: &NodeConfig,
         replicas: Arc<Replicas>,
         catalog: Arc<dyn Catalog>,
+        errands_due: UnboundedSender<Arc<str>>,
         halt: &Arc<Halt>,
     ) -> std::io::Result<Arc<Groups>> {
-        Groups::on_logs(config, find_log(replicas, CONSUMER_OFFSETS), catalog, halt)
+        Groups::on_logs(
+            config,
+            find_log(replicas, CONSUMER_OFFSETS),
+            catalog,
+            errands_due,
+            halt,
+        )
     }
 
     pub(super) fn on_logs(
         config: &NodeConfig,
         find_log: FindLog,
         catalog: Arc<dyn Catalog>,
+        errands_due: UnboundedSender<Arc<str>>,
         halt: &Arc<Halt>,
     ) -> std::io::Result<Arc<Groups>> {
         // No longer than there are groups: each waits for one plan at a time.
         let (to_plan, due) = unbounded_channel();
         let act = move |event: GroupEvent| match event.what {
             Happening::PlanningDue => drop(to_plan.send(event.group)),
+            Happening::ErrandDue => drop(errands_due.send(event.group)),
             Happening::NotAssigned | Happening::OffsetsFull => tracing::warn!("{event}"),
             _ => tracing::info!("{event}"),
         };
@@ -61,6 +70,10 @@ impl Groups {
                 // A shard that has moved is planned for where it is now.
                 let _ = self.decide(&group, |shard, now| shard.planned(now, plan));
             }
+            if let Ok(Some(planning)) = self.look(&group, |shard, _| shard.streams_planning(&group)) {
+                let plan = planning.run();
+                let _ = self.decide(&group, |shard, now| shard.streams_planned(now, plan));
+            }
         }
     }
 }
@@ -83,6 +96,11 @@ fn group_config(config: &NodeConfig, catalog: Arc<dyn Catalog>) -> GroupConfig {
         min_session_timeout_ms: groups.min_session_timeout_ms,
         max_session_timeout_ms: groups.max_session_timeout_ms,
         initial_rebalance_delay_ms: groups.initial_rebalance_delay_ms,
+        max_streams_members: config
+            .streams_groups
+            .max_size
+            .unwrap_or(defaults.max_streams_members),
+        keeps_topology_descriptions: config.streams_groups.keeps_descriptions,
         max_members: if groups.max_size == unlimited {
             GroupConfig::MAX_MEMBERS
         } else {
@@ -95,6 +113,7 @@ fn group_config(config: &NodeConfig, catalog: Arc<dyn Catalog>) -> GroupConfig {
         offsets_retention_check_interval_ms: groups.offsets_retention_check_interval_ms,
         commit_timeout_ms: groups.offsets_commit_timeout_ms,
         max_consumer_members: consumers.max_size.unwrap_or(defaults.max_consumer_members),
+        max_share_members: config.share_groups.max_size,
         assignors: consumers.assignors.clone(),
         migration: consumers.migration,
         catalog,

@@ -5,7 +5,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use crate::config::NodeConfig;
 use crate::controller::{Controller, QuorumMember};
-use crate::coordinators::{Groups, Transactions};
+use crate::coordinators::{Groups, ShareErrands, ShareStates, Transactions};
 use crate::followers::Followers;
 use crate::halt::Halt;
 use crate::metadata::MetadataCache;
@@ -14,6 +14,7 @@ use crate::peers::Peers;
 use crate::quotas::Quotas;
 use crate::replicas::{ProducerIds, Replicas};
 use crate::running::Running;
+use crate::share_partitions::SharePartitions;
 use crate::telemetry::Telemetry;
 
 /// The parts of a running node. Shared by all threads; each part guards itself.
@@ -50,12 +51,18 @@ pub(crate) struct BrokerParts {
     pub(crate) replicas: Arc<Replicas>,
     /// What is fetched from other brokers.
     pub(crate) followers: Arc<Followers>,
+    /// What share groups have of the partitions that are led here.
+    pub(crate) share_partitions: Arc<SharePartitions>,
     /// Ids for producers.
     pub(crate) producer_ids: Arc<ProducerIds>,
     /// The groups this node coordinates.
     pub(crate) groups: Arc<Groups>,
     /// The transactions this node coordinates.
     pub(crate) transactions: Arc<Transactions>,
+    /// The share partitions whose state this node keeps.
+    pub(crate) share_states: Arc<ShareStates>,
+    /// Where that state is asked for, here or elsewhere.
+    pub(crate) share_errands: ShareErrands,
 }
 
 impl Node {
@@ -68,6 +75,11 @@ impl Node {
     /// The partitions here.
     pub(crate) fn replicas(&self) -> &Arc<Replicas> {
         &self.broker().replicas
+    }
+
+    /// What share groups have of the partitions that are led here.
+    pub(crate) fn share_partitions(&self) -> &Arc<SharePartitions> {
+        &self.broker().share_partitions
     }
 
     /// Ids for producers.
@@ -83,6 +95,16 @@ impl Node {
     /// The transactions this node coordinates.
     pub(crate) fn transactions(&self) -> &Arc<Transactions> {
         &self.broker().transactions
+    }
+
+    /// The share partitions whose state this node keeps.
+    pub(crate) fn share_states(&self) -> &Arc<ShareStates> {
+        &self.broker().share_states
+    }
+
+    /// Where that state is asked for, here or elsewhere.
+    pub(crate) fn share_errands(&self) -> &ShareErrands {
+        &self.broker().share_errands
     }
 }
 

@@ -14,6 +14,8 @@ mod perf;
 mod records;
 mod scripts;
 mod settings;
+mod share_groups;
+mod sharing;
 mod start;
 mod transactions;
 mod waiting;
