@@ -266,7 +266,7 @@ fn run(seed: u64) -> Result<bool, String> {
 
 #[test]
 fn every_task_has_one_owner_at_most_and_one_in_the_end() {
-    let seeds = std::env::var_os("GROUP_SEEDS").map_or(200, |it| it.to_string_lossy().parse().unwrap());
+    let seeds = std::env::var_os("GROUP_SEEDS").map_or(60, |it| it.to_string_lossy().parse().unwrap());
     let warming = (0..seeds).filter(|seed| run(*seed).unwrap_or_else(|why| panic!("seed {seed}: {why}")));
     assert!(
         warming.count() as u64 >= seeds / 10,

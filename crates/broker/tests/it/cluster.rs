@@ -80,10 +80,9 @@ fn features_are_told_as_far_as_a_reader_can_take_them() {
         assert_eq!(level("transaction.version"), Some(2));
         assert_eq!(level("group.version"), Some(1));
         assert_eq!(level("streams.version"), Some(1));
-        // Clients that hear of these use them, and none of their APIs is served.
-        for name in ["kraft.version", "share.version"] {
-            assert_eq!(level(name), None, "{name}");
-        }
+        assert_eq!(level("share.version"), Some(2));
+        // Clients that hear of it use it, and none of its APIs is served.
+        assert_eq!(level("kraft.version"), None);
     }
 }
 
