@@ -12,6 +12,8 @@ pub struct ShareGroupsConfig {
     pub max_size: usize,
     /// For groups that have no times of their own.
     pub timing: Timing,
+    /// Whether their state is kept at all, and not only known to the partitions' leaders.
+    pub keeps_state: bool,
     /// After so many changes the state of a share partition is written whole.
     pub updates_per_snapshot: u32,
     /// How long a change may take to be committed.
@@ -50,6 +52,7 @@ impl ShareGroupsConfig {
         ShareGroupsConfig {
             max_size: reader.number("group.share.max.size"),
             timing: timing(reader, times),
+            keeps_state: keeps_state(reader),
             updates_per_snapshot: reader.number("share.coordinator.snapshot.update.records.per.snapshot"),
             write_timeout_ms: reader.number("share.coordinator.write.timeout.ms"),
             cold_interval_ms: reader.number("share.coordinator.cold.partition.snapshot.interval.ms"),
@@ -60,4 +63,12 @@ impl ShareGroupsConfig {
             topic_min_isr: reader.number("share.coordinator.state.topic.min.isr"),
         }
     }
+}
+
+/// Apache Kafka keeps none where no class is named for it, or the one that does nothing. Its own tests run so.
+fn keeps_state(reader: &Reader<'_>) -> bool {
+    let class = reader
+        .text("group.share.persister.class.name")
+        .unwrap_or_default();
+    !class.is_empty() && !class.ends_with(".NoOpStatePersister")
 }

@@ -46,8 +46,8 @@ pub(crate) type Told<T> = BTreeMap<PartitionId, Result<T, StateRefused>>;
 pub(crate) trait StateApi: Handler<Request: Send> {
     /// What is said of each share partition.
     type Asked: Send + Sync;
-    /// What is answered.
-    type Answered: Send;
+    /// What is answered; by default, of a share partition without state.
+    type Answered: Default + Send;
 
     /// The request about these, which are in order.
     fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Self::Request;
@@ -99,6 +99,12 @@ pub(crate) async fn ask_all<A: StateApi>(
     mut left: BTreeMap<PartitionId, A::Asked>,
     is_wanted: impl Fn() -> bool,
 ) -> Told<A::Answered> {
+    if !node.config.share_groups.keeps_state {
+        return left
+            .into_keys()
+            .map(|partition| (partition, Ok(A::Answered::default())))
+            .collect();
+    }
     let (deadline, mut pause) = (Instant::now() + PATIENCE, FIRST_PAUSE);
     let mut told = Told::new();
     let mut message = None;

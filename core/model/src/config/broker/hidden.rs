@@ -11,7 +11,8 @@ broker_keys! {
     "group.share.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
     "group.share.dlq.manager.class.name" String "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager", ANY, ReadOnly, LATER;
     "group.share.initialize.retry.interval.ms" Int "30000", at_least(1), ReadOnly, LATER;
-    "group.share.persister.class.name" String "org.apache.kafka.server.share.persister.DefaultStatePersister", ANY, ReadOnly, LATER;
+    "group.share.persister.class.name" String "org.apache.kafka.server.share.persister.DefaultStatePersister", ANY, ReadOnly,
+        "For tests: empty, or `NoOpStatePersister` of the same package, keeps no state of share groups. No Java classes are loaded.";
     "group.streams.acceptable.recovery.lag" Long "10000", at_least(0), ReadOnly,
         "A task is warmed up before it moves to a member that lacks more records of its state than this.";
     "group.streams.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
