@@ -6,6 +6,9 @@ use std::sync::Arc;
 
 use model::{ErrorCode, Uuid};
 
+/// The most partitions of one session: each of its requests goes through all of them, however small it is.
+const PARTITIONS_OF_ONE_MAX: usize = 100_000;
+
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Member {
@@ -170,7 +173,9 @@ impl<T> Sessions<T> {
         let session = self.by_member.get_mut(member).ok_or(SessionError::NotFound)?;
         let others = self.partitions - session.partitions.len();
         let new = added.difference(&session.partitions).count();
-        if self.partitions + new > self.limits.partitions {
+        if self.partitions + new > self.limits.partitions
+            || session.partitions.len() + new > PARTITIONS_OF_ONE_MAX
+        {
             return Err(SessionError::Full);
         }
         session.partitions.extend(added);

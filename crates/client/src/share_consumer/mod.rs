@@ -177,8 +177,10 @@ impl ShareConsumer {
         self.uncounted.take().map_or(Ok(()), Err)
     }
 
-    /// Sends what was acknowledged, gives back all other records, and leaves the group. Errors as of a commit.
+    /// Sends what was acknowledged, gives back all other records, and leaves the group. An error says that one of
+    /// these last acknowledgements did not count; of earlier ones the log has told.
     pub async fn close(mut self) -> Result<(), ClientError> {
+        self.uncounted = None;
         self.finish().await?;
         for broker in self.sessions.keys().copied().collect::<Vec<i32>>() {
             self.begin(broker, Errand::Close);
