@@ -123,7 +123,8 @@ const SUITES: &[Suite] = &[
         ..Suite::new("go-kafka-go", "go")
     },
     Suite {
-        settings: &["num.partitions=4"],
+        // Its share consumers wait for locks to run out.
+        settings: &["num.partitions=4", "group.share.min.record.lock.duration.ms=1000"],
         stages: &[
             Stage {
                 suffix: "/consumer",
