@@ -455,7 +455,7 @@ fn run(seed: u64) -> usize {
 
 #[test]
 fn share_groups_keep_their_promises_by_seed() {
-    let seeds: u64 = std::env::var("GROUP_SEEDS").map_or(200, |seeds| seeds.parse().unwrap());
+    let seeds: u64 = std::env::var_os("GROUP_SEEDS").map_or(200, |it| it.to_string_lossy().parse().unwrap());
     let run = |seed| std::panic::catch_unwind(|| run(seed)).unwrap_or_else(|_| panic!("seed {seed}"));
     let reads_checked: usize = (0..seeds).map(run).sum();
     assert!(reads_checked as u64 > seeds, "{reads_checked}");
