@@ -180,9 +180,15 @@ pub trait Handler: 'static {
 
     /// What quotas charge for a request.
     fn charge(_request: &Self::Request) -> Charge {
-        match Self::SPEC.key.listeners() {
-            Listeners::Controller => Charge::Exempt,
-            Listeners::Broker | Listeners::Both => Charge::Time,
+        match Self::SPEC.key {
+            // What brokers ask of each other.
+            ApiKey::WriteTxnMarkers
+            | ApiKey::InitializeShareGroupState
+            | ApiKey::ReadShareGroupState
+            | ApiKey::ReadShareGroupStateSummary
+            | ApiKey::WriteShareGroupState
+            | ApiKey::DeleteShareGroupState => Charge::Exempt,
+            _ => Charge::Time,
         }
     }
 

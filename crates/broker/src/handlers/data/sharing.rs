@@ -22,7 +22,8 @@ pub(super) fn member(node: &Node, group: Option<&Str>, id: Option<&Str>) -> Resu
         let why = "share groups are off in this cluster: share.version is 0";
         return Err(Refusal::new(ErrorCode::UnsupportedVersion, why));
     }
-    let group = group.ok_or_else(|| invalid("the request names no group"))?;
+    let group = group.filter(|group| group.len() <= coordinator::GroupConfig::MAX_GROUP_ID_BYTES);
+    let group = group.ok_or_else(|| invalid("the request has to name a group, in 1024 bytes at most"))?;
     let id = id.filter(|id| (1..=MEMBER_ID_MAX).contains(&id.len()));
     let id = id.ok_or_else(|| invalid("the id of a member has 1 to 36 characters"))?;
     Ok(Member {

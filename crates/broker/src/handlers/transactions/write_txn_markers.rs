@@ -18,9 +18,7 @@ use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
 
 use super::identity;
 use crate::coordinators::Waiter;
-use crate::dispatch::{
-    ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
-};
+use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms};
 use crate::handlers::groups;
 use crate::replicas::{Hosted, HostedPartition};
 
@@ -34,10 +32,6 @@ pub struct WriteTxnMarkers;
 impl Handler for WriteTxnMarkers {
     type Request = WriteTxnMarkersRequest;
     const SPEC: ApiSpec = ApiSpec::of::<WriteTxnMarkersRequest>(Place::InlineWhileFast).pipelined();
-
-    fn charge(_: &WriteTxnMarkersRequest) -> Charge {
-        Charge::Exempt
-    }
 
     fn handle(
         node: &Arc<Node>,
