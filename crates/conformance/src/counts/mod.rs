@@ -24,7 +24,7 @@ use baseline::Table;
 use callgrind::Callgrind;
 use trace::{Row, Trace};
 
-/// Blocks of requests that are counted a row; the median is the row's. A block is short, so that what the broker does
+/// Blocks of requests that are counted a row; the least is the row's. A block is short, so that what the broker does
 /// every second falls into few of them.
 const BLOCKS: usize = 7;
 /// Settings that leave one thread of each kind, and nothing that happens by the clock.

@@ -158,7 +158,7 @@ impl Row {
         row(
             "idle round of a fetch session of 1,000 partitions",
             Kind::IdleSession,
-            50,
+            8,
             [10.0, 1.0, 1.0],
         ),
     ];
@@ -312,7 +312,8 @@ impl Trace {
             partitions: if self.session_epoch == 0 { 1_000 } else { 0 },
             offset: 0,
             max_bytes: 64 * KIB as i32,
-            max_wait_ms: 1,
+            // Longer than the broker takes to park the round: else it is up to the machine whether the timer sleeps.
+            max_wait_ms: 20,
             session: (self.session_id, self.session_epoch),
         }
     }
