@@ -75,6 +75,13 @@ impl Client {
         })
     }
 
+    /// For how long the library stops reading of its own accord, whatever the brokers do. franz-go asks a new leader where its
+    /// epoch ended on a connection that it has not used since that node was restarted, finds it closed, and asks again after
+    /// a fixed second.
+    pub(super) fn own_read_pause_ms(&self) -> u64 {
+        if self.name == "franz-go" { 1000 } else { 0 }
+    }
+
     /// Waits until every partition was written and read.
     pub(super) fn wait_for_records(&mut self) -> Result<()> {
         let deadline = Instant::now() + BEGIN_MAX;

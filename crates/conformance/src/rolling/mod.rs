@@ -130,8 +130,11 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     }
     let can_fail = options.kafka || shows_a_kill(binary, &mut three, &home)?;
     report(&all, options.passes);
-    let is_short = |pauses: &Pauses| pauses.percentile(99) < PAUSE_MAX_MS;
-    let is_good = |seen: &Seen| seen.broken.is_empty() && is_short(&seen.writes) && is_short(&seen.reads);
+    let is_good = |seen: &Seen| {
+        seen.broken.is_empty()
+            && seen.writes.percentile(99) < PAUSE_MAX_MS
+            && seen.reads.percentile(99) < PAUSE_MAX_MS + seen.client.own_read_pause_ms()
+    };
     Ok(can_fail && all.iter().all(is_good))
 }
 
