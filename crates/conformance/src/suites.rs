@@ -1,7 +1,8 @@
 //! Foreign clients' suites, test by test beside what Apache Kafka 4.4.0 scores.
 //!
-//! A suite is a program in `peers/suites` that judges any broker by its address and prints a line a test. A test that
-//! asks for something not served yet is a named skip in `peers/skips.tsv`; everything else must score as on Kafka.
+//! A suite is a program in `peers/suites` that judges any broker, by its address or by the commands that start it, and prints
+//! a line a test. A test that asks for something not served yet is a named skip in `peers/skips.tsv`; everything else must
+//! score as on Kafka.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -61,8 +62,12 @@ impl Stage {
 }
 
 enum Nodes {
-    One { id: u32 },
+    One {
+        id: u32,
+    },
     Three,
+    /// The suite makes and ends them itself, by a command that formats a node and one that runs it.
+    Own,
 }
 
 enum Selection {
@@ -72,7 +77,9 @@ enum Selection {
     Words,
     /// The number in front of each name.
     Numbers,
-    /// One regular expression over the top-level names.
+    /// The top-level names: what stands before a slash.
+    Tops,
+    /// One regular expression over those.
     Pattern,
 }
 
@@ -91,6 +98,11 @@ const NO_AUTO_CREATE: Stage = Stage {
     nodes: Nodes::Three,
     settings: &["auto.create.topics.enable=false"],
     flags: &["--noautocreate"],
+};
+
+const OWN_NODES: Stage = Stage {
+    nodes: Nodes::Own,
+    ..ONE_NODE
 };
 
 const SUITES: &[Suite] = &[
@@ -168,6 +180,20 @@ const SUITES: &[Suite] = &[
     Suite {
         settings: &["auto.create.topics.enable=false"],
         ..Suite::new("rskafka", "make")
+    },
+    Suite {
+        stages: &[OWN_NODES],
+        ..Suite::new("kafka-cluster-tests", "java")
+    },
+    Suite {
+        stages: &[OWN_NODES],
+        selection: Selection::Pattern,
+        ..Suite::new("go-sarama", "go")
+    },
+    Suite {
+        stages: &[OWN_NODES],
+        selection: Selection::Tops,
+        ..Suite::new("verifiable", "java")
     },
 ];
 
@@ -316,7 +342,7 @@ fn play(
     mut tests: Vec<&str>,
 ) -> Result<BTreeMap<String, TestResult>> {
     if let Some(address) = &options.bootstrap {
-        return suite.call(address, &fresh_dir(home)?, &[], &tests);
+        return suite.call(&[address], &fresh_dir(home)?, &[], &tests);
     }
     let mut results = BTreeMap::new();
     for (number, stage) in suite.stages.iter().enumerate() {
@@ -327,15 +353,22 @@ fn play(
         let home = fresh_dir(&home.join(number.to_string()))?;
         let settings = [suite.settings, stage.settings].concat();
         match stage.nodes {
+            Nodes::Own => {
+                let binary = binary.display();
+                let run = format!("'{binary}' server $CONFIG");
+                let format = format!("'{binary}' storage format -t $CLUSTER_ID -c $CONFIG $FORMAT_ARGS");
+                let nodes = ["--node", &run, "--format", &format];
+                results.extend(suite.call(&nodes, &home, stage.flags, &here)?);
+            }
             Nodes::Three => {
                 let three = Three::start(binary, &home, &settings)?;
-                results.extend(suite.call(&three.bootstrap(), &home, stage.flags, &here)?);
+                results.extend(suite.call(&[&three.bootstrap()], &home, stage.flags, &here)?);
             }
             Nodes::One { id } => {
                 let mut node = Node::with_id(id, binary, &home, &home.join("data"), &settings)?;
                 node.format()?;
                 node.start()?;
-                results.extend(suite.call(node.bootstrap(), &home, stage.flags, &here)?);
+                results.extend(suite.call(&[node.bootstrap()], &home, stage.flags, &here)?);
                 ensure!(
                     node.is_running(),
                     "the broker died under {}; see {}",
@@ -362,10 +395,10 @@ impl Suite {
         }
     }
 
-    /// Runs the suite's program.
+    /// Runs the suite's program; `nodes` says where its brokers are, or how it makes them.
     fn call(
         &self,
-        bootstrap: &str,
+        nodes: &[&str],
         home: &Path,
         flags: &[&str],
         tests: &[&str],
@@ -376,7 +409,7 @@ impl Suite {
             .iter()
             .filter(|(name, _)| std::env::var_os(name).is_none());
         Command::new(Path::new(PEERS).join("suites").join(self.name))
-            .arg(bootstrap)
+            .args(nodes)
             .args(flags)
             .args(self.select(tests))
             .envs(unset.copied())
@@ -398,15 +431,19 @@ impl Suite {
                 .filter_map(|test| test.split('_').next())
                 .map(str::to_owned)
                 .collect(),
-            Selection::Pattern => {
-                let mut tops: Vec<&str> = tests.iter().filter_map(|test| test.split('/').next()).collect();
-                tops.dedup();
-                vec![format!("^({})$", tops.join("|"))]
-            }
+            Selection::Tops => tops(tests).into_iter().map(str::to_owned).collect(),
+            Selection::Pattern => vec![format!("^({})$", tops(tests).join("|"))],
         };
         chosen.dedup();
         chosen
     }
+}
+
+/// What stands before the slashes of sorted names, each once.
+fn tops<'a>(tests: &[&'a str]) -> Vec<&'a str> {
+    let mut tops: Vec<&str> = tests.iter().filter_map(|test| test.split('/').next()).collect();
+    tops.dedup();
+    tops
 }
 
 /// `admin::test_x[param]` is `test_x` to pytest's `-k`.
