@@ -207,8 +207,11 @@ impl Disk for RealDisk {
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        let mut content = Vec::new();
-        open_file(OpenOptions::new().read(true), path)?.read_to_end(&mut content)?;
+        // Most are a few lines, and a start reads several for each partition: a `File` itself would first ask for its length
+        // and its position.
+        let mut content = Vec::with_capacity(512);
+        let file = open_file(OpenOptions::new().read(true), path)?;
+        file.take(u64::MAX).read_to_end(&mut content)?;
         Ok(content)
     }
 

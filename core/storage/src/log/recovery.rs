@@ -47,6 +47,8 @@ pub(super) struct Opening {
     log_end_offset: Offset,
     /// Whether the folder has the file of a resume point.
     has_resume_point: bool,
+    /// The snapshots of producers that the folder had, lowest first: listing it is the dearest part of a clean start.
+    snapshots: Vec<Offset>,
     producers: ProducersAt,
     /// Up to where compaction has been, whatever the policy of now.
     pub(super) compacted_upto: Offset,
@@ -72,6 +74,7 @@ impl Opening {
             segments: Vec::new(),
             log_end_offset: Offset::ZERO,
             has_resume_point: false,
+            snapshots: Vec::new(),
             producers: ProducersAt::default(),
             compacted_upto: Offset::ZERO,
             committed: Offset::ZERO,
@@ -141,7 +144,7 @@ impl Opening {
                     let segment = Segment::existing(&disk, &self.dir, base, has_aborted)?;
                     self.segments.push(Arc::new(segment));
                 }
-                FileKind::Snapshot => {}
+                FileKind::Snapshot => self.snapshots.push(base),
                 _ if has_log => {}
                 orphan => disk.remove_file(&SegmentFiles::new(&self.dir, base).path(orphan))?,
             }
@@ -299,7 +302,12 @@ impl Opening {
             return self.recover(Offset(base.0.saturating_add(1)));
         };
         self.log_end_offset = end;
-        self.producers = self.replay(&self.segments).producers_at(end)?;
+        let replay = self.replay(&self.segments);
+        self.producers = match self.report.rebuilt_indexes {
+            0 => replay.producers_by(self.snapshots.clone(), end)?,
+            // That may have come upon a damaged snapshot, and removed it.
+            _ => replay.producers_at(end)?,
+        };
         self.note_replay_fault();
         Ok(())
     }
@@ -492,6 +500,15 @@ impl Opening {
         taken > self.log_end_offset || self.report.recovered_segments == 0 && is_superseded()
     }
 
+    fn drop_idle_snapshots(&self) -> io::Result<()> {
+        let is_idle = |taken| self.is_idle_snapshot(taken);
+        // Only recovery writes others than those that were there.
+        if self.report.recovered_segments == 0 && !self.snapshots.iter().copied().any(is_idle) {
+            return Ok(());
+        }
+        drop_snapshots(&*self.place.disk, &self.dir, is_idle)
+    }
+
     /// Puts the log together.
     pub(super) fn finish(
         mut self,
@@ -520,7 +537,7 @@ impl Opening {
             self.segments.push(Arc::new(segment));
             self.log_end_offset = log_start_offset;
         }
-        drop_snapshots(&*disk, &self.dir, |taken| self.is_idle_snapshot(taken))?;
+        self.drop_idle_snapshots()?;
         self.epochs_changed |= self.epochs.recovered_end(self.log_end_offset);
         self.epochs_changed |= self.epochs.truncate_start(log_start_offset);
         let synced = match checkpoint.shutdown {

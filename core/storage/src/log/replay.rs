@@ -41,7 +41,16 @@ pub(super) struct Replay {
 impl Replay {
     /// The state at an offset: the newest sound snapshot up to it, and the batches from there on.
     pub(super) fn producers_at(&self, offset: Offset) -> Result<ProducersAt, ReadError> {
-        let mut found = self.newest_snapshot(offset)?;
+        self.producers_by(snapshot_offsets(&*self.disk, &self.dir)?, offset)
+    }
+
+    /// The same for who knows the offsets of the folder's snapshots, lowest first.
+    pub(super) fn producers_by(
+        &self,
+        snapshots: Vec<Offset>,
+        offset: Offset,
+    ) -> Result<ProducersAt, ReadError> {
+        let mut found = self.newest_of(snapshots, offset)?;
         let from = found.snapshot_offset.unwrap_or(Offset::ZERO);
         // What the snapshot covers is not read: damage there must not keep the log from opening.
         let after = self.segments.partition_point(|it| it.base_offset() <= from);
@@ -83,8 +92,11 @@ impl Replay {
     }
 
     fn newest_snapshot(&self, offset: Offset) -> io::Result<ProducersAt> {
+        self.newest_of(snapshot_offsets(&*self.disk, &self.dir)?, offset)
+    }
+
+    fn newest_of(&self, mut offsets: Vec<Offset>, offset: Offset) -> io::Result<ProducersAt> {
         let in_memory = self.taken.iter().rev().find(|taken| taken.at <= offset);
-        let mut offsets = snapshot_offsets(&*self.disk, &self.dir)?;
         offsets.retain(|taken| *taken <= offset && in_memory.is_none_or(|newer| newer.at < *taken));
         while let Some(taken) = offsets.pop() {
             let path = SegmentFiles::new(&self.dir, taken).snapshot();
