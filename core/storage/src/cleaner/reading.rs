@@ -16,6 +16,8 @@ pub(super) struct Reading {
     file: Arc<dyn DiskFile>,
     position: u64,
     end: u64,
+    /// What was read last: its memory serves again, once nobody has a slice of it any more.
+    buffer: Bytes,
 }
 
 /// What lies in a segment: as a batch, also where it is a message of an old format.
@@ -34,6 +36,7 @@ impl Reading {
             position,
             end: segment.size(),
             segment: Arc::clone(segment),
+            buffer: Bytes::new(),
         })
     }
 
@@ -81,12 +84,16 @@ impl Reading {
         Ok(self.position - start)
     }
 
-    fn read(&self, most: usize) -> Result<Bytes, ReadError> {
+    fn read(&mut self, most: usize) -> Result<Bytes, ReadError> {
         let left = usize::try_from(self.end - self.position).unwrap_or(usize::MAX);
-        let mut bytes = vec![0; most.min(left)];
+        let mut bytes = std::mem::take(&mut self.buffer)
+            .try_into_mut()
+            .unwrap_or_default();
+        bytes.resize(most.min(left), 0);
         let read = read_full(&*self.file, &mut bytes, self.position)?;
         bytes.truncate(read);
-        let bytes = Bytes::from(bytes);
+        let bytes = bytes.freeze();
+        self.buffer = bytes.clone();
         match Entry::parse(&bytes) {
             Err(BatchError::Truncated { .. }) if read < left => self.read_large(),
             _ => Ok(bytes),

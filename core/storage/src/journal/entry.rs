@@ -20,6 +20,7 @@
 //! another ends and at pages, and there it needs a number that follows.
 
 use model::{Offset, TopicPartition, Uuid, validate_topic_name};
+use wire::records::crc32c;
 
 /// Rounds begin at multiples of this.
 pub(super) const PAGE: u64 = 4096;
@@ -110,7 +111,7 @@ pub(super) fn finish(buffer: &mut [u8], start: usize) {
         return;
     };
     let size = u32::try_from(entry.len()).unwrap_or(u32::MAX);
-    let checksum = crc32c::crc32c(entry.get(CHECKED_FROM..).unwrap_or_default());
+    let checksum = crc32c(entry.get(CHECKED_FROM..).unwrap_or_default());
     let numbers = [size.to_be_bytes(), checksum.to_be_bytes()].concat();
     if let Some(place) = entry.get_mut(4..CHECKED_FROM) {
         place.copy_from_slice(&numbers);
@@ -136,7 +137,7 @@ pub(super) fn claimed_sequence(bytes: &[u8]) -> Option<u64> {
 pub(super) fn parse(entry: &[u8]) -> Option<(JournalHead, usize)> {
     let mut rest = entry.get(8..)?;
     let checksum = u32::from_be_bytes(take(&mut rest)?);
-    if crc32c::crc32c(rest) != checksum {
+    if crc32c(rest) != checksum {
         return None;
     }
     let sequence = u64::from_be_bytes(take(&mut rest)?);

@@ -21,6 +21,8 @@
 use std::io::{self, IoSlice};
 use std::path::Path;
 
+use wire::records::crc32c;
+
 use super::entry::PAGE;
 use crate::disk::{Disk, DiskFile, is_no_file};
 
@@ -59,7 +61,7 @@ impl Mark {
     fn render(&self) -> Vec<u8> {
         let numbers = [self.journal, self.bytes, self.turn, self.first, self.before];
         let checked = numbers.map(u64::to_be_bytes).concat();
-        [&MAGIC[..], &crc32c::crc32c(&checked).to_be_bytes(), &checked].concat()
+        [&MAGIC[..], &crc32c(&checked).to_be_bytes(), &checked].concat()
     }
 
     /// A page that has it where it belongs.
@@ -78,7 +80,7 @@ impl Mark {
     fn parse(bytes: &[u8]) -> Option<Mark> {
         let (magic, rest) = bytes.get(..SIZE)?.split_first_chunk()?;
         let (checksum, checked) = rest.split_first_chunk()?;
-        if *magic != MAGIC || u32::from_be_bytes(*checksum) != crc32c::crc32c(checked) {
+        if *magic != MAGIC || u32::from_be_bytes(*checksum) != crc32c(checked) {
             return None;
         }
         let (numbers, _) = checked.as_chunks();

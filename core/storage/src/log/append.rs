@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use model::{LeaderEpoch, Offset};
-use wire::records::{Batch, BatchError, BatchPrefix, CodecError, TimestampType, batches};
+use wire::records::{
+    Batch, BatchError, BatchPrefix, CodecError, TimestampType, batches, crc32c, crc32c_append,
+};
 
 use super::validate::{Judged, Rules};
 use super::{AppendError, Log, LogConfig, WriteState};
@@ -369,10 +371,7 @@ impl Log {
             return 0;
         }
         let name = self.place.topic_partition.to_string();
-        let hash = crc32c::crc32c_append(
-            crc32c::crc32c(name.as_bytes()),
-            &segment.base_offset().0.to_be_bytes(),
-        );
+        let hash = crc32c_append(crc32c(name.as_bytes()), &segment.base_offset().0.to_be_bytes());
         i64::from(hash) % most.saturating_add(1).max(1)
     }
 }

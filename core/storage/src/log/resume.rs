@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::{Buf, BufMut};
 use model::Offset;
+use wire::records::crc32c;
 
 use super::Log;
 use super::durability::Place;
@@ -64,7 +65,7 @@ impl PointTaken {
             content.put_i64(first.0);
             content.put_i64(marker.0);
         }
-        content.put_u32(crc32c::crc32c(&content));
+        content.put_u32(crc32c(&content));
         files.push(disk.write(&dir.join(STAGED_FILE), &content)?);
         Ok(files)
     }
@@ -105,7 +106,7 @@ pub(super) fn decode_point(
     expiration_ms: i64,
 ) -> Option<(Progress, Producers)> {
     let (mut input, checksum) = content.split_last_chunk()?;
-    if crc32c::crc32c(input) != u32::from_be_bytes(*checksum) || input.try_get_u8().ok()? != VERSION {
+    if crc32c(input) != u32::from_be_bytes(*checksum) || input.try_get_u8().ok()? != VERSION {
         return None;
     }
     let progress = segment.decode_progress(&mut input)?;

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use model::{Offset, ProducerEpoch, ProducerId};
 use wire::internal::snapshot::{ProducerEntry as WireEntry, ProducerSnapshot};
+use wire::records::crc32c;
 use wire::{DecodeError, EncodeError, Message};
 
 use super::entry::{DEDUPE_WINDOW, ProducedBatch, ProducerEntry};
@@ -70,7 +71,7 @@ pub fn decode_snapshot(content: &[u8]) -> Result<Vec<ProducerSnapshotEntry>, Sna
         return Err(SnapshotError::Version(version));
     }
     let stored = u32::from_be_bytes(*stored);
-    let computed = crc32c::crc32c(covered);
+    let computed = crc32c(covered);
     if stored != computed {
         return Err(SnapshotError::Checksum { stored, computed });
     }
@@ -128,7 +129,7 @@ pub(crate) fn encode_snapshot(producers: &KnownProducers) -> Result<Vec<u8>, Enc
     .to_bytes(VERSION)?;
     let mut content = VERSION.to_be_bytes().to_vec();
     content.extend_from_slice(&body);
-    let computed = crc32c::crc32c(content.get(COVERED_FROM..).unwrap_or_default());
+    let computed = crc32c(content.get(COVERED_FROM..).unwrap_or_default());
     if let Some(crc) = content.get_mut(2..COVERED_FROM) {
         crc.copy_from_slice(&computed.to_be_bytes());
     }

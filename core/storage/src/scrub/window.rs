@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rustix::io::Errno;
-use wire::records::{BATCH_HEADER_SIZE, BatchError, Entry};
+use wire::records::{BATCH_HEADER_SIZE, BatchError, Entry, crc32c_append};
 
 use crate::disk::{Disk, DiskFile, UNCACHED_ALIGNMENT as PAGE, aligned_buffer};
 use crate::segment::{CRC_START, LEGACY_MAX, Scanned, parse_entry};
@@ -140,7 +140,7 @@ impl Window {
         };
         let (stored, mut computed) = (header.crc, 0);
         self.each(position + CRC_START..entry.end(), |part| {
-            computed = crc32c::crc32c_append(computed, part);
+            computed = crc32c_append(computed, part);
         })?;
         Ok(match computed == stored {
             true => Ok(entry),

@@ -5,7 +5,9 @@ use std::io;
 
 use bytes::Bytes;
 use model::{LeaderEpoch, Offset};
-use wire::records::{BATCH_HEADER_SIZE, BatchError, BatchHeader, ENTRY_PREFIX_SIZE, Entry, EntryPrefix};
+use wire::records::{
+    BATCH_HEADER_SIZE, BatchError, BatchHeader, ENTRY_PREFIX_SIZE, Entry, EntryPrefix, crc32c_append,
+};
 
 use crate::disk::DiskFile;
 
@@ -212,7 +214,7 @@ pub(crate) fn verify(file: &dyn DiskFile, scanned: &Scanned) -> io::Result<Resul
         let left = usize::try_from(scanned.end() - position).unwrap_or(usize::MAX);
         buffer.resize(SUM_CHUNK.min(left), 0);
         file.read_exact_at(&mut buffer, position)?;
-        computed = crc32c::crc32c_append(computed, &buffer);
+        computed = crc32c_append(computed, &buffer);
         position += buffer.len() as u64;
     }
     match computed == header.crc {

@@ -68,7 +68,7 @@ impl Batch {
 
     /// Rule 5: the checksum of everything from the attributes on.
     pub fn verify_crc(&self) -> Result<(), BatchError> {
-        let computed = crc32c::crc32c(self.bytes.get(CRC_START..).unwrap_or_default());
+        let computed = super::crc32c(self.bytes.get(CRC_START..).unwrap_or_default());
         if computed == self.header.crc {
             return Ok(());
         }

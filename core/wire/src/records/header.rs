@@ -253,8 +253,8 @@ impl BatchHeader {
     /// This with the checksum of itself and the records behind it, as they are stored.
     #[must_use]
     pub fn sealed(mut self, stored_records: &[u8]) -> BatchHeader {
-        let covered = crc32c::crc32c(self.to_bytes().get(CRC_START..).unwrap_or_default());
-        self.crc = crc32c::crc32c_append(covered, stored_records);
+        let covered = super::crc32c(self.to_bytes().get(CRC_START..).unwrap_or_default());
+        self.crc = super::crc32c_append(covered, stored_records);
         self
     }
 

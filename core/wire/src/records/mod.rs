@@ -7,6 +7,7 @@
 
 mod batch;
 mod builder;
+mod checksum;
 mod codec;
 mod control;
 mod cursor;
@@ -20,6 +21,7 @@ mod unpacked;
 
 pub use batch::{Batch, Batches, Entries, Entry, EntryRecords, batches, entries};
 pub use builder::{BatchBuilder, BuildError, Producer};
+pub use checksum::{crc32c, crc32c_append};
 pub use codec::{Codec, CodecError, Compression, DecompressionLimit, compress, decompress};
 pub use control::{ControlRecordType, EndTransactionMarker};
 pub use header::{
