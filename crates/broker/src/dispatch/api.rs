@@ -54,7 +54,7 @@ pub enum Place {
     /// or another thread, nor make an answer whose size the request does not bound.
     Inline,
     /// On the network thread as long as that is fast: it writes to the page cache, which is no wait until the kernel
-    /// throttles writers. Then on a request handler thread.
+    /// throttles writers. Then on a request handler thread. The same holds for each step of a [`Reply::of_future`].
     InlineWhileFast,
     /// On a request handler thread, where it may block, and make large answers.
     RequestHandler,
@@ -206,6 +206,12 @@ pub trait Awaited<R>: Send {
     /// again. Called on the thread of the connection: whoever has what is missing only wakes, so that a fault in making
     /// the answer ends this connection and nothing else.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<R>>;
+
+    /// Whether asking it runs more of the handler, rather than only making the answer. That has the handler's [`Place`] too,
+    /// where it is one that writes.
+    fn takes_steps(&self) -> bool {
+        false
+    }
 }
 
 /// What an answer that is not there yet still holds of its request, for the budget of requests' bytes.
@@ -260,7 +266,7 @@ impl<R> Reply<R> {
 }
 
 impl<R: Send + 'static> Reply<R> {
-    /// Waits for a future, on the connection's thread.
+    /// Waits for a future, on the connection's thread. It may append only where its handler is [`Place::InlineWhileFast`].
     pub fn of_future(future: impl Future<Output = Reply<R>> + Send + 'static, keeps: Keeps) -> Reply<R> {
         let answer = Box::new(OfFuture(Box::pin(future)));
         Reply::Later { answer, keeps }
@@ -272,6 +278,10 @@ struct OfFuture<R>(Pin<Box<dyn Future<Output = Reply<R>> + Send>>);
 impl<R> Awaited<R> for OfFuture<R> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<R>> {
         self.0.as_mut().poll(context)
+    }
+
+    fn takes_steps(&self) -> bool {
+        true
     }
 }
 

@@ -65,6 +65,11 @@ pub(crate) trait Pending: Send {
     fn keeps(&self) -> Keeps {
         Keeps::Request
     }
+
+    /// See [`Awaited::takes_steps`].
+    fn takes_steps(&self) -> bool {
+        false
+    }
 }
 
 /// Why the broker closes a connection because of a request.
@@ -155,6 +160,11 @@ impl Request {
             }
             place => place,
         }
+    }
+
+    /// Whether its handler may append to a log on a network thread.
+    pub(crate) fn writes(&self) -> bool {
+        self.api.spec.place == Place::InlineWhileFast
     }
 
     /// Whether only the active controller can do it.
@@ -373,6 +383,10 @@ impl<R: Message + Send + 'static> Pending for Later<R> {
 
     fn keeps(&self) -> Keeps {
         self.keeps
+    }
+
+    fn takes_steps(&self) -> bool {
+        self.answer.takes_steps()
     }
 }
 

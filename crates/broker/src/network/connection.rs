@@ -22,6 +22,7 @@ use super::deadlines::{Activity, Deadlines};
 use super::limits::{ByteShare, ConnectionPermit};
 use super::processor::Shared;
 use super::request_queue::{PermitWait, RequestQueue};
+use super::steps::Bell;
 use crate::dispatch::{
     ApiTable, CloseReason, ConnectionInfo, Keeps, Order, Outcome, Pending, Place, Request, parse,
 };
@@ -74,6 +75,8 @@ struct Awaited {
     timed: Option<Timed>,
     /// A request handler works on it: its appends may be yet to come, so nothing behind it starts.
     with_handler: bool,
+    /// There from the first later step of a handler that writes.
+    bell: Option<Arc<Bell>>,
 }
 
 impl Awaited {
@@ -92,6 +95,8 @@ impl Awaited {
 struct Timed {
     api: ApiKey,
     since: Instant,
+    /// Whether its handler may append.
+    writes: bool,
 }
 
 /// Whether something was done that may let something else be done.
@@ -210,6 +215,7 @@ impl Connection {
             turns -= 1;
             let mut step = self.start_received(now, &mut turns)?;
             step = step.or(self.drive_blocking(context));
+            step = step.or(self.advance_last(context));
             step = step.or(self.settle(context));
             step = step.or(self.send(context, now)?);
             // Any of these can have made room for requests that are here already.
@@ -257,6 +263,7 @@ impl Connection {
             let timed = Timed {
                 api: request.api(),
                 since: now,
+                writes: request.writes(),
             };
             let outcome = self.start(request, now);
             self.await_outcome(outcome, bytes, order, Some(timed));
@@ -314,6 +321,7 @@ impl Connection {
             order,
             timed,
             with_handler: false,
+            bell: None,
         });
     }
 
@@ -323,13 +331,16 @@ impl Connection {
             self.awaited_bytes -= request.bytes;
             request.bytes = outcome.holds(request.frame_bytes);
             self.awaited_bytes += request.bytes;
+            if matches!(outcome, Outcome::Close(_)) {
+                request.order = Order::Alone;
+            }
             request.outcome = outcome;
             request.with_handler = false;
         }
     }
 
     fn enqueue(&mut self, mut frame: Vec<Segment>, timed: Option<Timed>) {
-        if let Some(Timed { api, since }) = timed {
+        if let Some(Timed { api, since, .. }) = timed {
             self.shared.node.metrics.requests.answered(api, since.elapsed());
         }
         read_small(&mut frame);
@@ -371,23 +382,58 @@ impl Connection {
         Step::Blocked
     }
 
+    /// A request that keeps its turn does not wait for the answers before it: they have acted, and those behind wait for it.
+    fn advance_last(&mut self, context: &mut Context<'_>) -> Step {
+        match self.awaited.len() {
+            count @ 2.. if self.awaited.back().is_some_and(Awaited::has_yet_to_act) => {
+                self.advance(count - 1, context)
+            }
+            _ => Step::Blocked,
+        }
+    }
+
+    /// Asks a request that waits whether it goes on.
+    fn advance(&mut self, at: usize, context: &mut Context<'_>) -> Step {
+        let Some(request) = self.awaited.get_mut(at).filter(|request| !request.with_handler) else {
+            return Step::Blocked;
+        };
+        let Outcome::Pending(pending) = &mut request.outcome else {
+            return Step::Blocked;
+        };
+        let outcome = if request.timed.is_some_and(|timed| timed.writes) && pending.takes_steps() {
+            let bell = request.bell.get_or_insert_with(|| Bell::new(context.waker()));
+            if !bell.take_ring() {
+                return Step::Blocked;
+            }
+            match std::mem::replace(&mut request.outcome, Outcome::Nothing) {
+                Outcome::Pending(pending) => bell.step(pending, &self.shared),
+                other => other,
+            }
+        } else {
+            let Poll::Ready(outcome) = pending.poll(context) else {
+                return Step::Blocked;
+            };
+            outcome
+        };
+        self.becomes(at, outcome);
+        Step::Progress
+    }
+
     /// Moves answers that are ready to the way out, in the order of the requests. Only the first is asked whether it is:
     /// what the others say would have to wait.
     fn settle(&mut self, context: &mut Context<'_>) -> Step {
         let mut step = Step::Blocked;
         while self.framed.sending().len() < OUT_BYTES_MAX
-            && let Some(first) = self.awaited.front_mut()
+            && let Some(first) = self.awaited.front()
         {
-            if !first.with_handler
-                && let Outcome::Pending(pending) = &mut first.outcome
-                && let Poll::Ready(outcome) = pending.poll(context)
-            {
-                self.becomes(0, outcome);
-                step = Step::Progress;
-                continue;
-            }
             if matches!(first.outcome, Outcome::Pending(_) | Outcome::Blocking(_)) {
-                break;
+                step = step.or(self.advance(0, context));
+                // One step a turn: a future that wakes itself must let the others of this thread go on.
+                let waits =
+                    |first: &Awaited| matches!(first.outcome, Outcome::Pending(_) | Outcome::Blocking(_));
+                if self.awaited.front().is_some_and(waits) {
+                    break;
+                }
             }
             let Some(first) = self.awaited.pop_front() else {
                 break;

@@ -15,6 +15,7 @@ mod processor;
 mod processors;
 mod request_queue;
 mod server;
+mod steps;
 
 pub(crate) use log_limit::LogLimit;
 pub use port_holder::PortHolder;

@@ -77,6 +77,23 @@ impl Handler for Append {
                     .push(format!("{name} on {}", thread.name().unwrap()));
                 Reply::Now(answer(&name))
             }
+            9 => {
+                let (done, response) = oneshot::channel();
+                let steps = async move {
+                    PARKED.lock().push((name.clone(), done));
+                    STARTED.lock().push(format!("{name} waits"));
+                    let response = response.await.unwrap();
+                    // As a write does that is held while others take over.
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                    std::thread::sleep(Duration::from_millis(100));
+                    let thread = std::thread::current();
+                    STARTED
+                        .lock()
+                        .push(format!("{name} on {}", thread.name().unwrap()));
+                    Reply::Now(response)
+                };
+                Reply::of_future(steps, Keeps::Turn)
+            }
             8 => Reply::blocking(move || {
                 STARTED.lock().push(format!("{name} taken"));
                 drop(HANDLER_GATE.lock());
@@ -308,6 +325,39 @@ fn writes_that_take_long_move_to_the_request_handlers() {
         "slow2 on request-handler-0",
     ];
     assert_eq!(starts_of("slow"), order);
+}
+
+#[test]
+fn later_steps_that_take_long_move_to_the_request_handlers_too() {
+    let fixture = Fixture::start(&[("num.network.threads", "1"), ("num.io.threads", "1")]);
+    let mut client = fixture.connect();
+    for (name, count) in [("step1", 2), ("step2", 5)] {
+        client.append(name, 9);
+        wait_for_starts("step", count);
+        complete(name);
+        client.next_answered();
+    }
+    let starts = starts_of("step");
+    assert_eq!(
+        [&starts[2], &starts[5]],
+        ["step1 on network-0", "step2 on request-handler-0"]
+    );
+}
+
+#[test]
+fn a_request_that_keeps_its_turn_acts_while_those_before_it_wait() {
+    let fixture = Fixture::start(&[]);
+    let mut client = fixture.connect();
+    client.append("keeps1", -1);
+    client.append("keeps2", 9);
+    client.append("keeps3", 1);
+    wait_for_starts("keeps", 3);
+    client.assert_silent();
+    assert_eq!(starts_of("keeps"), ["keeps1", "keeps2", "keeps2 waits"]);
+    complete("keeps2");
+    wait_for_starts("keeps", 5);
+    complete("keeps1");
+    assert_eq!([1, 2, 3].map(|_| client.next_answered()), [1, 2, 3].map(Some));
 }
 
 #[test]
