@@ -1,4 +1,4 @@
-//! What groups may read of the cluster's metadata.
+//! What coordinators may read of the cluster's metadata.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::Uuid;
 
 use crate::streams::StreamsSettings;
+use crate::transaction::TransactionVersion;
 
 /// A topic, as far as assigning goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +65,11 @@ pub trait Catalog: Debug + Send + Sync {
     /// What holds for a share group.
     fn share_timing(&self, _group: &str) -> Timing {
         Timing::default()
+    }
+
+    /// The cluster's `transaction.version`: how a coordinator speaks when it aborts by itself.
+    fn transaction_version(&self) -> TransactionVersion {
+        TransactionVersion::V2
     }
 }
 

@@ -386,8 +386,8 @@ impl Opened {
         let (share_errands, errands_thread) = ShareErrands::new()?;
         let due = share_errands.due.clone();
         let groups = Groups::of_replicas(config, replicas.clone(), catalog.clone(), due, halt)?;
-        let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog, halt)?;
-        let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), halt)?;
+        let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog.clone(), halt)?;
+        let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), catalog, halt)?;
         let epoch = self.register_broker(&image, &replicas)?;
         replicas.set_broker_epoch(epoch);
         let followers = Followers::new(replicas.clone(), node.config.node_id, node.halt.clone());

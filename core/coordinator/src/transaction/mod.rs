@@ -1,10 +1,12 @@
 //! The transactional ids of one partition of `__transaction_state`: who may write under each, and how far its
 //! transaction is (KIP-98, KIP-360, KIP-890).
 //!
-//! A transition is decided on what is committed, and only one of an id is under way at a time: others are told to come
-//! again (rules 125 and 126). Once a decision to commit or to abort is durable, [`TransactionEvent::Ended`] asks the host
+//! A transition is decided on what is committed, and only one of an id is under way at a time: partitions that are to
+//! be added wait for it, others are told to come again (rules 125 and 126).
+//! Once a decision to commit or to abort is durable, [`TransactionEvent::Ended`] asks the host
 //! to write markers to all partitions, for as long as it takes; [`TransactionShard::marked`] says that they are written.
 
+mod parked;
 mod record;
 mod rules;
 mod shard;
@@ -15,6 +17,7 @@ use std::sync::Arc;
 
 use model::{ProducerEpoch, ProducerId};
 
+use crate::catalog::{Catalog, NoTopics};
 use crate::error::WriteError;
 pub use record::TransactionRecord;
 pub use shard::TransactionShard;
@@ -248,7 +251,7 @@ pub enum TransactionError {
 }
 
 /// What operators choose.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct TransactionConfig {
     /// The longest time-out that a client may choose.
     pub max_timeout_ms: i32,
@@ -261,6 +264,10 @@ pub struct TransactionConfig {
     /// What all ids of the node may hold before new ones are refused, in bytes. The transactions of those that are there may
     /// take half as much again.
     pub max_node_bytes: usize,
+    /// How long partitions that are to be added wait for the step before.
+    pub add_patience_ms: i32,
+    /// The cluster's metadata.
+    pub catalog: Arc<dyn Catalog>,
 }
 
 impl Default for TransactionConfig {
@@ -271,6 +278,8 @@ impl Default for TransactionConfig {
             id_expiration_ms: 604_800_000,
             write_timeout_ms: 5_000,
             max_node_bytes: 512 * 1024 * 1024,
+            add_patience_ms: 100,
+            catalog: Arc::new(NoTopics),
         }
     }
 }

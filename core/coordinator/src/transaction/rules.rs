@@ -9,7 +9,8 @@ use super::{
     TransactionState, TransactionVersion,
 };
 
-/// The last epoch that a producer gets. One more is left to shut it out.
+/// The last epoch that a producer gets. One more is left to shut it out: that is in markers and in the log, but is never
+/// given to a client nor taken from one, for nothing could shut that one out.
 const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
 
 /// What a request comes to.
@@ -25,6 +26,14 @@ pub(super) enum Verdict {
 
 fn after(epoch: ProducerEpoch) -> ProducerEpoch {
     ProducerEpoch(epoch.0.saturating_add(1))
+}
+
+/// Refuses an epoch that no producer can have.
+fn check_epoch(producer: ProducerIdentity) -> Result<(), TransactionError> {
+    match producer.epoch > LAST_EPOCH {
+        true => Err(TransactionError::Fenced),
+        false => Ok(()),
+    }
 }
 
 impl Transaction {
@@ -70,23 +79,41 @@ impl Transaction {
             || (expected.id == self.previous_id && expected.epoch >= LAST_EPOCH)
     }
 
-    pub(super) fn init(&self, request: &InitProducer, now_ms: i64) -> Result<Verdict, TransactionError> {
-        if !request
-            .expected
-            .is_none_or(|expected| self.is_continued_by(expected))
-        {
-            return Err(TransactionError::Fenced);
+    /// `cluster` is the cluster's `transaction.version`.
+    pub(super) fn init(
+        &self,
+        request: &InitProducer,
+        cluster: TransactionVersion,
+        now_ms: i64,
+    ) -> Result<Verdict, TransactionError> {
+        if let Some(expected) = request.expected {
+            check_epoch(expected)?;
+            if !self.is_continued_by(expected) {
+                return Err(TransactionError::Fenced);
+            }
         }
         match self.state {
             TransactionState::PrepareCommit | TransactionState::PrepareAbort => {
                 return Err(TransactionError::Concurrent);
             }
-            TransactionState::Ongoing => return Ok(Verdict::Aborts(self.fenced(now_ms))),
+            TransactionState::Ongoing => return Ok(Verdict::Aborts(self.fenced(cluster, now_ms))),
             TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort => {}
         }
         let epoch = self.producer.epoch;
-        let expected = request.expected.map(|expected| expected.epoch);
+        if let Some(expected) = request.expected
+            && expected != self.producer
+            && epoch != ProducerEpoch::NONE
+        {
+            // The answer got lost, or the coordinator has aborted its transaction.
+            let is_last =
+                expected.epoch == self.last_epoch && (expected.id == self.producer.id || epoch.0 == 0);
+            return match is_last {
+                true => self.stands(request.fresh_id, now_ms),
+                false => Err(TransactionError::Fenced),
+            };
+        }
         let begun = Transaction {
+            last_epoch: request.expected.map_or(ProducerEpoch::NONE, |_| epoch),
             next_id: ProducerId::NONE,
             timeout_ms: request.timeout_ms,
             state: TransactionState::Empty,
@@ -95,58 +122,62 @@ impl Transaction {
             updated_ms: now_ms,
             ..self.clone()
         };
-        let producer = match expected {
-            Some(expected) if expected != epoch && epoch != ProducerEpoch::NONE => {
-                // The answer got lost.
-                return match expected == self.last_epoch {
-                    true => Ok(Verdict::Stands(self.producer)),
-                    false => Err(TransactionError::Fenced),
-                };
-            }
-            _ if epoch >= LAST_EPOCH => {
-                return Ok(Verdict::Becomes(Transaction {
-                    producer: ProducerIdentity {
-                        id: request.fresh_id.ok_or(TransactionError::NeedsProducerId)?,
-                        epoch: ProducerEpoch(0),
-                    },
-                    last_epoch: if expected.is_some() {
-                        epoch
-                    } else {
-                        ProducerEpoch::NONE
-                    },
-                    previous_id: self.producer.id,
-                    ..begun
-                }));
-            }
-            _ => ProducerIdentity {
+        if epoch >= LAST_EPOCH {
+            return begun.under_another_id(request.fresh_id, now_ms);
+        }
+        Ok(Verdict::Becomes(Transaction {
+            producer: ProducerIdentity {
                 epoch: self.next_epoch(),
                 ..self.producer
-            },
-        };
-        Ok(Verdict::Becomes(Transaction {
-            producer,
-            last_epoch: if expected.is_some() {
-                epoch
-            } else {
-                ProducerEpoch::NONE
             },
             ..begun
         }))
     }
 
-    /// Aborted by the coordinator: its producer is shut out by a new epoch.
-    pub(super) fn fenced(&self, now_ms: i64) -> Transaction {
+    /// Tells who comes with the epoch before this one who it is now. Where an abort has taken the very last, that is
+    /// somebody else.
+    fn stands(&self, fresh_id: Option<ProducerId>, now_ms: i64) -> Result<Verdict, TransactionError> {
+        match self.producer.epoch > LAST_EPOCH {
+            true => self.clone().under_another_id(fresh_id, now_ms),
+            false => Ok(Verdict::Stands(self.producer)),
+        }
+    }
+
+    fn under_another_id(
+        self,
+        fresh_id: Option<ProducerId>,
+        now_ms: i64,
+    ) -> Result<Verdict, TransactionError> {
+        Ok(Verdict::Becomes(Transaction {
+            producer: ProducerIdentity {
+                id: fresh_id.ok_or(TransactionError::NeedsProducerId)?,
+                epoch: ProducerEpoch(0),
+            },
+            previous_id: self.producer.id,
+            updated_ms: now_ms,
+            ..self
+        }))
+    }
+
+    /// Aborted by the coordinator: its producer is shut out by a new epoch. In a cluster of the second protocol it may
+    /// ask for that one, however it speaks itself.
+    pub(super) fn fenced(&self, cluster: TransactionVersion, now_ms: i64) -> Transaction {
+        let version = match cluster {
+            TransactionVersion::V2 => TransactionVersion::V2,
+            TransactionVersion::V0 | TransactionVersion::V1 => self.version,
+        };
         Transaction {
             producer: ProducerIdentity {
                 epoch: self.next_epoch(),
                 ..self.producer
             },
-            last_epoch: match self.version {
+            last_epoch: match version {
                 TransactionVersion::V2 => self.producer.epoch,
                 TransactionVersion::V0 | TransactionVersion::V1 => ProducerEpoch::NONE,
             },
             state: TransactionState::PrepareAbort,
             updated_ms: now_ms,
+            version,
             ..self.clone()
         }
     }
@@ -158,6 +189,7 @@ impl Transaction {
 
     /// Whether this is the producer, and may write.
     fn check(&self, producer: ProducerIdentity) -> Result<(), TransactionError> {
+        check_epoch(producer)?;
         if self.is_early(producer) {
             return Err(TransactionError::Concurrent);
         }
@@ -207,6 +239,7 @@ impl Transaction {
     }
 
     pub(super) fn end(&self, request: &EndTransaction, now_ms: i64) -> Result<Verdict, TransactionError> {
+        check_epoch(request.producer)?;
         let is_v2 = request.version == TransactionVersion::V2;
         if is_v2 && self.is_early(request.producer) {
             return Err(TransactionError::Concurrent);
@@ -214,7 +247,9 @@ impl Transaction {
         let ProducerIdentity { id, epoch } = request.producer;
         // With V2 each end begins an epoch: who asks again for the same end comes with the one before.
         let begins_anew = id == self.previous_id && epoch == LAST_EPOCH && self.producer.epoch.0 == 0;
-        let asks_again = is_v2 && (begins_anew || after(epoch) == self.producer.epoch);
+        // An end of the first protocol has begun none: that was somebody else's, who has taken over.
+        let has_begun_epoch = self.version == TransactionVersion::V2;
+        let asks_again = is_v2 && has_begun_epoch && (begins_anew || after(epoch) == self.producer.epoch);
         if id != self.producer.id && !(asks_again && begins_anew) {
             return Err(TransactionError::InvalidMapping);
         }
@@ -235,7 +270,7 @@ impl Transaction {
             (TransactionState::CompleteCommit, true) | (TransactionState::CompleteAbort, false)
                 if asks_again || !is_v2 =>
             {
-                Ok(Verdict::Stands(self.producer))
+                self.stands(request.fresh_id, now_ms)
             }
             // With V2 there may be nothing to abort: the client cannot know whether its first record arrived.
             (

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use model::Uuid;
 use wire::records::{Batch, DecompressionLimit, RecordError};
 
+use super::parked::{Add, Parked};
 use super::rules::Verdict;
 use super::{
     AddPartitions, EndTransaction, Ending, InitProducer, Transaction, TransactionAnswer, TransactionConfig,
@@ -38,6 +39,7 @@ pub struct TransactionShard<T> {
     /// In the order they were decided, which is that of their offsets; of one id at most one.
     flights: VecDeque<Flight<T>>,
     under_way: BTreeMap<Arc<str>, u64>,
+    parked: Parked<T>,
     next_flight: u64,
     /// So many of the first have had their answer.
     given_up: usize,
@@ -56,7 +58,7 @@ struct Flight<T> {
     record: TransactionRecord,
     /// `None` until the log has it.
     offset: Option<i64>,
-    answer_to: Option<T>,
+    answer_to: Vec<T>,
     deadline: i64,
     bytes: usize,
 }
@@ -72,20 +74,32 @@ impl<T> TransactionShard<T> {
         } else if self.under_way.contains_key(&request.id) {
             Err(TransactionError::Concurrent)
         } else {
+            let cluster = self.config.catalog.transaction_version();
             match (self.known.get(&request.id), request.fresh_id) {
-                (Some(known), _) => known.init(request, now.wall_ms),
-                (None, Some(fresh)) => Transaction::unused(fresh).init(request, now.wall_ms),
+                (Some(known), _) => known.init(request, cluster, now.wall_ms),
+                (None, Some(fresh)) => Transaction::unused(fresh).init(request, cluster, now.wall_ms),
                 (None, None) => Err(TransactionError::NeedsProducerId),
             }
         };
         self.follow(now, &request.id, verdict, token)
     }
 
-    /// Adds partitions to a transaction. It must be durable before they are written to.
+    /// Adds partitions to a transaction. It must be durable before they are written to. Where another step is under way, or
+    /// markers are written, this waits for a while: that is how nearly every transaction of a busy producer begins.
     pub fn add(&mut self, now: Now, request: &AddPartitions, token: T) -> Outcome<T> {
         let verdict = self
             .at_rest(&request.id)
             .and_then(|known| known.add(request, now.wall_ms));
+        if verdict == Err(TransactionError::Concurrent) {
+            let add = Add {
+                request: request.clone(),
+                token,
+                deadline: now.after(self.config.add_patience_ms),
+            };
+            let mut step = empty();
+            self.park(now, add, &mut step);
+            return step;
+        }
         self.follow(now, &request.id, verdict, token)
     }
 
@@ -102,14 +116,34 @@ impl<T> TransactionShard<T> {
         self.follow(now, &request.id, verdict, token)
     }
 
-    /// All markers of an ending are written.
+    /// All markers of an ending are written. Where the next transaction waits, it begins in the same batch: that saves it a
+    /// sync.
     pub fn marked(&mut self, now: Now, ending: &Ending, token: T) -> Outcome<T> {
         let verdict = match self.awaits(ending) {
             true => self.at_rest(&ending.id),
             false => Err(TransactionError::InvalidState),
         };
-        let verdict = verdict.map(|known| Verdict::Becomes(known.completed(now.wall_ms)));
-        self.follow(now, &ending.id, verdict, token)
+        let completed = match verdict {
+            Ok(known) => known.completed(now.wall_ms),
+            Err(error) => return self.follow(now, &ending.id, Err(error), token),
+        };
+        let mut step = empty();
+        let (begun, mut answer_to) = self.add_parked(now, &ending.id, &completed, &mut step);
+        answer_to.push(token);
+        let write = match begun {
+            Some(begun) => {
+                let mut write = self.depart(now, &ending.id, Some(begun), answer_to);
+                let before = TransactionRecord {
+                    id: Arc::clone(&ending.id),
+                    transaction: Some(completed),
+                };
+                Arc::make_mut(&mut write.records).insert(0, before);
+                write
+            }
+            None => self.depart(now, &ending.id, Some(completed), answer_to),
+        };
+        step.writes.push(write);
+        step
     }
 
     /// Whether this very ending is still to be carried out, by this coordinator.
@@ -145,6 +179,67 @@ impl<T> TransactionShard<T> {
         }
     }
 
+    fn park(&mut self, now: Now, add: Add<T>, step: &mut Outcome<T>) {
+        let refused = match add.deadline > now.steady_ms {
+            true => self.parked.park(add),
+            false => Some(add.token),
+        };
+        step.answers
+            .extend(refused.map(|token| (token, Err(TransactionError::Concurrent))));
+    }
+
+    /// No step of an id is under way any more: what has waited for that is decided, unless markers are to be waited for.
+    fn resume(&mut self, now: Now, id: &Arc<str>, step: &mut Outcome<T>) {
+        if !self.parked.has(id) {
+            return;
+        }
+        let Some(known) = self.known.get(id).cloned() else {
+            let gone = |add: Add<T>| (add.token, Err(TransactionError::InvalidMapping));
+            return step.answers.extend(self.parked.take(id).into_iter().map(gone));
+        };
+        match self.add_parked(now, id, &known, step) {
+            (Some(becomes), added) => step.writes.push(self.depart(now, id, Some(becomes), added)),
+            (None, added) => {
+                let stands = |token| (token, Ok(known.producer));
+                step.answers.extend(added.into_iter().map(stands));
+            }
+        }
+    }
+
+    /// Decides on all that wait for an id, one on top of the other, so that one record serves them. Yields what becomes of
+    /// the id, if anything, and who is to be told yes.
+    fn add_parked(
+        &mut self,
+        now: Now,
+        id: &str,
+        before: &Transaction,
+        step: &mut Outcome<T>,
+    ) -> (Option<Transaction>, Vec<T>) {
+        let (mut becomes, mut added) = (None, Vec::new());
+        for add in self.parked.take(id) {
+            match becomes.as_ref().unwrap_or(before).add(&add.request, now.wall_ms) {
+                Ok(Verdict::Becomes(next)) if !self.has_room(id, &next) => {
+                    self.refuse_as_full(add.token, step)
+                }
+                Ok(Verdict::Becomes(next)) => {
+                    becomes = Some(next);
+                    added.push(add.token);
+                }
+                Ok(Verdict::Stands(_)) => added.push(add.token),
+                Ok(Verdict::Aborts(_)) | Err(TransactionError::Concurrent) => self.park(now, add, step),
+                Err(error) => step.answers.push((add.token, Err(error))),
+            }
+        }
+        (becomes, added)
+    }
+
+    fn refuse_as_full(&mut self, token: T, step: &mut Outcome<T>) {
+        if !std::mem::replace(&mut self.has_told_full, true) {
+            step.events.push(TransactionEvent::Full);
+        }
+        step.answers.push((token, Err(TransactionError::Full)));
+    }
+
     fn follow(
         &mut self,
         now: Now,
@@ -155,17 +250,15 @@ impl<T> TransactionShard<T> {
         let mut step = empty();
         match verdict {
             Ok(Verdict::Becomes(transaction)) if !self.has_room(id, &transaction) => {
-                if !std::mem::replace(&mut self.has_told_full, true) {
-                    step.events.push(TransactionEvent::Full);
-                }
-                step.answers.push((token, Err(TransactionError::Full)));
+                self.refuse_as_full(token, &mut step);
             }
             Ok(Verdict::Becomes(transaction)) => {
                 step.writes
-                    .push(self.depart(now, id, Some(transaction), Some(token)));
+                    .push(self.depart(now, id, Some(transaction), vec![token]));
             }
             Ok(Verdict::Aborts(transaction)) => {
-                step.writes.push(self.depart(now, id, Some(transaction), None));
+                step.writes
+                    .push(self.depart(now, id, Some(transaction), Vec::new()));
                 step.answers.push((token, Err(TransactionError::Concurrent)));
             }
             Ok(Verdict::Stands(producer)) => step.answers.push((token, Ok(producer))),
@@ -204,7 +297,7 @@ impl<T> TransactionShard<T> {
         now: Now,
         id: &Arc<str>,
         transaction: Option<Transaction>,
-        answer_to: Option<T>,
+        answer_to: Vec<T>,
     ) -> Write<TransactionRecord> {
         let flight = self.next_flight;
         self.next_flight += 1;
@@ -235,7 +328,7 @@ impl<T> TransactionShard<T> {
         self.flights.binary_search_by_key(&write, |flight| flight.id).ok()
     }
 
-    fn land(&mut self) -> Outcome<T> {
+    fn land(&mut self, now: Now) -> Outcome<T> {
         let mut step = empty();
         let high_watermark = self.high_watermark;
         let is_committed =
@@ -245,14 +338,15 @@ impl<T> TransactionShard<T> {
             self.held_bytes -= flight.bytes;
             self.under_way.remove(&flight.record.id);
             if let Some(transaction) = &flight.record.transaction {
-                if let Some(token) = flight.answer_to {
-                    step.answers.push((token, Ok(transaction.visible())));
-                }
+                let told = |token| (token, Ok(transaction.visible()));
+                step.answers.extend(flight.answer_to.into_iter().map(told));
                 if transaction.state.is_prepared() {
                     self.ended(&flight.record.id, transaction, &mut step);
                 }
             }
+            let id = Arc::clone(&flight.record.id);
             self.apply(flight.record);
+            self.resume(now, &id, &mut step);
         }
         step
     }
@@ -273,6 +367,7 @@ impl<T> TransactionShard<T> {
     /// Aborts what takes too long, and forgets what nobody uses.
     fn check(&mut self, now: Now, step: &mut Outcome<T>) {
         self.has_told_full = false;
+        let cluster = self.config.catalog.transaction_version();
         let mut due = Vec::new();
         for (id, transaction) in &self.known {
             if self.under_way.contains_key(id) {
@@ -284,7 +379,7 @@ impl<T> TransactionShard<T> {
                     if transaction.started_ms.saturating_add(timeout_ms) < now.wall_ms =>
                 {
                     step.events.push(TransactionEvent::TimedOut(Arc::clone(id)));
-                    due.push((Arc::clone(id), Some(transaction.fenced(now.wall_ms))));
+                    due.push((Arc::clone(id), Some(transaction.fenced(cluster, now.wall_ms))));
                 }
                 TransactionState::Empty
                 | TransactionState::CompleteCommit
@@ -300,7 +395,7 @@ impl<T> TransactionShard<T> {
             }
         }
         for (id, becomes) in due {
-            let write = self.depart(now, &id, becomes, None);
+            let write = self.depart(now, &id, becomes, Vec::new());
             step.writes.push(write);
         }
     }
@@ -327,6 +422,7 @@ impl<T> Machine<T> for TransactionShard<T> {
             known: BTreeMap::new(),
             flights: VecDeque::new(),
             under_way: BTreeMap::new(),
+            parked: Parked::new(),
             next_flight: 0,
             given_up: 0,
             high_watermark: 0,
@@ -365,15 +461,19 @@ impl<T> Machine<T> for TransactionShard<T> {
     fn resign(&mut self) -> Vec<(T, TransactionAnswer)> {
         self.under_way.clear();
         self.given_up = 0;
-        let waiting = self.flights.drain(..).filter_map(|flight| flight.answer_to);
+        let waiting = self.flights.drain(..).flat_map(|flight| flight.answer_to);
         waiting
+            .chain(self.parked.expire(i64::MAX))
             .map(|token| (token, Err(TransactionError::NotCoordinator)))
             .collect()
     }
 
     fn next_deadline(&self) -> Option<i64> {
         let write = self.flights.get(self.given_up).map(|flight| flight.deadline);
-        write.into_iter().chain(self.next_check).min()
+        [write, self.next_check, self.parked.next_deadline()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn tick(&mut self, now: Now) -> Outcome<T> {
@@ -385,8 +485,11 @@ impl<T> Machine<T> for TransactionShard<T> {
             self.given_up += 1;
             let late = TransactionError::Write(WriteError::TimedOut);
             step.answers
-                .extend(flight.answer_to.take().map(|token| (token, Err(late))));
+                .extend(flight.answer_to.drain(..).map(|token| (token, Err(late))));
         }
+        let late = self.parked.expire(now.steady_ms).into_iter();
+        step.answers
+            .extend(late.map(|token| (token, Err(TransactionError::Concurrent))));
         if self.next_check.is_some_and(|at| at <= now.steady_ms) {
             self.next_check = Some(now.after(self.config.check_interval_ms));
             self.check(now, &mut step);
@@ -398,15 +501,15 @@ impl<T> Machine<T> for TransactionShard<T> {
         encode_records(write.records.iter().map(TransactionRecord::encode), None, wall_ms)
     }
 
-    fn appended(&mut self, _: Now, write: Write<TransactionRecord>, first_offset: i64) -> Outcome<T> {
+    fn appended(&mut self, now: Now, write: Write<TransactionRecord>, first_offset: i64) -> Outcome<T> {
         if let Some(flight) = self.find(write.id).and_then(|place| self.flights.get_mut(place)) {
             flight.offset = Some(first_offset);
         }
-        self.land()
+        self.land(now)
     }
 
-    fn append_failed(&mut self, _: Now, write: Write<TransactionRecord>, error: WriteError) -> Outcome<T> {
-        let mut step = self.land();
+    fn append_failed(&mut self, now: Now, write: Write<TransactionRecord>, error: WriteError) -> Outcome<T> {
+        let mut step = self.land(now);
         let Some(place) = self.find(write.id) else {
             return step;
         };
@@ -415,14 +518,15 @@ impl<T> Machine<T> for TransactionShard<T> {
             self.held_bytes -= flight.bytes;
             self.under_way.remove(&flight.record.id);
             let refused = |token| (token, Err(TransactionError::Write(error)));
-            step.answers.extend(flight.answer_to.map(refused));
+            step.answers.extend(flight.answer_to.into_iter().map(refused));
+            self.resume(now, &flight.record.id, &mut step);
         }
         step
     }
 
-    fn committed(&mut self, _: Now, high_watermark: i64) -> Outcome<T> {
+    fn committed(&mut self, now: Now, high_watermark: i64) -> Outcome<T> {
         self.high_watermark = self.high_watermark.max(high_watermark);
-        self.land()
+        self.land(now)
     }
 
     fn held_bytes(&self) -> usize {

@@ -25,3 +25,4 @@ mod sync;
 mod timers;
 mod transactional_ids;
 mod transactions;
+mod transactions_by_seed;

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use coordinator::{
-    AddPartitions, EndTransaction, InitProducer, Machine, Now, Outcome, ProducerIdentity, TransactionConfig,
-    TransactionError, TransactionEvent, TransactionShard, TransactionState, TransactionVersion, WriteError,
+    AddPartitions, Catalog, EndTransaction, InitProducer, Machine, Now, Outcome, ProducerIdentity,
+    TopicShape, TransactionConfig, TransactionError, TransactionEvent, TransactionShard, TransactionState,
+    TransactionVersion, WriteError,
 };
-use model::{ProducerEpoch, ProducerId};
+use model::{ProducerEpoch, ProducerId, Uuid};
 use wire::records::Batch;
 
 use TransactionError::*;
@@ -32,8 +33,21 @@ impl Desk {
 
     /// Another broker, with the same log.
     fn on(log: Vec<bytes::Bytes>) -> Desk {
+        Desk::with(TransactionConfig::default(), log)
+    }
+
+    /// One on which nothing waits for the step before.
+    fn impatient() -> Desk {
+        let config = TransactionConfig {
+            add_patience_ms: 0,
+            ..TransactionConfig::default()
+        };
+        Desk::with(config, Vec::new())
+    }
+
+    fn with(config: TransactionConfig, log: Vec<bytes::Bytes>) -> Desk {
         let mut desk = Desk {
-            shard: Shard::new(TransactionConfig::default(), 3),
+            shard: Shard::new(config, 3),
             end: log.len() as i64,
             log,
             now: Now::default(),
@@ -126,6 +140,20 @@ impl Desk {
             let step = self.shard.marked(self.now, &ending, ());
             self.take(step);
         }
+    }
+
+    fn pass(&mut self, ms: i64) -> Option<Told> {
+        self.now.wall_ms += ms;
+        self.now.steady_ms += ms;
+        assert!(self.shard.next_deadline() <= Some(self.now.steady_ms));
+        let step = self.shard.tick(self.now);
+        self.take(step)
+    }
+
+    /// Asks for a partition, and is not answered.
+    fn park(&mut self, producer: (i64, i16), partition: i32, version: TransactionVersion) {
+        let step = self.shard.add(self.now, &add(producer, partition, version), ());
+        assert!(step.answers.is_empty() && step.writes.is_empty());
     }
 
     fn state(&self) -> TransactionState {
@@ -246,7 +274,7 @@ fn comes_again_until_complete(desk: &mut Desk, before: (i64, i16), next: (i64, i
 
 #[test]
 fn a_healthy_producer_is_not_shut_out_while_its_markers_are_written() {
-    let mut desk = Desk::new();
+    let mut desk = Desk::impatient();
     let own = desk.init(None).unwrap();
     desk.add(own, 0, V2).unwrap();
     let next = desk.end(own, true, V2).unwrap();
@@ -257,7 +285,7 @@ fn a_healthy_producer_is_not_shut_out_while_its_markers_are_written() {
 
 #[test]
 fn a_producer_without_epochs_left_gets_another_id() {
-    let mut desk = Desk::new();
+    let mut desk = Desk::impatient();
     let mut own = desk.init(None).unwrap();
     while own.1 < i16::MAX - 1 {
         own = desk.init(Some(own)).unwrap();
@@ -312,7 +340,7 @@ fn another_coordinator_carries_out_what_was_decided() {
 
 #[test]
 fn one_step_at_a_time_and_none_that_the_log_did_not_take() {
-    let mut desk = Desk::new();
+    let mut desk = Desk::impatient();
     desk.init(None).unwrap();
     let request = add((101, 0), 0, V2);
     let held = desk.shard.add(desk.now, &request, ());
@@ -379,4 +407,129 @@ fn what_all_transactional_ids_hold_is_bounded_and_a_transaction_can_always_end()
     });
     desk.take(step);
     assert_eq!(desk.shard.held_bytes(), 0);
+}
+
+#[test]
+fn an_abort_that_takes_the_very_last_epoch_gives_its_producer_another_id() {
+    let mut first = Desk::new();
+    while first.init(None).unwrap().1 < i16::MAX - 1 {}
+    let (last, beyond) = ((101, i16::MAX - 1), (101, i16::MAX));
+    let asks: [fn(&mut Desk, (i64, i16)) -> Told; 2] = [
+        |desk, own| desk.end(own, false, V2),
+        |desk, own| desk.init(Some(own)),
+    ];
+    for ask in asks {
+        let mut desk = Desk::on(first.log.last().cloned().into_iter().collect());
+        desk.fresh = 101;
+        desk.add(last, 0, V2).unwrap();
+        desk.pass(70_000);
+        assert_eq!(desk.endings[0].producer, identity(beyond));
+        desk.mark();
+        assert_eq!(desk.add(beyond, 0, V2), Err(Fenced));
+        assert_eq!(desk.shard.verify(&add(beyond, 0, V2)), Err(Fenced));
+        assert_eq!(ask(&mut desk, beyond), Err(Fenced));
+        assert_eq!(ask(&mut desk, last), Ok((102, 0)));
+        assert_eq!(ask(&mut desk, last), Ok((102, 0)), "asked for again");
+        assert_eq!(desk.add((102, 0), 0, V2), Ok((102, 0)));
+    }
+}
+
+/// A cluster that has this `transaction.version`, and nothing else.
+#[derive(Debug)]
+struct Speaks(TransactionVersion);
+
+impl Catalog for Speaks {
+    fn version(&self) -> i64 {
+        0
+    }
+
+    fn topic(&self, _: &str) -> Option<TopicShape> {
+        None
+    }
+
+    fn name(&self, _: Uuid) -> Option<Arc<str>> {
+        None
+    }
+
+    fn matching(&self, _: &str) -> Vec<Arc<str>> {
+        Vec::new()
+    }
+
+    fn transaction_version(&self) -> TransactionVersion {
+        self.0
+    }
+}
+
+#[test]
+fn a_producer_of_the_first_protocol_recovers_its_epoch_where_the_cluster_speaks_the_second() {
+    for (cluster, expected) in [(V2, Ok((101, 1))), (V0, Err(Fenced))] {
+        for times_out in [true, false] {
+            let config = TransactionConfig {
+                catalog: Arc::new(Speaks(cluster)),
+                ..TransactionConfig::default()
+            };
+            let mut desk = Desk::with(config, Vec::new());
+            let own = desk.init(None).unwrap();
+            desk.add(own, 0, V0).unwrap();
+            match times_out {
+                true => assert_eq!(desk.pass(70_000), None),
+                false => assert_eq!(desk.init(Some(own)), Err(Concurrent)),
+            }
+            assert_eq!(desk.endings[0].version, cluster);
+            desk.mark();
+            assert_eq!(desk.end(own, true, V0), Err(Fenced));
+            assert_eq!(desk.init(Some(own)), expected);
+        }
+    }
+}
+
+#[test]
+fn the_next_transaction_waits_for_the_markers_and_begins_in_the_batch_that_completes_the_last() {
+    for version in [V0, V2] {
+        let mut desk = Desk::new();
+        let own = desk.init(None).unwrap();
+        desk.add(own, 0, version).unwrap();
+        let next = desk.end(own, true, version).unwrap();
+        desk.park(next, 1, version);
+        desk.park(next, 2, version);
+        let ending = desk.endings.remove(0);
+        let mut step = desk.shard.marked(desk.now, &ending, ());
+        assert!(step.answers.is_empty() && step.writes.len() == 1);
+        let write = step.writes.remove(0);
+        let states = write
+            .records
+            .iter()
+            .map(|it| it.transaction.as_ref().unwrap().state);
+        assert!(states.eq([TransactionState::CompleteCommit, TransactionState::Ongoing]));
+        assert!(desk.shard.appended(desk.now, write, desk.end).answers.is_empty());
+        let told = desk.shard.committed(desk.now, desk.end + 2).answers;
+        assert_eq!(told, [((), Ok(identity(next))); 3]);
+        let is_in = |partition| desk.shard.verify(&add(next, partition, version)).unwrap()[0];
+        assert_eq!([0, 1, 2].map(is_in), [false, true, true]);
+    }
+}
+
+#[test]
+fn partitions_that_come_during_a_step_are_added_together_after_it() {
+    let mut desk = Desk::new();
+    let own = desk.init(None).unwrap();
+    let held = desk.shard.add(desk.now, &add(own, 0, V2), ());
+    desk.park(own, 1, V2);
+    desk.park(own, 2, V2);
+    assert_eq!(desk.take(held), Some(Ok(own)));
+    assert_eq!(desk.shard.describe("id").unwrap().partitions.len(), 3);
+    assert_eq!(desk.log.len(), 3);
+}
+
+#[test]
+fn what_waits_for_a_step_is_bounded_in_time_and_number_and_told_of_a_resignation() {
+    let mut desk = Desk::new();
+    let own = desk.init(None).unwrap();
+    desk.add(own, 0, V2).unwrap();
+    let next = desk.end(own, true, V2).unwrap();
+    (0..64).for_each(|partition| desk.park(next, partition, V2));
+    assert_eq!(desk.add(next, 64, V2), Err(Concurrent));
+    assert_eq!(desk.pass(100), Some(Err(Concurrent)));
+    desk.park(next, 0, V2);
+    assert_eq!(desk.shard.resign(), [((), Err(NotCoordinator))]);
 }

@@ -13,6 +13,10 @@ pub struct TransactionsConfig {
     pub id_expiration_ms: i64,
     /// Whether the coordinator is asked for the first records of a transaction.
     pub verification: bool,
+    /// How long a partition that joins a transaction waits for the step before.
+    pub add_patience_ms: i32,
+    /// The pause before a coordinator is asked again that did not let it wait.
+    pub add_pause_ms: i32,
     /// Partitions of `__transaction_state`.
     pub topic_num_partitions: i32,
     /// Replicas of `__transaction_state`.
@@ -30,6 +34,8 @@ impl TransactionsConfig {
             check_interval_ms: reader.number("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
             id_expiration_ms: reader.number("transactional.id.expiration.ms"),
             verification: reader.flag("transaction.partition.verification.enable"),
+            add_patience_ms: reader.number("add.partitions.to.txn.retry.backoff.max.ms"),
+            add_pause_ms: reader.number("add.partitions.to.txn.retry.backoff.ms"),
             topic_num_partitions: reader.number("transaction.state.log.num.partitions"),
             topic_replication_factor: reader.number("transaction.state.log.replication.factor"),
             topic_segment_bytes: reader.number("transaction.state.log.segment.bytes"),

@@ -1,8 +1,8 @@
-//! The cluster's metadata as groups see it.
+//! The cluster's metadata as coordinators see it.
 
 use std::sync::Arc;
 
-use coordinator::{Catalog, StreamsSettings, Timing, TopicShape};
+use coordinator::{Catalog, StreamsSettings, Timing, TopicShape, TransactionVersion};
 use metadata::image::ConfigKind;
 use model::Uuid;
 
@@ -40,6 +40,14 @@ impl NodeCatalog {
 }
 
 impl Catalog for NodeCatalog {
+    fn transaction_version(&self) -> TransactionVersion {
+        match self.metadata.image().features.level("transaction.version") {
+            ..=0 => TransactionVersion::V0,
+            1 => TransactionVersion::V1,
+            _ => TransactionVersion::V2,
+        }
+    }
+
     fn version(&self) -> i64 {
         self.metadata.topics_changed().0
     }

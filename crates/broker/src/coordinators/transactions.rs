@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use coordinator::{Ending, TransactionConfig, TransactionEvent};
+use coordinator::{Catalog, Ending, TransactionConfig, TransactionEvent};
 use model::TRANSACTION_STATE;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
@@ -24,6 +24,7 @@ impl Transactions {
     pub(crate) fn of_replicas(
         config: &NodeConfig,
         replicas: Arc<Replicas>,
+        catalog: Arc<dyn Catalog>,
         halt: &Arc<Halt>,
     ) -> std::io::Result<(Arc<Transactions>, Endings)> {
         let (sender, endings) = unbounded_channel();
@@ -38,6 +39,8 @@ impl Transactions {
             max_timeout_ms: transactions.max_timeout_ms,
             check_interval_ms: transactions.check_interval_ms,
             id_expiration_ms: transactions.id_expiration_ms,
+            add_patience_ms: transactions.add_patience_ms,
+            catalog,
             ..TransactionConfig::default()
         };
         let find_log = find_log(replicas, TRANSACTION_STATE);

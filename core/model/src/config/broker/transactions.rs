@@ -3,12 +3,14 @@
 use super::super::row::*;
 
 broker_keys! {
-    "add.partitions.to.txn.retry.backoff.max.ms" Int "100", at_least(0), ReadOnly, LATER;
-    "add.partitions.to.txn.retry.backoff.ms" Int "20", at_least(1), ReadOnly, LATER;
+    "add.partitions.to.txn.retry.backoff.max.ms" Int "100", at_least(0), ReadOnly,
+        "How long a partition that joins a transaction waits for the step before, such as the markers of the last transaction, until its producer is told CONCURRENT_TRANSACTIONS.";
+    "add.partitions.to.txn.retry.backoff.ms" Int "20", at_least(1), ReadOnly,
+        "The pause before a coordinator is asked again that has not let such a partition wait, as those of Apache Kafka do not.";
     "producer.id.expiration.ms" Int "86400000", at_least(1), ClusterWide,
         "How long a partition remembers an idempotent producer that is silent.";
     "transaction.abort.timed.out.transaction.cleanup.interval.ms" Int "10000", at_least(1), ReadOnly,
-        "How often transactions past their time-out are looked for, and aborted.";
+        "How often transactions past their time-out are looked for, and aborted; and those that hang in a partition.";
     "transaction.max.timeout.ms" Int "900000", at_least(1), ReadOnly,
         "The longest `transaction.timeout.ms` that a producer may choose.";
     "transaction.partition.verification.enable" Boolean "true", ANY, ClusterWide,

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{ProducerIdentity, TransactionPartition};
-use model::{ErrorCode, TRANSACTION_STATE, partition_for_id};
+use metadata::Image;
+use model::{BrokerId, ErrorCode, TRANSACTION_STATE, partition_for_id};
 use wire::Str;
 use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -12,7 +13,7 @@ use wire::messages::add_partitions_to_txn::{
 
 use super::add_partitions_to_txn::AddPartitionsToTxn;
 use crate::cluster::ask_broker;
-use crate::dispatch::Node;
+use crate::dispatch::{Node, steady_ms};
 use crate::peers::Lane;
 
 /// For how long the coordinator is waited for.
@@ -36,16 +37,37 @@ pub(in crate::handlers) async fn enlist(
     partitions: &[TransactionPartition],
     enlisted: Enlisted,
 ) -> Vec<ErrorCode> {
+    let config = &node.config.transactions;
+    let deadline_ms = steady_ms().saturating_add(config.add_patience_ms.into());
+    loop {
+        let codes = ask(node, &id, producer, partitions, enlisted).await;
+        // Our coordinators let the question wait, and say this when the time is up. Those of Apache Kafka say it at once.
+        let is_early = enlisted == Enlisted::Now && codes.contains(&ErrorCode::ConcurrentTransactions);
+        let again_ms = steady_ms().saturating_add(config.add_pause_ms.into());
+        if !is_early || again_ms > deadline_ms {
+            return codes;
+        }
+        node.replicas().timers().reached(again_ms).await;
+    }
+}
+
+/// Who coordinates an id, and the way there.
+fn coordinator_of(image: &Image, id: &str) -> Option<(BrokerId, Lane)> {
+    let topic = image.topics.by_name(TRANSACTION_STATE)?;
+    let count = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
+    let index = partition_for_id(id, count);
+    Some((topic.partition(index)?.leader?, Lane::enlistments(index)))
+}
+
+async fn ask(
+    node: &Arc<Node>,
+    id: &Str,
+    producer: ProducerIdentity,
+    partitions: &[TransactionPartition],
+    enlisted: Enlisted,
+) -> Vec<ErrorCode> {
     let all = |code| vec![code; partitions.len()];
-    let coordinator = {
-        let image = node.metadata.image();
-        image.topics.by_name(TRANSACTION_STATE).and_then(|topic| {
-            let count = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
-            let index = partition_for_id(&id, count);
-            Some((topic.partition(index)?.leader?, Lane::enlistments(index)))
-        })
-    };
-    let Some((coordinator, lane)) = coordinator else {
+    let Some((coordinator, lane)) = coordinator_of(&node.metadata.image(), id) else {
         return all(ErrorCode::CoordinatorNotAvailable);
     };
     // Each stands for itself, so that the answers are in the same order.
@@ -57,7 +79,7 @@ pub(in crate::handlers) async fn enlist(
         });
     let request = AddPartitionsToTxnRequest {
         transactions: vec![AddPartitionsToTxnTransaction {
-            transactional_id: id,
+            transactional_id: id.clone(),
             producer_id: producer.id.0,
             producer_epoch: producer.epoch.0,
             verify_only: enlisted == Enlisted::Before,
@@ -65,7 +87,13 @@ pub(in crate::handlers) async fn enlist(
         }],
         ..AddPartitionsToTxnRequest::default()
     };
-    let answer = ask_broker::<AddPartitionsToTxn>(node, coordinator, lane, PATIENCE, |_| request).await;
+    // One that has frozen closes no connection.
+    let is_replaced = |image: &Image| coordinator_of(image, id) != Some((coordinator, lane));
+    let answer = tokio::select! {
+        biased;
+        answer = ask_broker::<AddPartitionsToTxn>(node, coordinator, lane, PATIENCE, |_| request) => answer,
+        _ = node.metadata.wait_for(is_replaced) => return all(ErrorCode::NotCoordinator),
+    };
     let Ok(answer) = answer else {
         return all(ErrorCode::NetworkException);
     };
