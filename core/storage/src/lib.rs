@@ -23,9 +23,9 @@ pub use journal::{
 pub use log::{
     AbortedTransaction, ActiveProducer, AnnouncedCut, AppendError, Appended, BatchOutline, CleanupPolicy,
     ClosingLog, CompressedCheck, CutTicket, DeletedSegments, EpochEnd, FirstBatch, JudgedBatches, Known, Log,
-    LogCheckpoint, LogConfig, LogOutline, LogPlace, LogReader, LogToClean, OpenError, Origin, Piece,
-    PlantedBugs, Read, ReadError, RecordFault, RecoveryReport, Shutdown, StagedResumePoint, Tail,
-    TimestampOffset, Unsynced, full_disk_remedy,
+    LogCheckpoint, LogConfig, LogOutline, LogPlace, LogReader, LogToClean, OpenError, OpenTransaction,
+    Origin, Piece, PlantedBugs, Read, ReadError, RecordFault, RecoveryReport, Shutdown, StagedResumePoint,
+    Tail, TimestampOffset, Unsynced, full_disk_remedy,
 };
 pub use log_dir::{
     Checkpoints, DirLives, FolderKind, LastShutdown, LogDir, MetaProperties, MetaPropertiesError,

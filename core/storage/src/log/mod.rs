@@ -91,6 +91,21 @@ pub struct ActiveProducer {
     pub current_transaction_first_offset: Option<Offset>,
 }
 
+/// A transaction that has records in a log, and no marker. Any further batch of its producer makes this another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OpenTransaction {
+    /// The producer.
+    pub producer_id: ProducerId,
+    /// Its newest epoch.
+    pub producer_epoch: ProducerEpoch,
+    /// The epoch of the coordinator of its last marker; -1 without one.
+    pub coordinator_epoch: i32,
+    /// Its first record.
+    pub first_offset: Offset,
+    /// Its last one so far.
+    pub last_offset: Offset,
+}
+
 /// The log of one partition; see the module.
 #[derive(Debug)]
 pub struct Log {
@@ -265,6 +280,16 @@ impl Log {
     /// What the producers known here have done.
     pub fn active_producers(&self) -> Vec<ActiveProducer> {
         self.producers.active()
+    }
+
+    /// The transactions that are open here, oldest first.
+    pub fn open_transactions(&self) -> Vec<OpenTransaction> {
+        self.producers.open_transactions()
+    }
+
+    /// That of one producer.
+    pub fn open_transaction(&self, producer_id: ProducerId) -> Option<OpenTransaction> {
+        self.producers.open_transaction(producer_id)
     }
 
     /// Whether a producer has a transaction open here, in this epoch.

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use model::{Offset, ProducerEpoch, ProducerId, SharedMap};
 use wire::records::{Batch, BatchHeader, ControlRecordType, DecompressionLimit, EndTransactionMarker};
 
-use crate::log::{AbortedTransaction, ActiveProducer, AppendError};
+use crate::log::{AbortedTransaction, ActiveProducer, AppendError, OpenTransaction};
 pub use entry::ProducedBatch;
 pub(crate) use entry::{BatchKind, DEDUPE_WINDOW, EndedTransaction, Judge, ProducerBatch, ProducerEntry};
 pub(crate) use snapshot::encode_snapshot;
@@ -96,6 +96,26 @@ impl Producers {
     pub(crate) fn is_in_transaction(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
         let entry = self.entries.get(&producer_id);
         entry.is_some_and(|entry| entry.epoch == epoch && entry.transaction_start.is_some())
+    }
+
+    pub(crate) fn open_transactions(&self) -> Vec<OpenTransaction> {
+        let producers = self.open.values();
+        producers.filter_map(|id| self.open_transaction(*id)).collect()
+    }
+
+    pub(crate) fn open_transaction(&self, producer_id: ProducerId) -> Option<OpenTransaction> {
+        let entry = self.entries.get(&producer_id)?;
+        let first_offset = entry.transaction_start?;
+        Some(OpenTransaction {
+            producer_id,
+            producer_epoch: entry.epoch,
+            coordinator_epoch: entry.coordinator_epoch,
+            first_offset,
+            last_offset: entry
+                .batches()
+                .last()
+                .map_or(first_offset, |batch| batch.last_offset),
+        })
     }
 
     /// The remembered batch that this one repeats (rule 21).

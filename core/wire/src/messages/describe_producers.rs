@@ -9,6 +9,9 @@ use crate::Str;
 #[wire(api = DescribeProducers, versions = "0", flexible = "0+")]
 pub struct DescribeProducersRequest {
     pub topics: Vec<TopicRequest>,
+    /// Ours alone: asks where open transactions come from, and since when.
+    #[wire(tag = 1000)]
+    pub asks_for_origins: bool,
 }
 
 /// An element of [`DescribeProducersRequest::topics`].
@@ -54,4 +57,10 @@ pub struct ProducerState {
     pub coordinator_epoch: i32,
     #[wire(default = -1)]
     pub current_txn_start_offset: i64,
+    /// Ours alone: the address of the client that wrote the open transaction; empty where this broker has not seen it.
+    #[wire(tag = 1000)]
+    pub origin_host: Str,
+    /// Ours alone: since when this broker knows the transaction to be open, by its own clock.
+    #[wire(tag = 1001, default = -1)]
+    pub open_since_ms: i64,
 }

@@ -14,6 +14,9 @@ pub struct ListTransactionsRequest {
     pub duration_filter: i64,
     #[wire(versions = "2+")]
     pub transactional_id_pattern: Option<Str>,
+    /// Ours alone: asks which partitions of `__transaction_state` the answer speaks for.
+    #[wire(tag = 1000)]
+    pub asks_for_searched: bool,
 }
 
 /// Answers [`ListTransactionsRequest`]: the transactions.
@@ -24,6 +27,16 @@ pub struct ListTransactionsResponse {
     pub error_code: i16,
     pub unknown_state_filters: Vec<Str>,
     pub transaction_states: Vec<TransactionState>,
+    /// Ours alone: the partitions of `__transaction_state` that have no other such transactions.
+    #[wire(tag = 1000)]
+    pub searched: Vec<SearchedPartition>,
+}
+
+/// An element of [`ListTransactionsResponse::searched`].
+#[derive(Fields, Clone, Debug, PartialEq)]
+pub struct SearchedPartition {
+    pub partition_index: i32,
+    pub leader_epoch: i32,
 }
 
 /// An element of [`ListTransactionsResponse::transaction_states`].

@@ -293,12 +293,20 @@ impl<K: Kind> Coordinators<K> {
         &self,
         mut act: impl FnMut(&mut Shard<K>) -> R,
     ) -> Result<Vec<R>, Unavailable> {
+        self.look_at_each(|_, shard| act(shard))
+    }
+
+    /// The same for who has to know which partition a shard has, and in which leader epoch.
+    pub(crate) fn look_at_each<R>(
+        &self,
+        mut act: impl FnMut((i32, LeaderEpoch), &mut Shard<K>) -> R,
+    ) -> Result<Vec<R>, Unavailable> {
         if self.stopping.load(Ordering::Acquire) {
             return Err(Unavailable::Stopping);
         }
         let mut results = Vec::new();
         for host in self.hosts() {
-            match host.look(|shard, _| act(shard)) {
+            match host.look(|shard, _| act((host.partition, host.leader_epoch), shard)) {
                 Ok(result) => results.push(result),
                 Err(Unavailable::NotHere) => {}
                 Err(error) => return Err(error),

@@ -1,11 +1,12 @@
 //! Carries out what transactions' coordinators have decided: a marker in each partition, for as long as it takes
 //! (rule 127). On a thread of its own: markers for this broker are appended here, which may wait for a disk.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{Ending, TransactionError, TransactionPartition};
+use metadata::Image;
 use model::{BrokerId, ErrorCode};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -14,7 +15,9 @@ use wire::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 
+use super::hanging;
 use super::kind::Waiter;
+use super::marking::{FIRST_PAUSE, Leaders, Partitions, Route, longer, mark};
 use super::transactions::Endings;
 use crate::cluster::ask_broker;
 use crate::dispatch::Node;
@@ -23,11 +26,8 @@ use crate::peers::Lane;
 
 /// For how long a broker is waited for.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// After an attempt that left partitions without a marker; then twice that, up to the longest.
-const FIRST_PAUSE: Duration = Duration::from_millis(20);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// Takes endings up as they are decided, until the node stops.
+/// Takes endings up as they are decided, and looks for transactions that hang, until the node stops.
 pub(crate) fn carry_out_all(node: &Arc<Node>, endings: Endings) -> std::io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -37,6 +37,7 @@ pub(crate) fn carry_out_all(node: &Arc<Node>, endings: Endings) -> std::io::Resu
         runtime.block_on(async {
             tokio::select! {
                 () = take_up(endings, |ending| carry_out(own.clone(), ending)) => {}
+                () = hanging::watch(&own) => {}
                 () = own.transactions().stopped.notified() => {}
             }
         });
@@ -75,23 +76,55 @@ async fn take_up<F: Future<Output = ()> + Send + 'static>(
 }
 
 async fn carry_out(node: Arc<Node>, ending: Ending) {
-    let mut left = ending.partitions.clone();
-    let mut pause = FIRST_PAUSE;
-    while is_still_ours(&node, &ending) {
-        mark(&node, &ending, &mut left).await;
-        if left.is_empty() && !must_try_again(&node, &ending).await {
+    let errand = Arc::new(Errand { node, ending });
+    let (mut is_marked, mut pause) = (false, FIRST_PAUSE);
+    while errand.is_wanted() {
+        is_marked = is_marked || mark(&errand, errand.ending.partitions.clone()).await;
+        if is_marked && !must_try_again(&errand.node, &errand.ending).await {
             return;
         }
         sleep(pause).await;
-        pause = LONGEST_PAUSE.min(pause * 2);
+        pause = longer(pause);
     }
 }
 
-/// Whether this broker still has the ending to carry out.
-fn is_still_ours(node: &Node, ending: &Ending) -> bool {
-    node.transactions()
-        .look(&ending.id, |shard, _| shard.awaits(ending))
-        == Ok(true)
+/// An ending, and the node that carries it out.
+struct Errand {
+    node: Arc<Node>,
+    ending: Ending,
+}
+
+impl Leaders for Errand {
+    fn is_wanted(&self) -> bool {
+        let ending = &self.ending;
+        self.node
+            .transactions()
+            .look(&ending.id, |shard, _| shard.awaits(ending))
+            == Ok(true)
+    }
+
+    fn route(&self, partition: &TransactionPartition) -> Option<Route> {
+        route(&self.node.metadata.image(), partition)
+    }
+
+    async fn rerouted(&self, partitions: &Partitions, before: Route) {
+        let has_moved = |image: &Image| partitions.iter().any(|it| route(image, it) != Some(before));
+        self.node.metadata.wait_for(has_moved).await;
+    }
+
+    async fn write(&self, (leader, lane): (BrokerId, Lane), partitions: &Partitions) -> Partitions {
+        let (request, mut left) = (request(&self.ending, partitions), partitions.clone());
+        match ask_broker::<WriteTxnMarkers>(&self.node, leader, lane, PATIENCE, |_| request).await {
+            Ok(response) => take(&self.ending, &response, &mut left),
+            Err(error) => tracing::debug!("markers for broker {leader} were not written: {error}"),
+        }
+        left
+    }
+}
+
+fn route(image: &Image, (topic, index): &TransactionPartition) -> Option<Route> {
+    let leader = image.topics.by_name(topic)?.partition(*index)?.leader;
+    Some(leader.map(|leader| (leader, Lane::markers(topic, *index))))
 }
 
 /// Says that all markers are written. Whether that did not get into the log.
@@ -110,42 +143,11 @@ async fn must_try_again(node: &Node, ending: &Ending) -> bool {
         )
 }
 
-/// Has markers written to the partitions that lack one. Those that are gone need none.
-async fn mark(node: &Arc<Node>, ending: &Ending, left: &mut BTreeSet<TransactionPartition>) {
-    let mut by_leader = BTreeMap::<(BrokerId, Lane), BTreeMap<Arc<str>, Vec<i32>>>::new();
-    {
-        let image = node.metadata.image();
-        left.retain(|(topic, index)| {
-            let found = image.topics.by_name(topic);
-            let Some(partition) = found.and_then(|found| found.partition(*index)) else {
-                return false;
-            };
-            if let Some(leader) = partition.leader {
-                let topics = by_leader
-                    .entry((leader, Lane::markers(topic, *index)))
-                    .or_default();
-                topics.entry(topic.clone()).or_default().push(*index);
-            }
-            true
-        });
+fn request(ending: &Ending, partitions: &Partitions) -> WriteTxnMarkersRequest {
+    let mut topics = BTreeMap::<Arc<str>, Vec<i32>>::new();
+    for (topic, index) in partitions {
+        topics.entry(topic.clone()).or_default().push(*index);
     }
-    let mut asked = Vec::new();
-    for ((leader, lane), topics) in by_leader {
-        let (node, request) = (node.clone(), request(ending, topics));
-        let errand =
-            async move { ask_broker::<WriteTxnMarkers>(&node, leader, lane, PATIENCE, |_| request).await };
-        asked.push((leader, tokio::spawn(errand)));
-    }
-    for (leader, answer) in asked {
-        match answer.await {
-            Ok(Ok(response)) => take(ending, &response, left),
-            Ok(Err(error)) => tracing::debug!("markers for broker {leader} were not written: {error}"),
-            Err(_) => {}
-        }
-    }
-}
-
-fn request(ending: &Ending, topics: BTreeMap<Arc<str>, Vec<i32>>) -> WriteTxnMarkersRequest {
     let topics = topics
         .into_iter()
         .map(|(topic, partition_indexes)| WritableTxnMarkerTopic {
@@ -166,7 +168,7 @@ fn request(ending: &Ending, topics: BTreeMap<Arc<str>, Vec<i32>>) -> WriteTxnMar
 
 /// What is marked is left no more, nor where the producer has gone on. Where a newer coordinator has written, the marker is
 /// still lacking: this one is about to hear that it has been replaced.
-fn take(ending: &Ending, response: &WriteTxnMarkersResponse, left: &mut BTreeSet<TransactionPartition>) {
+fn take(ending: &Ending, response: &WriteTxnMarkersResponse, left: &mut Partitions) {
     for topic in response.markers.iter().flat_map(|marker| &marker.topics) {
         for partition in &topic.partitions {
             let error = ErrorCode::from_code(partition.error_code);

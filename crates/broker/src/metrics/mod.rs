@@ -38,6 +38,8 @@ pub(crate) const LOOK_EVERY: Duration = Duration::from_secs(15);
 pub struct Metrics {
     /// Requests with bytes behind their body: read, answered, counted (bad input 13).
     pub trailing_bytes: AtomicU64,
+    /// Transactions that hung in a partition that is led here, and were aborted.
+    pub hanging_transactions_aborted: AtomicU64,
     /// What the scrubbers have done.
     pub scrubbing: Scrubbing,
     /// Answered requests.
@@ -147,6 +149,12 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
             Kind::Gauge,
             "Partitions whose compaction has failed and is not tried again: the log says why.",
             node.replicas().uncleanable(),
+        );
+        page.one(
+            "gracchus_hanging_transactions_aborted_total",
+            Kind::Counter,
+            "Transactions that no coordinator would have ended, and that this broker aborted in a partition it leads.",
+            node.metrics.hanging_transactions_aborted.load(Ordering::Relaxed),
         );
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         share_partitions::write(&mut page, node.share_partitions());

@@ -12,17 +12,20 @@ use model::{BrokerId, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 use parking_lot::{Mutex, MutexGuard};
 use storage::ActiveProducer;
 
+use super::open_transactions::Origins;
 use super::partition::HostedPartition;
 
 /// The producers of one partition whose coordinator is being asked.
 #[derive(Debug, Default)]
-pub(super) struct Attempts(Mutex<Asking>);
+pub(super) struct Attempts(pub(super) Mutex<Asking>);
 
 #[derive(Debug, Default)]
 pub(crate) struct Asking {
     last: u64,
     /// Those whose answer still counts.
     open: BTreeSet<Question>,
+    /// Under the same lock, which all records and markers of transactions take anyway.
+    pub(super) origins: Origins,
 }
 
 type Question = (ProducerId, ProducerEpoch, u64);
@@ -95,6 +98,10 @@ impl HostedPartition {
         producer: ProducerIdentity,
         verification: Verification<'_>,
     ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+        // No coordinator gives this epoch out, and no marker could shut it out.
+        if producer.epoch.0 == i16::MAX {
+            return Err(ErrorCode::InvalidProducerEpoch);
+        }
         let asking = self.attempts.0.lock();
         let counts = match verification {
             Verification::Confirmed(attempt) if attempt.leader != self.leader() => {
@@ -119,7 +126,16 @@ impl HostedPartition {
         producer: ProducerIdentity,
         version: TransactionVersion,
     ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
-        let mut asking = self.attempts.0.lock();
+        self.admit_marker_under(self.attempts.0.lock(), producer, version)
+    }
+
+    /// The same for who has the lock.
+    pub(super) fn admit_marker_under<'a>(
+        &self,
+        mut asking: MutexGuard<'a, Asking>,
+        producer: ProducerIdentity,
+        version: TransactionVersion,
+    ) -> Result<MutexGuard<'a, Asking>, ErrorCode> {
         // With V2 a marker bears the epoch of the next transaction, unless none was left.
         let begins_epoch = version == TransactionVersion::V2 && producer.epoch.0 < i16::MAX;
         if begins_epoch && self.is_in_transaction(producer) {
@@ -129,6 +145,7 @@ impl HostedPartition {
         asking
             .open
             .retain(|(id, epoch, _)| *id != producer.id || !ends(*epoch));
+        asking.origins.remove(&producer.id);
         Ok(asking)
     }
 }
@@ -165,6 +182,16 @@ mod tests {
             drop(partition.admit_marker(at(epoch), version).unwrap());
             assert_eq!(refusal(&attempt), expected, "{epoch} {version:?}");
         }
+    }
+
+    #[test]
+    fn no_records_get_in_under_the_epoch_that_is_kept_for_markers() {
+        let mut fixture = Fixture::new();
+        fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let refusal = |epoch| partition.admit(at(epoch), Verification::Waived).err();
+        assert_eq!(refusal(i16::MAX - 1), None);
+        assert_eq!(refusal(i16::MAX), Some(ErrorCode::InvalidProducerEpoch));
     }
 
     #[test]

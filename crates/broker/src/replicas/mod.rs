@@ -17,6 +17,7 @@ mod handover;
 mod in_sync;
 mod journal;
 mod load;
+mod open_transactions;
 mod partition;
 mod produce;
 mod producer_ids;
@@ -65,6 +66,7 @@ pub(crate) use follow::Cut;
 #[cfg(test)]
 pub(crate) use in_sync::AlterPartitionAnswered;
 pub(crate) use in_sync::AskController;
+pub(crate) use open_transactions::{Sighting, TransactionOrigin};
 pub(crate) use partition::{Figures, HostedPartition};
 pub(crate) use produce::{SlotEnd, Waits};
 pub(crate) use producer_ids::{ProducerIds, Taken};

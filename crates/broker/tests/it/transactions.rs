@@ -1,5 +1,6 @@
 //! Transactions over sockets: by clients that add partitions first, and by those that do not (KIP-890).
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,7 +8,8 @@ use model::{CONSUMER_OFFSETS, ErrorCode, ProducerEpoch, ProducerId, Uuid, partit
 use wire::Records;
 use wire::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
 use wire::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
-use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use wire::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
+use wire::messages::describe_producers::{DescribeProducersRequest, TopicRequest};
 use wire::messages::end_txn::EndTxnRequest;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::messages::find_coordinator::FindCoordinatorRequest;
@@ -26,31 +28,41 @@ use crate::support::{Client, Node};
 const CONCURRENT: i16 = ErrorCode::ConcurrentTransactions.code();
 const ABORTABLE: i16 = ErrorCode::TransactionAbortable.code();
 const INVALID_STATE: i16 = ErrorCode::InvalidTxnState.code();
+const NOT_LEADER: i16 = ErrorCode::NotLeaderOrFollower.code();
 const FENCED: i16 = ErrorCode::InvalidProducerEpoch.code();
 
 /// A transactional producer on a connection of its own.
 struct Writer {
     client: Client,
+    topic: &'static str,
     topic_id: Uuid,
     id: &'static str,
     producer_id: i64,
     epoch: i16,
     sequence: i32,
+    /// How often its records and offsets were told to come again.
+    refusals: usize,
 }
 
 impl Writer {
     fn new(node: &Node, topic_id: Uuid, id: &'static str) -> Writer {
+        Writer::within(node, topic_id, id, 60_000)
+    }
+
+    fn within(node: &Node, topic_id: Uuid, id: &'static str, transaction_timeout_ms: i32) -> Writer {
         let mut writer = Writer {
             client: node.connect(),
+            topic: "t",
             topic_id,
             id,
             producer_id: -1,
             epoch: -1,
             sequence: 0,
+            refusals: 0,
         };
         let request = InitProducerIdRequest {
             transactional_id: Some(id.into()),
-            transaction_timeout_ms: 60_000,
+            transaction_timeout_ms,
             ..InitProducerIdRequest::default()
         };
         let given = again(|| {
@@ -76,7 +88,7 @@ impl Writer {
             acks: -1,
             timeout_ms: 10_000,
             topic_data: vec![TopicProduceData {
-                name: "t".into(),
+                name: self.topic.into(),
                 topic_id: self.topic_id,
                 partition_data: vec![PartitionProduceData {
                     index: 0,
@@ -87,6 +99,7 @@ impl Writer {
         let code = again(|| {
             let answer = self.client.call(version, &request);
             let code = answer.responses[0].partition_responses[0].error_code;
+            self.refusals += usize::from(code == CONCURRENT);
             (code, code)
         });
         self.sequence += i32::from(code == 0);
@@ -99,7 +112,7 @@ impl Writer {
             v3_and_below_producer_id: self.producer_id,
             v3_and_below_producer_epoch: self.epoch,
             v3_and_below_topics: vec![AddPartitionsToTxnTopic {
-                name: "t".into(),
+                name: self.topic.into(),
                 partitions: vec![0],
             }],
             ..AddPartitionsToTxnRequest::default()
@@ -129,6 +142,7 @@ impl Writer {
         again(|| {
             let answer = self.client.call(version, &request);
             let code = answer.topics[0].partitions[0].error_code;
+            self.refusals += usize::from(code == CONCURRENT);
             (code, code)
         })
     }
@@ -193,19 +207,21 @@ fn again<R>(mut ask: impl FnMut() -> (i16, R)) -> R {
 }
 
 fn start() -> (Node, Client, Uuid) {
-    start_verifying("true")
+    start_with(&[])
 }
 
-fn start_verifying(verification: &str) -> (Node, Client, Uuid) {
-    let node = Node::start(&[
-        ("transaction.partition.verification.enable", verification),
+const UNVERIFIED: (&str, &str) = ("transaction.partition.verification.enable", "false");
+
+fn start_with(more: &[(&str, &str)]) -> (Node, Client, Uuid) {
+    let usual = [
         ("group.initial.rebalance.delay.ms", "0"),
         ("offsets.topic.num.partitions", "2"),
         ("offsets.topic.replication.factor", "1"),
         ("transaction.state.log.num.partitions", "2"),
         ("transaction.state.log.replication.factor", "1"),
         ("transaction.state.log.min.isr", "1"),
-    ]);
+    ];
+    let node = Node::start(&[&usual, more].concat());
     let mut client = node.connect();
     for key_type in [0, 1] {
         let request = FindCoordinatorRequest {
@@ -417,7 +433,7 @@ fn offsets_tell_who_is_fenced_as_any_partition_does() {
 
 #[test]
 fn without_verification_older_producers_are_believed() {
-    let (node, mut client, topic) = start_verifying("false");
+    let (node, mut client, topic) = start_with(&[UNVERIFIED]);
     let mut writer = Writer::new(&node, topic, "old");
     writer.add_partition();
     assert_eq!(writer.send(11, "a"), 0);
@@ -437,4 +453,115 @@ fn a_transaction_of_the_second_protocol_begins_with_sequence_zero() {
     );
     writer.sequence = 0;
     assert_eq!([writer.send(13, "first"), writer.send(13, "second")], [0, 0]);
+}
+
+#[test]
+fn a_transaction_that_follows_another_at_once_is_not_told_to_come_again() {
+    let (node, _client, topic) = start_with(&[("add.partitions.to.txn.retry.backoff.max.ms", "9000")]);
+    let mut writer = Writer::new(&node, topic, "w");
+    for _ in 0..20 {
+        assert_eq!([writer.send(13, "v"), writer.end(5, true)], [0, 0]);
+        assert_eq!([writer.commit_offset(5), writer.end(5, true)], [0, 0]);
+    }
+    assert_eq!(writer.refusals, 0);
+    for _ in 0..20 {
+        writer.add_partition();
+        assert_eq!(writer.end(4, true), 0);
+    }
+}
+
+/// Transactions are suspected after a second.
+const SUSPICIOUS: [(&str, &str); 3] = [
+    UNVERIFIED,
+    ("transaction.max.timeout.ms", "850"),
+    (
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms",
+        "50",
+    ),
+];
+
+fn aborted_as_hanging(node: &Node) -> u64 {
+    node.broker()
+        .metrics()
+        .hanging_transactions_aborted
+        .load(Ordering::Relaxed)
+}
+
+#[test]
+fn records_and_offsets_that_no_coordinator_will_end_are_aborted_by_their_leader() {
+    let (node, mut client, topic) = start_with(&SUSPICIOUS);
+    let mut late = Writer::within(&node, topic, "late", 850);
+    assert_eq!([late.send(11, "hangs"), late.commit_offset(3)], [0, 0]);
+    until(|| aborted_as_hanging(&node) == 2);
+    assert_eq!(committed(&mut client), (0, -1));
+    assert_eq!(open_in(&mut client, "t"), []);
+    assert_eq!(read(&mut client, topic, true), Vec::<String>::new());
+}
+
+/// The producers that have a transaction open in a topic, and their hosts.
+fn open_in(client: &mut Client, topic: &str) -> Vec<(i64, String)> {
+    let described = client.call(0, &producers_of(topic));
+    let producers = described.topics[0].partitions[0].active_producers.iter();
+    let open = producers.filter(|it| it.current_txn_start_offset >= 0);
+    open.map(|it| (it.producer_id, it.origin_host.to_string()))
+        .collect()
+}
+
+fn producers_of(topic: &str) -> DescribeProducersRequest {
+    DescribeProducersRequest {
+        topics: vec![TopicRequest {
+            name: topic.into(),
+            partition_indexes: vec![0],
+        }],
+        asks_for_origins: true,
+    }
+}
+
+/// A second broker that alone has the partitions of a new topic.
+fn broker_with(node: &Node, topic: &str, more: &[(&str, &str)]) -> Node {
+    let other = node.another_broker("2", more);
+    let assignment = CreatableReplicaAssignment {
+        partition_index: 0,
+        broker_ids: vec![2],
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![CreatableTopic {
+            name: topic.into(),
+            num_partitions: -1,
+            replication_factor: -1,
+            assignments: vec![assignment],
+            ..CreatableTopic::default()
+        }],
+        timeout_ms: 10_000,
+        ..CreateTopicsRequest::default()
+    };
+    assert_eq!(other.connect().call(7, &request).topics[0].error_code, 0);
+    other
+}
+
+#[test]
+fn an_old_transaction_stays_open_for_as_long_as_its_coordinator_has_it() {
+    // The coordinator allows a minute; the leader suspects after a second.
+    let (node, _client, topic) = start();
+    let leader = broker_with(&node, "elsewhere", &SUSPICIOUS);
+    let [mut slow, mut late] = ["slow", "late"].map(|id| Writer {
+        topic: "elsewhere",
+        ..Writer::new(&node, topic, id)
+    });
+    // The controller's own broker has heard of the topic when it can tell of it.
+    until(|| {
+        node.connect().call(0, &producers_of("elsewhere")).topics[0].partitions[0].error_code == NOT_LEADER
+    });
+    slow.add_partition();
+    // It has a transaction, but not with this partition.
+    late.topic = "t";
+    late.add_partition();
+    late.topic = "elsewhere";
+    for writer in [&mut slow, &mut late] {
+        writer.client = leader.connect();
+        until(|| writer.send(11, "v") == 0);
+    }
+    until(|| aborted_as_hanging(&leader) > 0);
+    let open = open_in(&mut leader.connect(), "elsewhere");
+    assert_eq!(open, [(slow.producer_id, "127.0.0.1".to_owned())]);
 }

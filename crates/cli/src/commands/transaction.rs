@@ -27,7 +27,7 @@ pub(crate) struct ListArgs {
     /// Only transactions that are open, the oldest first: readers of what is committed wait for them
     #[arg(long)]
     open: bool,
-    /// Only transactions that hang, as `txn find-hanging` shows them
+    /// Only transactions that hang, however young, with producer, host and age
     #[arg(long, conflicts_with = "open")]
     hanging: bool,
     #[command(flatten)]
@@ -69,13 +69,11 @@ pub(crate) struct FindArgs {
 
 pub(crate) async fn run(command: TransactionCommand) -> anyhow::Result<()> {
     match command {
-        TransactionCommand::List(args) if args.hanging => {
-            find_hanging(&args.cluster, None, IDLE_MINUTES).await
-        }
+        TransactionCommand::List(args) if args.hanging => find_hanging(&args.cluster, None, None).await,
         TransactionCommand::List(args) => list(args).await,
         TransactionCommand::Abort(args) => abort(args).await,
         TransactionCommand::FindHanging(args) => {
-            find_hanging(&args.cluster, args.topic.as_deref(), args.idle).await
+            find_hanging(&args.cluster, args.topic.as_deref(), Some(args.idle)).await
         }
     }
 }
@@ -148,11 +146,15 @@ pub(crate) async fn searched(
     Ok(partitions.collect())
 }
 
-async fn find_hanging(cluster: &ClusterArgs, topic: Option<&str>, idle_minutes: u32) -> anyhow::Result<()> {
+async fn find_hanging(
+    cluster: &ClusterArgs,
+    topic: Option<&str>,
+    idle_minutes: Option<u32>,
+) -> anyhow::Result<()> {
     let client = cluster.connect.client().await?;
     let partitions = searched(&client, topic, None).await?;
     let now_ms = now_ms();
-    let before_ms = now_ms - i64::from(idle_minutes) * 60_000;
+    let before_ms = idle_minutes.map_or(i64::MAX, |minutes| now_ms - i64::from(minutes) * 60_000);
     let hanging = client.hanging_transactions(&partitions, None, before_ms).await?;
     if cluster.output == Format::Json {
         return hanging
@@ -160,10 +162,10 @@ async fn find_hanging(cluster: &ClusterArgs, topic: Option<&str>, idle_minutes: 
             .try_for_each(|producer| output::line(&hanging_value(producer).to_string()));
     }
     if hanging.is_empty() {
-        return output::line(&format!(
-            "no transaction hangs that is idle for more than {idle_minutes} minutes"
-        ));
+        let idle = idle_minutes.map(|minutes| format!(" that is idle for more than {minutes} minutes"));
+        return output::line(&format!("no transaction hangs{}", idle.unwrap_or_default()));
     }
+    let since = |then_ms: i64| format!("{} s", now_ms.saturating_sub(then_ms).max(0) / 1_000);
     let rows = hanging.iter().map(|producer| {
         vec![
             producer.partition.topic.to_string(),
@@ -171,7 +173,12 @@ async fn find_hanging(cluster: &ClusterArgs, topic: Option<&str>, idle_minutes: 
             shown(producer.open_from),
             producer.producer_id.to_string(),
             producer.producer_epoch.to_string(),
-            format!("{} s", now_ms.saturating_sub(producer.last_timestamp) / 1_000),
+            producer
+                .host
+                .as_deref()
+                .map_or_else(|| "-".to_owned(), output::harmless),
+            producer.open_since_ms.map_or_else(|| "-".to_owned(), since),
+            since(producer.last_timestamp),
         ]
     });
     let heads = [
@@ -180,6 +187,8 @@ async fn find_hanging(cluster: &ClusterArgs, topic: Option<&str>, idle_minutes: 
         "START OFFSET",
         "PRODUCER",
         "EPOCH",
+        "HOST",
+        "AGE",
         "IDLE FOR",
     ];
     output::text(&output::table(&heads, rows.collect()))?;
@@ -196,6 +205,8 @@ fn hanging_value(producer: &ActiveProducer) -> Value {
         "producer_epoch": producer.producer_epoch,
         "coordinator_epoch": producer.coordinator_epoch,
         "last_timestamp": producer.last_timestamp,
+        "host": producer.host,
+        "open_since": producer.open_since_ms,
     })
 }
 

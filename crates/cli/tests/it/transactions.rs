@@ -99,6 +99,13 @@ fn a_transaction_that_hangs_is_told_from_an_open_one_and_aborted() {
     assert_eq!(script("describe-producers --topic t --partition 9").code, 1);
     assert_eq!(column("find-hanging --broker-id 1", 1), ["Partition", "1", "2"]);
     assert_eq!(run("txn list --hanging -o json").ok().lines().count(), 2);
+    let table = run("txn list --hanging").ok().to_owned();
+    let cells: Vec<&str> = table.lines().nth(1).unwrap().split_whitespace().collect();
+    assert_eq!(cells[5], "127.0.0.1", "{table}");
+    assert!(
+        cells[6].parse::<u32>().unwrap() < 3_600,
+        "its records are of 1970: {table}"
+    );
 
     let torn = run("txn abort -t t -p 0 --start-offset 0");
     assert!(

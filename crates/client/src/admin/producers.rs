@@ -32,6 +32,10 @@ pub struct ActiveProducer {
     pub coordinator_epoch: i32,
     /// Where its open transaction begins.
     pub open_from: Option<i64>,
+    /// Since when the broker knows that to be open, in milliseconds since 1970. Apache Kafka does not tell.
+    pub open_since_ms: Option<i64>,
+    /// The address that it was written from, if that was to this broker since its start. Apache Kafka does not tell.
+    pub host: Option<String>,
 }
 
 /// What aborts a transaction in one partition.
@@ -60,6 +64,20 @@ impl ActiveProducer {
         transaction.producer_id == self.producer_id && transaction.partitions.contains(&self.partition)
     }
 
+    /// Whether the producer has written nothing between two descriptions.
+    fn is_as(&self, other: &ActiveProducer) -> bool {
+        let written = |it: &ActiveProducer| {
+            (
+                it.producer_id,
+                it.producer_epoch,
+                it.last_sequence,
+                it.last_timestamp,
+                it.open_from,
+            )
+        };
+        self.partition == other.partition && written(self) == written(other)
+    }
+
     fn of(partition: &TopicPartition, state: &ProducerState) -> ActiveProducer {
         ActiveProducer {
             partition: partition.clone(),
@@ -69,6 +87,8 @@ impl ActiveProducer {
             last_timestamp: state.last_timestamp,
             coordinator_epoch: state.coordinator_epoch,
             open_from: (state.current_txn_start_offset >= 0).then_some(state.current_txn_start_offset),
+            open_since_ms: (state.open_since_ms >= 0).then_some(state.open_since_ms),
+            host: (!state.origin_host.is_empty()).then(|| state.origin_host.to_string()),
         }
     }
 }
@@ -117,6 +137,7 @@ impl Client {
                 });
             let request = DescribeProducersRequest {
                 topics: topics.collect(),
+                asks_for_origins: true,
             };
             let connection = self.to_broker(id, Use::Calls).await?;
             for topic in connection
@@ -164,7 +185,7 @@ impl Client {
         // One that has ended meanwhile is unknown to its coordinator too.
         let doubted: BTreeSet<_> = open.iter().map(|producer| producer.partition.clone()).collect();
         let still = self.describe_producers(&Vec::from_iter(doubted), broker).await?;
-        open.retain(|producer| still.contains(producer));
+        open.retain(|producer| still.iter().any(|now| now.is_as(producer)));
         Ok(open)
     }
 

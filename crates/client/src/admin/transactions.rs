@@ -59,6 +59,7 @@ impl Client {
             producer_id_filters: filter.producer_ids.clone(),
             duration_filter: filter.longer_than_ms.unwrap_or(-1).max(-1),
             transactional_id_pattern: filter.pattern.as_deref().map(Into::into),
+            ..ListTransactionsRequest::default()
         };
         let mut found = BTreeMap::new();
         for broker in self.brokers().await?.into_keys() {

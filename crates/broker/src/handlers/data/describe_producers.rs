@@ -1,7 +1,9 @@
 //! `DescribeProducers` (KIP-664): what idempotent and transactional producers have done in partitions of this broker. A
 //! follower knows it as well as the leader.
+//!
+//! Our own tools are also told from which address an open transaction was written, and since when it is open.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::Image;
@@ -12,7 +14,7 @@ use wire::messages::describe_producers::{
 };
 
 use crate::dispatch::{AnswerBudget, AnswerFull, ApiSpec, Handler, Node, Place, Reply, RequestContext};
-use crate::replicas::{Hosted, Topics};
+use crate::replicas::{Hosted, Topics, TransactionOrigin};
 
 /// The handler.
 pub struct DescribeProducers;
@@ -29,6 +31,7 @@ impl Handler for DescribeProducers {
         let (image, topics) = (node.metadata.image(), node.replicas().topics());
         let mut budget = AnswerBudget::default();
         let mut seen = BTreeSet::new();
+        let asks_for_origins = request.asks_for_origins;
         let answers = request.topics.into_iter().map(|mut asked| {
             // A partition is described once however often it is asked for.
             let id = image.topics.by_name(&asked.name).map(|topic| topic.id);
@@ -39,7 +42,9 @@ impl Handler for DescribeProducers {
                 let found = budget
                     .check()
                     .map_err(|full: AnswerFull| (full.code(), None))
-                    .and_then(|()| producers(&image, &topics, &asked.name, partition_index));
+                    .and_then(|()| {
+                        producers(&image, &topics, &asked.name, partition_index, asks_for_origins)
+                    });
                 let (error, message, active_producers) = match found {
                     Ok(producers) => (ErrorCode::None, None, producers),
                     Err((error, message)) => (error, message, Vec::new()),
@@ -70,6 +75,7 @@ fn producers(
     topics: &Topics,
     name: &str,
     index: i32,
+    with_origins: bool,
 ) -> Result<Vec<ProducerState>, (ErrorCode, Option<String>)> {
     if let Err(error) = validate_topic_name(name) {
         return Err((ErrorCode::InvalidTopicException, Some(error.to_string())));
@@ -79,8 +85,14 @@ fn producers(
         .and_then(|topic| topic.partitions.get(&index));
     match hosted {
         Some(Hosted::Online(partition)) => {
-            let producers = partition.active_producers().into_iter().map(state);
-            Ok(producers.collect())
+            let origins = match with_origins {
+                true => partition.transaction_origins(),
+                false => BTreeMap::new(),
+            };
+            let producers = partition.active_producers().into_iter();
+            Ok(producers
+                .map(|it| state(it, origins.get(&it.producer_id)))
+                .collect())
         }
         Some(Hosted::Offline) => Err((ErrorCode::KafkaStorageError, None)),
         None => {
@@ -93,8 +105,13 @@ fn producers(
     }
 }
 
-fn state(producer: ActiveProducer) -> ProducerState {
+fn state(producer: ActiveProducer, origin: Option<&TransactionOrigin>) -> ProducerState {
+    let origin =
+        origin.filter(|origin| Some(origin.first_offset) == producer.current_transaction_first_offset);
+    let client = origin.and_then(|origin| origin.client);
     ProducerState {
+        origin_host: client.map(|client| client.to_string().into()).unwrap_or_default(),
+        open_since_ms: origin.map_or(-1, |origin| origin.since_ms),
         producer_id: producer.producer_id.0,
         producer_epoch: i32::from(producer.producer_epoch.0),
         last_sequence: producer.last_sequence,

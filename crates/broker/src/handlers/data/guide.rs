@@ -18,7 +18,7 @@ use crate::replicas::{Hosted, Replicas};
 pub(crate) struct Guide {
     pub(super) replicas: Arc<Replicas>,
     pub(super) metadata: Arc<MetadataCache>,
-    connection: Arc<ConnectionInfo>,
+    pub(super) connection: Arc<ConnectionInfo>,
     /// The version of the request.
     pub(super) version: i16,
 }

@@ -246,7 +246,8 @@ impl Append {
                     return PartitionProduceResponse::default();
                 };
                 // Held while they are appended: no marker comes between.
-                let _admitted = match transaction.map(|producer| self.admit(partition, producer, slot)) {
+                let admit = |producer| partition.admit(producer, self.enlisted.of(slot)?);
+                let admitted = match transaction.map(admit) {
                     Some(Err(code)) => {
                         note_refused(partition, sequence);
                         return failed(data.index, code);
@@ -259,7 +260,12 @@ impl Append {
                     Some(Ok(())) | None => judged,
                 };
                 match self.append(partition, judged, slot) {
-                    Ok(accepted) => appended(data.index, &accepted),
+                    Ok(accepted) => {
+                        if let Some((mut admitted, producer)) = admitted.zip(transaction) {
+                            partition.written_by(&mut admitted, producer.id, self.guide.connection.peer.ip());
+                        }
+                        appended(data.index, &accepted)
+                    }
                     // What seems to be missing may be at a leader that this one has not heard of; and clients take that
                     // error for fatal.
                     Err(AppendRefused::Log(AppendError::OutOfOrderSequence { .. }))
@@ -275,16 +281,6 @@ impl Append {
                 ..failed(data.index, refusal.code)
             },
         }
-    }
-
-    /// Lets records of a transaction in, if they belong to one that is open.
-    fn admit<'p>(
-        &self,
-        partition: &'p HostedPartition,
-        producer: ProducerIdentity,
-        slot: usize,
-    ) -> Result<impl Drop + use<'p>, ErrorCode> {
-        partition.admit(producer, self.enlisted.of(slot)?)
     }
 
     /// Where a producer that is new to the log has to begin, as far as that is known: with what it was refused, and with 0

@@ -1,6 +1,7 @@
 //! ListTransactions (key 66, KIP-664): the transactional ids that this broker coordinates.
 //!
 //! - v1 (KIP-994): only transactions that have been open for so long. v2 (KIP-1152): only ids that match a pattern.
+//! - Our own brokers are also told which partitions were searched: one that is not served just now is passed over in silence.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,10 +11,12 @@ use coordinator::{Transaction, TransactionState as State};
 use model::ErrorCode;
 use wire::Str;
 use wire::messages::list_transactions::{
-    ListTransactionsRequest, ListTransactionsResponse, TransactionState,
+    ListTransactionsRequest, ListTransactionsResponse, SearchedPartition, TransactionState,
 };
 
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, now_ms};
+use crate::dispatch::{
+    AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, now_ms, steady_ms,
+};
 use crate::pattern::whole;
 
 /// For how long one client's pattern may keep a request handler.
@@ -43,16 +46,27 @@ impl Handler for ListTransactions {
             pattern => pattern.flatten(),
         };
         let filter = Filter::of(&request);
-        let found = node.transactions().look_everywhere(|shard| {
-            let found = shard.list().filter(|(_, known)| filter.takes(known));
-            found
-                .map(|(id, known)| (id.clone(), known.producer.id, known.state))
-                .collect::<Vec<_>>()
-        });
+        let mut searched = Vec::new();
+        let found = node
+            .transactions()
+            .look_at_each(|(partition_index, epoch), shard| {
+                searched.push(SearchedPartition {
+                    partition_index,
+                    leader_epoch: epoch.0,
+                });
+                let found = shard.list().filter(|(_, known)| filter.takes(known));
+                found
+                    .map(|(id, known)| (id.clone(), known.producer.id, known.state))
+                    .collect::<Vec<_>>()
+            });
         let found = match found {
             Ok(found) => found.into_iter().flatten(),
             Err(unavailable) => return failed(unavailable.code()),
         };
+        // Who may have been replaced does not know what has begun since.
+        if !request.asks_for_searched || node.metadata.may_be_deposed(steady_ms()) {
+            searched.clear();
+        }
         // Outside of the shards' locks, which network threads take.
         let (began, mut budget, mut listed) = (Instant::now(), AnswerBudget::default(), Vec::new());
         for (id, producer_id, state) in found {
@@ -75,6 +89,7 @@ impl Handler for ListTransactions {
         Reply::Now(ListTransactionsResponse {
             unknown_state_filters: filter.unknown_states,
             transaction_states: listed,
+            searched,
             ..ListTransactionsResponse::default()
         })
     }

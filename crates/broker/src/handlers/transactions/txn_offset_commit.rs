@@ -3,6 +3,7 @@
 //! - v3 (KIP-447): who commits says which member it is. v5 (KIP-890): the offsets join the transaction by this request.
 //! - v6: topics by id, and errors that tell more.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use coordinator::{Answer, CommitOffsets, GroupError};
@@ -55,9 +56,9 @@ impl Handler for TxnOffsetCommit {
             retention_ms: None,
             offsets,
         };
-        let node = node.clone();
+        let (node, client) = (node.clone(), context.connection.peer.ip());
         let answer = async move {
-            Reply::Now(match carry_out(&node, version, &request, commit).await {
+            Reply::Now(match carry_out(&node, version, client, &request, commit).await {
                 Ok(results) => respond(judged, |place| match results.get(place) {
                     Some(Ok(())) => ErrorCode::None,
                     Some(Err(coordinator::MetadataTooLarge)) => ErrorCode::OffsetMetadataTooLarge,
@@ -75,6 +76,7 @@ type Committed = Vec<Result<(), coordinator::MetadataTooLarge>>;
 async fn carry_out(
     node: &Arc<Node>,
     version: i16,
+    client: IpAddr,
     request: &TxnOffsetCommitRequest,
     commit: CommitOffsets,
 ) -> Result<Committed, ErrorCode> {
@@ -110,9 +112,13 @@ async fn carry_out(
     };
     let decided = match hosted.admit(producer, verification) {
         // Held until the offsets are appended: no marker comes between (rule 27).
-        Ok(_admitted) => node.groups().decide(&request.group_id, |shard, now| {
-            shard.commit_in_transaction(now, commit, producer, waiter)
-        }),
+        Ok(mut admitted) => {
+            let decided = node.groups().decide(&request.group_id, |shard, now| {
+                shard.commit_in_transaction(now, commit, producer, waiter)
+            });
+            hosted.written_by(&mut admitted, producer.id, client);
+            decided
+        }
         Err(ErrorCode::NotLeaderOrFollower) => return Err(ErrorCode::NotCoordinator),
         Err(code) => return Err(code),
     };

@@ -61,10 +61,10 @@ impl Handler for WriteTxnMarkers {
 }
 
 /// What becomes of a marker: known, or to be told.
-type Fate = Result<oneshot::Receiver<ErrorCode>, ErrorCode>;
+pub(crate) type Fate = Result<oneshot::Receiver<ErrorCode>, ErrorCode>;
 
 /// What has become of markers, by a deadline at the latest.
-async fn codes(fates: Vec<Fate>, deadline: impl Future<Output = ()>) -> Vec<ErrorCode> {
+pub(crate) async fn codes(fates: Vec<Fate>, deadline: impl Future<Output = ()>) -> Vec<ErrorCode> {
     let mut deadline = std::pin::pin!(deadline);
     let mut is_late = false;
     let mut codes = Vec::new();
@@ -116,14 +116,9 @@ fn write(node: &Node, marker: &WritableTxnMarker, fates: &mut Vec<Fate>) -> Writ
                     Err(ErrorCode::InvalidRecord)
                 }
                 Some(Hosted::Offline) => Err(ErrorCode::KafkaStorageError),
-                Some(Hosted::Online(partition)) => {
-                    partition
-                        .admit_marker(producer, version)
-                        .and_then(|_admitted| match &*topic.name {
-                            CONSUMER_OFFSETS => mark_offsets(node, *index, producer, end),
-                            _ => mark(partition, producer, end),
-                        })
-                }
+                Some(Hosted::Online(partition)) => partition
+                    .admit_marker(producer, version)
+                    .and_then(|_admitted| append(node, partition, producer, end)),
             });
             WritableTxnMarkerPartitionResult {
                 partition_index: *index,
@@ -138,6 +133,20 @@ fn write(node: &Node, marker: &WritableTxnMarker, fates: &mut Vec<Fate>) -> Writ
     WritableTxnMarkerResult {
         producer_id: marker.producer_id,
         topics: topics.collect(),
+    }
+}
+
+/// Appends a marker that was admitted.
+pub(crate) fn append(
+    node: &Node,
+    partition: &Arc<HostedPartition>,
+    producer: ProducerIdentity,
+    end: EndTransactionMarker,
+) -> Fate {
+    let place = partition.topic_partition();
+    match &*place.topic {
+        CONSUMER_OFFSETS => mark_offsets(node, place.partition, producer, end),
+        _ => mark(partition, producer, end),
     }
 }
 
