@@ -46,6 +46,13 @@ pub(crate) enum Use {
     Groups,
 }
 
+/// What has a coordinator, by its number on the wire.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Coordinated {
+    Group = 0,
+    Transaction = 1,
+}
+
 /// The place of the connection to one address for one use: locked while it is being opened.
 type Slot = Arc<tokio::sync::Mutex<Place>>;
 
@@ -248,6 +255,32 @@ impl Client {
         Ok(self.metadata().brokers.clone())
     }
 
+    /// Asks every broker, and yields the answers by id. Each try begins anew, with the brokers that the cluster lists
+    /// then: one that has died is waited for only until it is fenced, and what it kept is with others by that time.
+    pub(crate) async fn ask_every_broker<T, F>(
+        &self,
+        what: &str,
+        ask: impl Fn(i32, Connection) -> F,
+    ) -> Result<BTreeMap<i32, T>, ClientError>
+    where
+        F: Future<Output = Result<T, ClientError>>,
+    {
+        self.retry(what, || async {
+            self.refresh_topics(&[""; 0], WhenMissing::Fail).await?;
+            // Nobody is put to work while one cannot be reached.
+            let mut connections = Vec::new();
+            for (id, broker) in self.metadata().brokers.clone() {
+                connections.push((id, self.to_address(&broker.address(), Use::Calls).await?));
+            }
+            let mut answers = BTreeMap::new();
+            for (id, connection) in connections {
+                answers.insert(id, ask(id, connection).await?);
+            }
+            Ok(answers)
+        })
+        .await
+    }
+
     /// A connection to an address, opened where there is none.
     pub(crate) async fn to_address(&self, address: &str, usage: Use) -> Result<Connection, ClientError> {
         let slot = self
@@ -343,10 +376,14 @@ impl Client {
             return self.to_address(&address, Use::Calls).await;
         }
         self.brokers().await?;
-        match self.metadata().controller {
-            Some(id) => self.to_broker(id, Use::Calls).await,
-            None => self.to_any().await,
+        if let Some(id) = self.metadata().controller {
+            match self.to_broker(id, Use::Calls).await {
+                Ok(connection) => return Ok(connection),
+                // It may have died, and any other passes requests on as well.
+                Err(_) => self.refresh_topics(&[""; 0], WhenMissing::Fail).await?,
+            }
         }
+        self.to_any().await
     }
 
     /// The coordinator of a group, from the cache where it is known.
@@ -354,11 +391,20 @@ impl Client {
         if let Some(known) = self.inner.coordinators.lock().get(group) {
             return Ok(known.clone());
         }
-        const GROUP: i8 = 0;
+        let broker = self.find_coordinator(Coordinated::Group, group).await?;
+        self.inner
+            .coordinators
+            .lock()
+            .insert(group.to_owned(), broker.clone());
+        Ok(broker)
+    }
+
+    /// Asks who coordinates a group or a transactional id at present.
+    pub(crate) async fn find_coordinator(&self, kind: Coordinated, key: &str) -> Result<Broker, ClientError> {
         let request = FindCoordinatorRequest {
-            key: group.into(),
-            key_type: GROUP,
-            coordinator_keys: vec![group.into()],
+            key: key.into(),
+            key_type: kind as i8,
+            coordinator_keys: vec![key.into()],
         };
         let response = self
             .to_any()
@@ -383,22 +429,18 @@ impl Client {
             ),
         };
         if let Some(error) = BrokerError::from_code(code, message.as_deref()) {
-            return Err(ClientError::broker(
-                format!("finding the coordinator of group `{group}`"),
-                error,
-            ));
+            let what = match kind {
+                Coordinated::Group => format!("finding the coordinator of group `{key}`"),
+                Coordinated::Transaction => format!("finding the coordinator of transactional id `{key}`"),
+            };
+            return Err(ClientError::broker(what, error));
         }
-        let broker = Broker {
+        Ok(Broker {
             id,
             host: host.to_string(),
             port,
             rack: None,
-        };
-        self.inner
-            .coordinators
-            .lock()
-            .insert(group.to_owned(), broker.clone());
-        Ok(broker)
+        })
     }
 
     /// A connection to the coordinator of a group.

@@ -49,7 +49,7 @@ impl ConfigResource {
         })
     }
 
-    fn on_wire(&self) -> (i8, String) {
+    pub(super) fn on_wire(&self) -> (i8, String) {
         match self {
             ConfigResource::Topic(name) => (2, name.clone()),
             ConfigResource::Broker(id) => (4, id.to_string()),

@@ -18,7 +18,8 @@ use wire::messages::offset_fetch::{
     OffsetFetchResponse,
 };
 
-use crate::client::{Client, Use, WhenMissing};
+use crate::client::{Client, WhenMissing};
+use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
 
 /// A group as lists show it.
@@ -75,18 +76,13 @@ impl Client {
             states_filter: text(states),
             types_filter: text(types),
         };
+        let request = &request;
+        let ask = |_, connection: Connection| async move {
+            let response = connection.call(request, self.config().request_timeout).await?;
+            checked("listing groups", response.error_code).map(|()| response.groups)
+        };
         let mut groups = BTreeMap::new();
-        for broker in self.brokers().await?.into_keys() {
-            let listed = self
-                .retry("listing groups", || async {
-                    let connection = self.to_broker(broker, Use::Calls).await?;
-                    let response = connection.call(&request, self.config().request_timeout).await?;
-                    match BrokerError::from_code(response.error_code, None) {
-                        Some(error) => Err(ClientError::broker("listing groups", error)),
-                        None => Ok(response.groups),
-                    }
-                })
-                .await?;
+        for listed in self.ask_every_broker("listing groups", ask).await?.into_values() {
             groups.extend(listed.into_iter().map(|group| {
                 let listed = ListedGroup {
                     id: group.group_id.to_string(),
@@ -131,42 +127,52 @@ impl Client {
         &self,
         groups: &[String],
     ) -> Result<BTreeMap<String, BTreeMap<TopicPartition, CommittedOffset>>, ClientError> {
+        let ask = |_, connection| self.offsets_kept_at(connection, groups);
+        let found = self
+            .ask_every_broker("fetching the offsets of groups", ask)
+            .await?;
+        Ok(found.into_values().flatten().collect())
+    }
+
+    /// The offsets of those of some groups that one broker coordinates.
+    async fn offsets_kept_at(
+        &self,
+        connection: Connection,
+        groups: &[String],
+    ) -> Result<BTreeMap<String, BTreeMap<TopicPartition, CommittedOffset>>, ClientError> {
         const AT_A_TIME: usize = 100;
         let mut found = BTreeMap::new();
-        for broker in self.brokers().await?.into_keys() {
-            for some in groups.chunks(AT_A_TIME) {
-                let request = OffsetFetchRequest {
-                    groups: some
-                        .iter()
-                        .map(|group| OffsetFetchRequestGroup {
-                            group_id: group.as_str().into(),
-                            topics: None,
-                            ..OffsetFetchRequestGroup::default()
-                        })
-                        .collect(),
-                    ..OffsetFetchRequest::default()
+        // Version 10 names topics by id in the answer, versions before 8 know one group.
+        let version = connection.version::<OffsetFetchRequest>()?.min(9);
+        if version < 8 {
+            for group in groups {
+                found.insert(group.clone(), self.committed_offsets(group).await?);
+            }
+            return Ok(found);
+        }
+        for some in groups.chunks(AT_A_TIME) {
+            let request = OffsetFetchRequest {
+                groups: some
+                    .iter()
+                    .map(|group| OffsetFetchRequestGroup {
+                        group_id: group.as_str().into(),
+                        topics: None,
+                        ..OffsetFetchRequestGroup::default()
+                    })
+                    .collect(),
+                ..OffsetFetchRequest::default()
+            };
+            let timeout = self.config().request_timeout;
+            let response = connection.call_at(&request, version, timeout).await?;
+            // Other brokers answer for the groups that this one does not coordinate.
+            for group in response.groups.into_iter().filter(|group| group.error_code == 0) {
+                let id = group.group_id.to_string();
+                let alone = OffsetFetchResponse {
+                    groups: vec![group],
+                    ..OffsetFetchResponse::default()
                 };
-                let connection = self.to_broker(broker, Use::Calls).await?;
-                // Version 10 names topics by id in the answer, versions before 8 know one group.
-                let version = connection.version::<OffsetFetchRequest>()?.min(9);
-                if version < 8 {
-                    for group in some {
-                        found.insert(group.clone(), self.committed_offsets(group).await?);
-                    }
-                    continue;
-                }
-                let timeout = self.config().request_timeout;
-                let response = connection.call_at(&request, version, timeout).await?;
-                // Other brokers answer for the groups that this one does not coordinate.
-                for group in response.groups.into_iter().filter(|group| group.error_code == 0) {
-                    let id = group.group_id.to_string();
-                    let alone = OffsetFetchResponse {
-                        groups: vec![group],
-                        ..OffsetFetchResponse::default()
-                    };
-                    let offsets = read_offsets(&id, alone, &BTreeMap::new())?;
-                    found.insert(id, offsets);
-                }
+                let offsets = read_offsets(&id, alone, &BTreeMap::new())?;
+                found.insert(id, offsets);
             }
         }
         Ok(found)

@@ -10,6 +10,7 @@ use wire::messages::describe_log_dirs::{
 };
 
 use crate::client::{Client, Use};
+use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
 
 /// A log directory of a broker.
@@ -60,8 +61,19 @@ impl From<DescribeLogDirsResult> for LogDirDescription {
 impl Client {
     /// The log directories of one broker, with all that lies in them.
     pub async fn describe_log_dirs(&self, broker: i32) -> Result<Vec<LogDirDescription>, ClientError> {
-        self.retry("describing log directories", || self.log_dirs(broker, None))
-            .await
+        self.retry("describing log directories", || async {
+            self.log_dirs(self.to_broker(broker, Use::Calls).await?, None)
+                .await
+        })
+        .await
+    }
+
+    /// The same of every broker that serves, by id.
+    pub async fn describe_all_log_dirs(&self) -> Result<BTreeMap<i32, Vec<LogDirDescription>>, ClientError> {
+        self.ask_every_broker("describing log directories", |_, connection| {
+            self.log_dirs(connection, None)
+        })
+        .await
     }
 
     /// The bytes of each partition on one broker, in one request. Partitions that it does not hold are left out.
@@ -81,7 +93,8 @@ impl Client {
                 topic: Str::from(&**topic),
                 partitions,
             });
-        let dirs = self.log_dirs(broker, Some(topics.collect())).await?;
+        let connection = self.to_broker(broker, Use::Calls).await?;
+        let dirs = self.log_dirs(connection, Some(topics.collect())).await?;
         let replicas = dirs.into_iter().flat_map(|dir| dir.replicas);
         Ok(replicas
             .filter(|it| !it.is_future)
@@ -91,11 +104,10 @@ impl Client {
 
     async fn log_dirs(
         &self,
-        broker: i32,
+        connection: Connection,
         topics: Option<Vec<DescribableLogDirTopic>>,
     ) -> Result<Vec<LogDirDescription>, ClientError> {
         let request = DescribeLogDirsRequest { topics };
-        let connection = self.to_broker(broker, Use::Calls).await?;
         let response = connection.call(&request, self.config().request_timeout).await?;
         if let Some(error) = BrokerError::from_code(response.error_code, None) {
             return Err(ClientError::broker("describing log directories", error));

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 
 use model::{ErrorCode, TopicPartition};
+use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use wire::messages::describe_transactions::{DescribeTransactionsRequest, TransactionState};
 use wire::messages::init_producer_id::InitProducerIdRequest;
 use wire::messages::list_transactions::ListTransactionsRequest;
 
-use crate::client::{Client, Use};
+use super::ConfigResource;
+use crate::client::{Client, Coordinated, Use};
+use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
 
 /// What a coordinator knows of a transactional id.
@@ -60,32 +63,28 @@ impl Client {
             duration_filter: filter.longer_than_ms.unwrap_or(-1).max(-1),
             transactional_id_pattern: filter.pattern.as_deref().map(Into::into),
         };
+        let (listing, timeout) = (&listing, self.config().request_timeout);
+        let ask = |_, connection: Connection| async move {
+            let listed = connection.call(listing, timeout).await?;
+            if let Some(error) = BrokerError::from_code(listed.error_code, None) {
+                return Err(ClientError::broker(WHAT, error));
+            }
+            let ids = listed.transaction_states.into_iter();
+            let request = DescribeTransactionsRequest {
+                transactional_ids: ids.map(|listed| listed.transactional_id).collect(),
+            };
+            let states = connection.call(&request, timeout).await?.transaction_states;
+            // One whose coordinator has just moved must not pass for one that nobody knows.
+            let mut errors = states
+                .iter()
+                .filter_map(|it| BrokerError::from_code(it.error_code, None));
+            match errors.find(|error| error.code.is_retriable()) {
+                Some(error) => Err(ClientError::broker(WHAT, error)),
+                None => Ok(states),
+            }
+        };
         let mut found = BTreeMap::new();
-        for broker in self.brokers().await?.into_keys() {
-            let described = self
-                .retry(WHAT, || async {
-                    let connection = self.to_broker(broker, Use::Calls).await?;
-                    let timeout = self.config().request_timeout;
-                    let listed = connection.call(&listing, timeout).await?;
-                    if let Some(error) = BrokerError::from_code(listed.error_code, None) {
-                        return Err(ClientError::broker(WHAT, error));
-                    }
-                    let ids = listed.transaction_states.into_iter();
-                    let request = DescribeTransactionsRequest {
-                        transactional_ids: ids.map(|listed| listed.transactional_id).collect(),
-                    };
-                    let described = connection.call(&request, timeout).await?;
-                    // One whose coordinator has just moved must not pass for one that nobody knows.
-                    let states = described.transaction_states;
-                    let mut errors = states
-                        .iter()
-                        .filter_map(|it| BrokerError::from_code(it.error_code, None));
-                    match errors.find(|error| error.code.is_retriable()) {
-                        Some(error) => Err(ClientError::broker(WHAT, error)),
-                        None => Ok(states),
-                    }
-                })
-                .await?;
+        for (broker, described) in self.ask_every_broker(WHAT, ask).await? {
             // One that is gone since it was listed has an error instead.
             let known = described.into_iter().filter(|known| known.error_code == 0);
             found.extend(known.map(|known| (known.transactional_id.to_string(), description(known, broker))));
@@ -93,23 +92,36 @@ impl Client {
         Ok(found.into_values().collect())
     }
 
+    /// What its coordinator knows of one transactional id; no other broker is needed.
+    pub async fn describe_transaction(&self, id: &str) -> Result<TransactionDescription, ClientError> {
+        let what = format!("transactional id `{id}`");
+        let request = DescribeTransactionsRequest {
+            transactional_ids: vec![id.into()],
+        };
+        self.retry(&what, || async {
+            let (coordinator, connection) = self.to_transaction_coordinator(id).await?;
+            let described = connection.call(&request, self.config().request_timeout).await?;
+            let known = described.transaction_states.into_iter().next();
+            let known =
+                known.ok_or_else(|| ClientError::broker(&what, ErrorCode::TransactionalIdNotFound.into()))?;
+            BrokerError::check(known.error_code, None).map_err(|error| ClientError::broker(&what, error))?;
+            Ok(description(known, coordinator))
+        })
+        .await
+    }
+
     /// Ends whatever a transactional id has open: it is aborted, and its producer can write no more.
     pub async fn abort_transaction(&self, id: &str) -> Result<(), ClientError> {
         let what = format!("aborting the transaction of `{id}`");
-        let known = self.transactions().await?;
-        let Some(known) = known.iter().find(|known| known.id == id) else {
-            let unknown = BrokerError::from_code(ErrorCode::TransactionalIdNotFound.code(), None);
-            return unknown.map_or(Ok(()), |error| Err(ClientError::broker(&what, error)));
-        };
         let request = InitProducerIdRequest {
             transactional_id: Some(id.into()),
-            transaction_timeout_ms: known.timeout_ms,
+            // An id that nobody knows fails here, and is not made.
+            transaction_timeout_ms: self.describe_transaction(id).await?.timeout_ms,
             ..InitProducerIdRequest::default()
         };
-        let coordinator = known.coordinator;
         // Taking the id over is what aborts; the coordinator says CONCURRENT_TRANSACTIONS until that is done.
         self.retry(&what, || async {
-            let connection = self.to_broker(coordinator, Use::Calls).await?;
+            let (_, connection) = self.to_transaction_coordinator(id).await?;
             let taken = connection.call(&request, self.config().request_timeout).await?;
             match BrokerError::from_code(taken.error_code, None) {
                 Some(error) => Err(ClientError::broker(&what, error)),
@@ -117,6 +129,34 @@ impl Client {
             }
         })
         .await
+    }
+
+    /// The longest time-out that any broker lets a producer choose, in milliseconds; `None` where none tells.
+    pub async fn longest_transaction_timeout_ms(&self) -> Result<Option<i64>, ClientError> {
+        const KEY: &str = "transaction.max.timeout.ms";
+        let ask = |broker, connection: Connection| async move {
+            let (resource_type, name) = ConfigResource::Broker(broker).on_wire();
+            let request = DescribeConfigsRequest {
+                resources: vec![DescribeConfigsResource {
+                    resource_type,
+                    resource_name: name.into(),
+                    configuration_keys: Some(vec![KEY.into()]),
+                }],
+                ..DescribeConfigsRequest::default()
+            };
+            let response = connection.call(&request, self.config().request_timeout).await?;
+            let mut settings = response.results.into_iter().flat_map(|result| result.configs);
+            let setting = settings.find(|setting| &*setting.name == KEY);
+            Ok::<_, ClientError>(setting.and_then(|setting| setting.value?.parse::<i64>().ok()))
+        };
+        let told = self.ask_every_broker("describing configurations", ask).await?;
+        Ok(told.into_values().flatten().max())
+    }
+
+    /// Looked for at each try: calls about one id are rare, and a try that failed may mean that it has moved.
+    async fn to_transaction_coordinator(&self, id: &str) -> Result<(i32, Connection), ClientError> {
+        let broker = self.find_coordinator(Coordinated::Transaction, id).await?;
+        Ok((broker.id, self.to_address(&broker.address(), Use::Calls).await?))
     }
 }
 

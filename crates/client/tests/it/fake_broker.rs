@@ -13,15 +13,21 @@ use tokio::net::{TcpListener, TcpStream};
 use transport::FramedConnection;
 use wire::header::{RequestHeader, ResponseHeader};
 use wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use wire::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use wire::messages::describe_transactions::{
+    DescribeTransactionsRequest, DescribeTransactionsResponse, TransactionState,
+};
 use wire::messages::fetch::{FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse, PartitionData};
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
 use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
+use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse};
 use wire::messages::list_offsets::{
     ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
+use wire::messages::list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
 use wire::messages::metadata::{
     MetadataRequest, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition,
     MetadataResponseTopic,
@@ -37,11 +43,13 @@ use wire::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
 };
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use wire::records::{Batch, DecompressionLimit};
 use wire::{ApiKey, Message, Reader, Records, Request, Writer};
 
 const TOPIC_ID: Uuid = Uuid([3; 16]);
 const NODE: i32 = 5;
+const DEAD_NODE: i32 = 6;
 
 /// What to do wrong.
 #[derive(Clone, Copy, Debug)]
@@ -74,6 +82,8 @@ pub(crate) struct State {
     pub(crate) api_versions_max: i16,
     /// Where the logs begin.
     pub(crate) log_start: i64,
+    /// So many answers to Metadata more name a second broker, also as the controller, at whose port nobody listens.
+    pub(crate) answers_with_a_dead_broker: usize,
 }
 
 pub(crate) struct FakeBroker {
@@ -220,8 +230,39 @@ fn answer(
         ApiKey::LeaveGroup => reply!(LeaveGroupRequest, |_, _, _| LeaveGroupResponse::default()),
         ApiKey::OffsetCommit => reply!(OffsetCommitRequest, offset_commit),
         ApiKey::OffsetFetch => reply!(OffsetFetchRequest, offset_fetch),
+        ApiKey::ListGroups => reply!(ListGroupsRequest, |_, _, _| ListGroupsResponse::default()),
+        ApiKey::ListTransactions => reply!(ListTransactionsRequest, |_, _, _| {
+            ListTransactionsResponse::default()
+        }),
+        ApiKey::DescribeTransactions => reply!(DescribeTransactionsRequest, describe_transactions),
+        ApiKey::DescribeLogDirs => reply!(
+            DescribeLogDirsRequest,
+            |_, _, _| DescribeLogDirsResponse::default()
+        ),
+        ApiKey::UnregisterBroker => reply!(UnregisterBrokerRequest, |_, _, _| {
+            UnregisterBrokerResponse::default()
+        }),
         other => panic!("{} is not served here", other.name()),
     })
+}
+
+fn describe_transactions(
+    _: &mut State,
+    request: DescribeTransactionsRequest,
+    error_code: i16,
+) -> DescribeTransactionsResponse {
+    let states = request
+        .transactional_ids
+        .into_iter()
+        .map(|transactional_id| TransactionState {
+            error_code,
+            transactional_id,
+            ..TransactionState::default()
+        });
+    DescribeTransactionsResponse {
+        transaction_states: states.collect(),
+        ..DescribeTransactionsResponse::default()
+    }
 }
 
 fn encode<R: Request>(header: &RequestHeader, version: i16, response: &R::Response) -> Writer {
@@ -254,7 +295,12 @@ fn api_versions(state: &State) -> ApiVersionsResponse {
     }
 }
 
-fn metadata(state: &State, request: &MetadataRequest, address: SocketAddr, error: i16) -> MetadataResponse {
+fn metadata(
+    state: &mut State,
+    request: &MetadataRequest,
+    address: SocketAddr,
+    error: i16,
+) -> MetadataResponse {
     let partition = |index| MetadataResponsePartition {
         partition_index: index,
         leader_id: NODE,
@@ -281,16 +327,23 @@ fn metadata(state: &State, request: &MetadataRequest, address: SocketAddr, error
             .collect(),
         None => vec!["t".to_owned()],
     };
-    MetadataResponse {
-        brokers: vec![MetadataResponseBroker {
-            node_id: NODE,
-            host: address.ip().to_string().into(),
-            port: i32::from(address.port()),
-            rack: None,
-        }],
+    let broker = |node_id, port| MetadataResponseBroker {
+        node_id,
+        host: address.ip().to_string().into(),
+        port,
+        rack: None,
+    };
+    let mut response = MetadataResponse {
+        brokers: vec![broker(NODE, i32::from(address.port()))],
         topics: names.iter().map(|name| topic(name)).collect(),
         ..MetadataResponse::default()
+    };
+    if state.answers_with_a_dead_broker > 0 {
+        state.answers_with_a_dead_broker -= 1;
+        response.brokers.push(broker(DEAD_NODE, 1));
+        response.controller_id = DEAD_NODE;
     }
+    response
 }
 
 fn init_producer_id(state: &mut State, _: InitProducerIdRequest, error_code: i16) -> InitProducerIdResponse {
