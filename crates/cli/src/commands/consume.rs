@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use clap::Args;
 use client::{
-    Acknowledge, AcquireMode, Client, Consumer, ConsumerConfig, ConsumerRecord, OffsetReset, OffsetSpec,
-    ShareConsumerConfig, ShareRecord,
+    Acknowledge, AcquireMode, Client, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset,
+    OffsetSpec, ShareConsumerConfig, ShareRecord,
 };
 use model::TopicPartition;
 use tokio::time::Instant;
 
 use crate::args::Format;
-use crate::commands::consume_shared::{self, Sharing};
+use crate::commands::consume_shared::{self, Repeats, Sharing};
 use crate::commands::record_filter::FilterArgs;
 use crate::commands::record_format::{self, Template};
 use crate::commands::topic::ClusterArgs;
@@ -37,10 +37,12 @@ pub(crate) struct ConsumeArgs {
     #[arg(short, long)]
     group: Option<String>,
     /// The group is a share group: its members take records one by one from the same partitions, and accept each once it
-    /// is printed. Where it begins and what it sees are its settings share.auto.offset.reset and share.isolation.level
+    /// is printed. Where it begins and what it sees are its settings share.auto.offset.reset and share.isolation.level.
+    /// Takes no filters
     #[arg(long, requires = "group", conflicts_with_all = ["from_beginning", "committed"])]
     share: bool,
-    /// With --share: give records back to the group instead, to be delivered again
+    /// With --share: give records back to the group instead, and end when the first comes again. That takes up to two
+    /// of a record's deliveries; after share.delivery.count.limit of them, 5 by default, the group gives it up
     #[arg(long, requires = "share", conflicts_with = "reject")]
     release: bool,
     /// With --share: reject records instead
@@ -80,7 +82,7 @@ pub(crate) struct ConsumeArgs {
     until: Option<String>,
     #[command(flatten)]
     filter: FilterArgs,
-    /// Leave out records of transactions that are open or were aborted
+    /// Leave out records of transactions that are open or were aborted; -e and --until end before the first open one
     #[arg(long)]
     committed: bool,
     /// Print keys
@@ -126,7 +128,7 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
     };
     let mut limits = args.limits();
     if args.share {
-        return args.share(&limits, write).await;
+        return args.share(&limits, &template).await;
     }
     let mut config = ConsumerConfig {
         group_id: args.group.clone(),
@@ -208,11 +210,13 @@ impl ConsumeArgs {
     }
 
     /// Reads in a share group.
-    async fn share(
-        &self,
-        limits: &Limits,
-        write: impl Fn(&ConsumerRecord, &mut Vec<u8>) -> bool,
-    ) -> anyhow::Result<()> {
+    async fn share(&self, limits: &Limits, template: &Template) -> anyhow::Result<()> {
+        if !self.filter.is_empty() {
+            let why = "--share takes no --grep, --key, --header or --where: a member has to accept, release or reject every \
+                       record it is given, and those that do not fit would be used up unseen; without --share and --group \
+                       they search the topic and take nothing";
+            return Err(Usage(why.to_owned()).into());
+        }
         let mut config = ShareConsumerConfig {
             group_id: self.group.clone(),
             ..ShareConsumerConfig::default()
@@ -238,8 +242,12 @@ impl ConsumeArgs {
                 (_, true) => Acknowledge::Reject,
                 _ => Acknowledge::Accept,
             },
+            repeats: match self.release {
+                true => Repeats::End(BTreeMap::new()),
+                false => Repeats::Written,
+            },
         };
-        let write = |it: &ShareRecord, out: &mut Vec<u8>| write(&it.record, out);
+        let write = |it: &ShareRecord, out: &mut Vec<u8>| self.write(template, &it.record, out);
         match consume_shared::read(client, sharing, limits, write).await?.ended {
             Ended::Stopped(code) if limits.max.is_some() => Err(Exit(code).into()),
             _ => Ok(()),
@@ -302,7 +310,9 @@ impl ConsumeArgs {
         };
         consumer.assign(&partitions);
         if let Some(begin) = begin {
-            begin.seek(client, consumer, &partitions).await?;
+            begin
+                .seek(client, consumer, &partitions, self.isolation())
+                .await?;
         }
         if self.until_end {
             limits.ends = Some(ends(client, &partitions, OffsetSpec::Latest).await?);
@@ -311,7 +321,22 @@ impl ConsumeArgs {
             eprintln!("until {}", until.shown());
             limits.ends = Some(ends(client, &partitions, OffsetSpec::Timestamp(until.0)).await?);
         }
+        if let Some(ends) = limits.ends.as_mut().filter(|_| self.committed) {
+            for (partition, offset) in keep_stable(client, ends).await? {
+                eprintln!(
+                    "note: {partition} is read only up to offset {offset}, where a transaction is open; `gracchus txn list \
+                     --open` or `--hanging` shows it"
+                );
+            }
+        }
         Ok(offline)
+    }
+
+    fn isolation(&self) -> IsolationLevel {
+        match self.committed {
+            true => IsolationLevel::ReadCommitted,
+            false => IsolationLevel::ReadUncommitted,
+        }
     }
 
     fn say_that_nothing_is_there(&self) {
@@ -382,6 +407,7 @@ impl Begin {
         client: &Client,
         consumer: &mut Consumer,
         partitions: &[TopicPartition],
+        isolation: IsolationLevel,
     ) -> anyhow::Result<()> {
         let from: BTreeMap<TopicPartition, i64> = match self {
             Begin::End(end) => {
@@ -397,7 +423,10 @@ impl Begin {
             }
             Begin::Last(count) => {
                 let first = ends(client, partitions, OffsetSpec::Earliest).await?;
-                let end = ends(client, partitions, OffsetSpec::Latest).await?;
+                let mut end = ends(client, partitions, OffsetSpec::Latest).await?;
+                if isolation == IsolationLevel::ReadCommitted {
+                    keep_stable(client, &mut end).await?;
+                }
                 let from = |(partition, end): (TopicPartition, i64)| {
                     let first = first.get(&partition).copied().unwrap_or(0);
                     (partition, end.saturating_sub(count).max(first))
@@ -424,7 +453,7 @@ async fn leave_out_offline(
     let wanted = partitions
         .iter()
         .map(|partition| (partition.clone(), OffsetSpec::Latest));
-    let isolation = client::IsolationLevel::ReadUncommitted;
+    let isolation = IsolationLevel::ReadUncommitted;
     let mut found = client.list_offsets(&wanted.collect(), isolation).await?;
     if found.values().all(Result::is_err) {
         return Ok(Vec::new());
@@ -479,7 +508,7 @@ async fn ends(
     partitions: &[TopicPartition],
     spec: OffsetSpec,
 ) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
-    let isolation = client::IsolationLevel::ReadUncommitted;
+    let isolation = IsolationLevel::ReadUncommitted;
     let wanted = |spec| {
         partitions
             .iter()
@@ -499,6 +528,30 @@ async fn ends(
         offsets.insert(partition, offset);
     }
     Ok(offsets)
+}
+
+/// Moves ends back to the last stable offsets, which readers of what is committed do not pass; yields those it has moved.
+async fn keep_stable(
+    client: &Client,
+    ends: &mut BTreeMap<TopicPartition, i64>,
+) -> anyhow::Result<Vec<(TopicPartition, i64)>> {
+    let wanted = ends
+        .keys()
+        .map(|partition| (partition.clone(), OffsetSpec::Latest));
+    let wanted = wanted.collect();
+    let mut moved = Vec::new();
+    for (partition, found) in client
+        .list_offsets(&wanted, IsolationLevel::ReadCommitted)
+        .await?
+    {
+        if let (Some(stable), Some(end)) = (found?.offset, ends.get_mut(&partition))
+            && stable < *end
+        {
+            *end = stable;
+            moved.push((partition, stable));
+        }
+    }
+    Ok(moved)
 }
 
 /// When to stop reading.
@@ -584,7 +637,9 @@ async fn read_to_limit(
                 break;
             }
             taken += 1;
-            written += u64::from(write(record, &mut out));
+            // A fetch does not stop at the end that was set.
+            let end = limits.ends.as_ref().and_then(|ends| ends.get(&record.partition));
+            written += u64::from(end.is_none_or(|end| record.offset < *end) && write(record, &mut out));
         }
         let mut printing = pin!(print(out));
         let mut stopped = None;

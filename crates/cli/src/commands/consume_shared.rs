@@ -1,9 +1,11 @@
 //! `gracchus consume --share`: read records as a member of a share group, and acknowledge each once it is written.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
 use client::{Acknowledge, AcknowledgementMode, Client, ShareConsumer, ShareConsumerConfig, ShareRecord};
+use model::TopicPartition;
 use tokio::time::{Instant, timeout};
 
 use crate::commands::consume::{Ended, LAST_WRITE, Limits, POLL, Tally, print};
@@ -14,21 +16,53 @@ pub(crate) struct Sharing<'a> {
     pub(crate) config: ShareConsumerConfig,
     pub(crate) topics: &'a [String],
     pub(crate) verdict: Acknowledge,
+    pub(crate) repeats: Repeats,
+}
+
+/// What becomes of a record that this member was given before.
+#[derive(Debug)]
+pub(crate) enum Repeats {
+    /// It is written again.
+    Written,
+    /// It ends the reading: each round takes one of the deliveries that a record has. With the highest offset that was
+    /// written of each partition.
+    End(BTreeMap<TopicPartition, i64>),
+}
+
+impl Repeats {
+    /// Whether a record is to be written; then it is noted.
+    fn admit(&mut self, it: &ShareRecord) -> bool {
+        let Repeats::End(written) = self else {
+            return true;
+        };
+        let highest = written.entry(it.record.partition.clone()).or_insert(-1);
+        let comes_again = it.delivery_count > 1 && it.record.offset <= *highest;
+        *highest = it.record.offset.max(*highest);
+        !comes_again
+    }
 }
 
 /// Reads and writes records until a limit or a signal, and leaves the group. Records that were fetched and not written
-/// go back to it. `write` says whether a record counts.
+/// go back to it: only what was written gets the verdict.
 pub(crate) async fn read(
     client: Client,
     mut sharing: Sharing<'_>,
     limits: &Limits,
-    write: impl FnMut(&ShareRecord, &mut Vec<u8>) -> bool,
+    write: impl FnMut(&ShareRecord, &mut Vec<u8>),
 ) -> anyhow::Result<Tally> {
     sharing.config.acknowledgement_mode = AcknowledgementMode::Explicit;
     let mut consumer = ShareConsumer::new(client, sharing.config)?;
     consumer.subscribe(sharing.topics);
     let mut records = 0;
-    let ended = read_to_limit(&mut consumer, limits, sharing.verdict, &mut records, write).await;
+    let ended = read_to_limit(
+        &mut consumer,
+        limits,
+        sharing.verdict,
+        sharing.repeats,
+        &mut records,
+        write,
+    )
+    .await;
     let is_stopped = matches!(ended, Ok(Ended::Stopped(_)));
     let closed = timeout(if is_stopped { GRACE } else { Duration::MAX }, consumer.close()).await;
     let ended = ended?;
@@ -46,8 +80,9 @@ async fn read_to_limit(
     consumer: &mut ShareConsumer,
     limits: &Limits,
     verdict: Acknowledge,
+    mut repeats: Repeats,
     count: &mut u64,
-    mut write: impl FnMut(&ShareRecord, &mut Vec<u8>) -> bool,
+    mut write: impl FnMut(&ShareRecord, &mut Vec<u8>),
 ) -> anyhow::Result<Ended> {
     let (mut stop, mut last) = (StopSignals::listen()?, Instant::now());
     let is_done = |count: u64| limits.max.is_some_and(|max| count >= max);
@@ -65,10 +100,17 @@ async fn read_to_limit(
             }
             continue;
         }
-        let (mut out, mut taken, mut written) = (Vec::new(), 0, 0);
-        while let Some(record) = records.get(taken).filter(|_| !is_done(*count + written)) {
-            taken += 1;
-            written += u64::from(write(record, &mut out));
+        let (mut out, mut written, mut has_repeat) = (Vec::new(), Vec::new(), false);
+        for record in &records {
+            if is_done(*count + written.len() as u64) {
+                break;
+            }
+            if repeats.admit(record) {
+                write(record, &mut out);
+                written.push(record);
+            } else {
+                has_repeat = true;
+            }
         }
         let (mut printing, mut stopped) = (pin!(print(out)), None);
         tokio::select! {
@@ -82,12 +124,19 @@ async fn read_to_limit(
                 }
             }
         }
-        *count += written;
-        for record in records.iter().take(taken) {
+        *count += written.len() as u64;
+        for record in written {
             consumer.acknowledge(record, verdict)?;
         }
         if let Some(stopped) = stopped {
             return Ok(stopped);
+        }
+        if has_repeat {
+            eprintln!(
+                "note: ended where the released records came again; both deliveries count toward the group's \
+                 share.delivery.count.limit"
+            );
+            break;
         }
         last = Instant::now();
     }

@@ -41,6 +41,9 @@ pub(crate) struct ListArgs {
     /// Only groups in this state, such as stable or empty; may be given several times
     #[arg(long)]
     state: Vec<String>,
+    /// Only groups of this type; may be given several times
+    #[arg(long = "type", value_name = "TYPE", ignore_case = true, value_parser = ["classic", "consumer", "share", "streams"])]
+    types: Vec<String>,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -59,7 +62,7 @@ pub(crate) struct ResetArgs {
     /// The group's id
     group: String,
     /// A topic, or some of its partitions as TOPIC:0,1; may be given several times [default: all partitions of the
-    /// topics that it has offsets of]
+    /// topics that it has offsets of; of a streams group, of its source topics]
     #[arg(short, long)]
     topic: Vec<String>,
     /// earliest, latest, an offset, +N or -N to move, or a time: -15m, 14:30, 2026-12-17T14:30, @SECONDS
@@ -116,11 +119,11 @@ pub(crate) async fn run(command: GroupCommand) -> anyhow::Result<()> {
 
 async fn list(args: ListArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
-    let groups = client.list_groups(&args.state, &[]).await?;
+    let groups = client.list_groups(&args.state, &args.types).await?;
     if groups.is_empty() && args.cluster.output == Format::Table {
         return output::line("there are no such groups; `gracchus consume TOPIC --group NAME` makes one");
     }
-    let mut lags = lags(&client, groups.iter().map(|group| group.id.clone()).collect()).await?;
+    let mut lags = lags(&client, &groups).await?;
     for group in groups.iter().filter(|group| group.group_type == "share") {
         let lag = client
             .share_offsets(&group.id)
@@ -156,11 +159,22 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
     )
 }
 
-/// How many records each group has still to read, of the topics that it committed an offset of: of a partition without
-/// an offset, all there are. The ends of all partitions are asked for once, however many groups read them.
-pub(super) async fn lags(client: &Client, groups: Vec<String>) -> Result<BTreeMap<String, i64>, ClientError> {
-    let mut committed = client.committed_offsets_of(&groups).await?;
-    committed.retain(|_, offsets| !offsets.is_empty());
+/// How many records each group has still to read, of the topics that it committed an offset of or that its topology reads:
+/// of a partition without an offset, all there are. The ends of all partitions are asked for once, however many groups read
+/// them.
+pub(super) async fn lags(
+    client: &Client,
+    groups: &[ListedGroup],
+) -> Result<BTreeMap<String, i64>, ClientError> {
+    let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
+    let mut committed = client.committed_offsets_of(&ids).await?;
+    let mut inputs = BTreeMap::new();
+    for group in groups.iter().filter(|group| group.group_type == "streams") {
+        if let Some(streams) = streams_group::find(client, &group.id).await? {
+            inputs.insert(&group.id, streams_group::inputs(client, &streams).await?);
+        }
+    }
+    committed.retain(|group, offsets| !offsets.is_empty() || inputs.contains_key(group));
     let read: BTreeSet<&TopicPartition> = committed.values().flat_map(BTreeMap::keys).collect();
     let read: Vec<TopicPartition> = read.into_iter().cloned().collect();
     let ends = partitions::offsets(client, &read, OffsetSpec::Latest).await?;
@@ -168,8 +182,9 @@ pub(super) async fn lags(client: &Client, groups: Vec<String>) -> Result<BTreeMa
         Some(partitions::offset(&ends, partition)? - committed.offset)
     };
     let mut unread = Vec::new();
-    for offsets in committed.values() {
-        unread.push(partitions::others(client, offsets.keys()).await?);
+    for (group, offsets) in &committed {
+        let inputs = inputs.remove(group).unwrap_or_default();
+        unread.push(without_offset(client, offsets.keys().collect(), inputs).await?);
     }
     let bounds = partitions::bounds(client, &Vec::from_iter(BTreeSet::from_iter(unread.concat()))).await?;
     let held = |partition: &TopicPartition| bounds.get(partition).map(|(start, end)| end - start);
@@ -181,6 +196,17 @@ pub(super) async fn lags(client: &Client, groups: Vec<String>) -> Result<BTreeMa
         (group.clone(), lags.sum())
     });
     Ok(lags.collect())
+}
+
+/// The partitions that a group has no offset of: among its inputs, and in the topics that it has others of.
+async fn without_offset(
+    client: &Client,
+    read: BTreeSet<&TopicPartition>,
+    inputs: Vec<TopicPartition>,
+) -> Result<Vec<TopicPartition>, ClientError> {
+    let mut unread = BTreeSet::from_iter(partitions::others(client, read.iter().copied()).await?);
+    unread.extend(inputs.into_iter().filter(|partition| !read.contains(partition)));
+    Ok(Vec::from_iter(unread))
 }
 
 async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
@@ -212,13 +238,19 @@ async fn describe_one(client: &Client, id: &str) -> Result<(String, serde_json::
         return share_group::describe(client, &group).await;
     }
     let mut states = partition_states(client, &group).await?;
-    add_unread(client, &mut states).await?;
+    let (mut streams, mut inputs) = (None, Vec::new());
+    if group.protocol_type == "streams" {
+        inputs =
+            streams_group::inputs(client, streams.insert(client.describe_streams_group(id).await?)).await?;
+    }
+    add_unread(client, &mut states, inputs).await?;
     let (mut page, mut value) = (
         page(&group, &states),
         group_json(&group, partitions_json(&states)),
     );
-    if group.protocol_type == "streams" {
-        streams_group::add_tasks(&client.describe_streams_group(id).await?, &mut page, &mut value);
+    if let Some(streams) = &streams {
+        streams_group::add_tasks(streams, &mut page, &mut value);
+        streams_group::add_hindrance(client, streams, &mut page, &mut value).await?;
     }
     Ok((page, value))
 }
@@ -234,10 +266,15 @@ async fn find(client: &Client, id: &str) -> Result<(GroupDescription, Keeping), 
     })
 }
 
-/// Adds the partitions without an offset of the topics that a group has offsets of, such as a topic got since.
-async fn add_unread(client: &Client, states: &mut Vec<PartitionState>) -> Result<(), ClientError> {
+/// Adds the partitions without an offset: of its inputs, and of the topics that a group has offsets of, such as a topic got
+/// since.
+async fn add_unread(
+    client: &Client,
+    states: &mut Vec<PartitionState>,
+    inputs: Vec<TopicPartition>,
+) -> Result<(), ClientError> {
     let read = states.iter().filter(|state| state.committed.is_some());
-    let unread = partitions::others(client, read.map(|state| &state.partition)).await?;
+    let unread = without_offset(client, read.map(|state| &state.partition).collect(), inputs).await?;
     let bounds = partitions::bounds(client, &unread).await?;
     let assigned: BTreeSet<TopicPartition> = states.iter().map(|state| state.partition.clone()).collect();
     for partition in unread
@@ -287,7 +324,12 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
         );
     }
     for group in &args.groups {
-        let (sentence, value) = if args.execute {
+        // Asked first: the topology goes with the group.
+        let left = match streams_group::find(&client, group).await? {
+            Some(streams) => streams_group::left_behind(&client, &streams).await?,
+            None => Vec::new(),
+        };
+        let (sentence, mut value) = if args.execute {
             client.delete_group(group).await?;
             (format!("deleted group {group}"), json!({ "deleted": group }))
         } else {
@@ -303,6 +345,14 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
                 json!({ "would_delete": group, "offsets": offsets }),
             )
         };
+        if !left.is_empty() {
+            value["internal_topics"] = json!(left);
+            eprintln!(
+                "note: the internal topics of {group} stay, and an application of that name would go on with their state; \
+                 `gracchus topic delete {}` deletes them",
+                output::harmless(&left.join(" "))
+            );
+        }
         output::done(args.cluster.output, &sentence, &value)?;
     }
     if !args.execute {
@@ -354,20 +404,22 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
     all.context("some offsets were kept")
 }
 
-async fn reset(args: ResetArgs) -> anyhow::Result<()> {
-    let target = Target::parse(&args.to).map_err(Usage)?;
-    let client = args.cluster.connect.client().await?;
-    let keeping = match args.share {
-        true => Keeping::Shared,
-        false => Keeping::of(&client, &args.group).await?,
-    };
-    let (known, committed) = keeping.offsets(&client, &args.group).await?;
-    let partitions = match args.topic.is_empty() {
-        true => {
-            let others = partitions::others(&client, &known).await?;
+/// Where a group would be moved to, and where it is.
+async fn plan_reset(
+    client: &Client,
+    args: &ResetArgs,
+    keeping: Keeping,
+    target: &Target,
+) -> anyhow::Result<(reset::Plan, BTreeMap<TopicPartition, CommittedOffset>)> {
+    let (known, committed) = keeping.offsets(client, &args.group).await?;
+    let streams = streams_group::find(client, &args.group).await?;
+    let partitions = match &streams {
+        _ if !args.topic.is_empty() => reset::scope(client, &args.topic).await?,
+        Some(streams) if !streams.subtopologies.is_empty() => streams_group::sources(client, streams).await?,
+        _ => {
+            let others = partitions::others(client, &known).await?;
             known.into_iter().chain(others).collect()
         }
-        false => reset::scope(&client, &args.topic).await?,
     };
     if partitions.is_empty() {
         anyhow::bail!(
@@ -375,7 +427,25 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
             args.group
         );
     }
-    let plan = reset::plan(&client, &partitions, &committed, &target).await?;
+    let mut plan = reset::plan(client, &partitions, &committed, target).await?;
+    if let Some(streams) = &streams {
+        plan.notes
+            .extend(streams_group::notes_on_moving(streams, &partitions));
+    }
+    if keeping == Keeping::Shared {
+        share_group::note_repeats(client, &args.group, &mut plan).await?;
+    }
+    Ok((plan, committed))
+}
+
+async fn reset(args: ResetArgs) -> anyhow::Result<()> {
+    let target = Target::parse(&args.to).map_err(Usage)?;
+    let client = args.cluster.connect.client().await?;
+    let keeping = match args.share {
+        true => Keeping::Shared,
+        false => Keeping::of(&client, &args.group).await?,
+    };
+    let (plan, committed) = plan_reset(&client, &args, keeping, &target).await?;
     if let Target::Time(time) = &target {
         eprintln!("to {}", time.shown());
     }

@@ -23,7 +23,7 @@ pub(crate) mod server;
 pub(crate) mod settings;
 pub(crate) mod share_group;
 pub(crate) mod storage;
-mod streams_group;
+pub(crate) mod streams_group;
 pub(crate) mod top;
 pub(crate) mod topic;
 pub(crate) mod transaction;

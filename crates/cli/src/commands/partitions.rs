@@ -66,7 +66,17 @@ pub(super) async fn others<'a>(
 ) -> Result<Vec<TopicPartition>, ClientError> {
     let some: BTreeSet<&TopicPartition> = some.into_iter().collect();
     let names: BTreeSet<&str> = some.iter().map(|partition| &*partition.topic).collect();
-    let mut others = Vec::new();
+    let mut others = of_topics(client, names).await?;
+    others.retain(|partition| !some.contains(partition));
+    Ok(others)
+}
+
+/// All partitions of some topics. A topic that is not there has none.
+pub(super) async fn of_topics(
+    client: &Client,
+    names: BTreeSet<&str>,
+) -> Result<Vec<TopicPartition>, ClientError> {
+    let mut partitions = Vec::new();
     for name in names {
         let topic = match client.topic(name, WhenMissing::Fail).await {
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => continue,
@@ -76,9 +86,9 @@ pub(super) async fn others<'a>(
             .partitions
             .iter()
             .map(|it| TopicPartition::new(topic.name.clone(), it.index));
-        others.extend(all.filter(|partition| !some.contains(partition)));
+        partitions.extend(all);
     }
-    Ok(others)
+    Ok(partitions)
 }
 
 /// The first offset and the end of each partition whose leader tells them.

@@ -51,6 +51,8 @@ impl Target {
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) offsets: BTreeMap<TopicPartition, i64>,
+    /// The end of each partition.
+    pub(crate) ends: BTreeMap<TopicPartition, i64>,
     pub(crate) notes: Vec<String>,
     /// Whether an offset outside of its partition was asked for.
     pub(crate) is_adjusted: bool,
@@ -138,6 +140,7 @@ pub(crate) async fn plan(
     {
         plan.notes.extend(times::hint_for_offset(*offset));
     }
+    plan.ends = latest;
     Ok(plan)
 }
 

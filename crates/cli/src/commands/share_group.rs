@@ -21,7 +21,12 @@ pub(crate) enum Keeping {
 
 /// The share group of a name, if there is one.
 pub(super) async fn find(client: &Client, group: &str) -> Result<Option<GroupDescription>, ClientError> {
-    match client.describe_share_group(group).await {
+    if_of_that_kind(client.describe_share_group(group).await)
+}
+
+/// The description by the API of one kind of groups; `None` for another kind, or where brokers do not serve this one.
+pub(super) fn if_of_that_kind<T>(described: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+    match described {
         Err(ClientError::UnsupportedApi { .. }) => Ok(None),
         Err(error)
             if matches!(
@@ -118,6 +123,30 @@ impl Keeping {
         let outcome = |it: &TopicPartition| Some((it.clone(), outcomes.get(&*it.topic)?.clone()));
         Ok(partitions.iter().filter_map(outcome).collect())
     }
+}
+
+/// Says in a plan what it has delivered again. A start offset may lie before records that are done with, even before all:
+/// only the lag tells of those, and a reset forgets them.
+pub(crate) async fn note_repeats(
+    client: &Client,
+    group: &str,
+    plan: &mut reset::Plan,
+) -> Result<(), ClientError> {
+    let offsets = client.share_offsets(group).await?;
+    let note = |(partition, to): (&TopicPartition, &i64)| {
+        let (now, end) = (offsets.get(partition)?, *plan.ends.get(partition)?);
+        let start = now.start_offset?;
+        let done = end - start - now.lag?;
+        (done > 0 && *to < end).then(|| {
+            format!(
+                "{partition}: the group is done with {done} of the records from its start offset {start} on; a reset forgets \
+                 that, and all from offset {to} on are delivered again"
+            )
+        })
+    };
+    let notes: Vec<String> = plan.offsets.iter().filter_map(note).collect();
+    plan.notes.extend(notes);
+    Ok(())
 }
 
 /// How many records are not done with; `None` where no partition says.

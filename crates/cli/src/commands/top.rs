@@ -83,11 +83,10 @@ async fn look(client: &Client) -> anyhow::Result<Look> {
     });
     let ends = ends.collect();
     let groups = client.list_groups(&[], &[]).await?;
-    let groups = groups.into_iter().map(|group| group.id).collect();
     Ok(Look {
         at,
         ends,
-        lags: lags(client, groups).await?,
+        lags: lags(client, &groups).await?,
     })
 }
 

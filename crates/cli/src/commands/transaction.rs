@@ -1,8 +1,10 @@
 //! `gracchus txn`: transactions, and what holds readers up.
 
+use std::collections::BTreeMap;
+
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use client::{ActiveProducer, Client, ClientError, TransactionDescription, WhenMissing};
+use client::{ActiveProducer, Client, ClientError, TransactionDescription, TransactionFilter, WhenMissing};
 use model::TopicPartition;
 use serde_json::{Value, json};
 
@@ -16,6 +18,8 @@ use crate::output;
 pub(crate) enum TransactionCommand {
     /// List transactional ids: who has them, how far they are, since when
     List(ListArgs),
+    /// Show what its coordinator knows of a transactional id
+    Describe(DescribeArgs),
     /// Abort the open transaction of an id, so that readers go on; its producer can write no more. Or one that hangs
     Abort(AbortArgs),
     /// Find transactions that are open in a partition and that no coordinator will end: readers wait for them for ever
@@ -27,9 +31,17 @@ pub(crate) struct ListArgs {
     /// Only transactions that are open, the oldest first: readers of what is committed wait for them
     #[arg(long)]
     open: bool,
-    /// Only transactions that hang, as `txn find-hanging` shows them
+    /// Only transactions that hang, however young, with producer, host and age
     #[arg(long, conflicts_with = "open")]
     hanging: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct DescribeArgs {
+    /// The transactional id
+    id: String,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -60,9 +72,10 @@ pub(crate) struct FindArgs {
     /// Only in this topic [default: all]
     #[arg(short, long)]
     topic: Option<String>,
-    /// Only those that were last written to more than so many minutes ago
-    #[arg(long, value_name = "MINUTES", default_value_t = IDLE_MINUTES)]
-    idle: u32,
+    /// Only those that were last written to more than so many minutes ago [default: the brokers'
+    /// transaction.max.timeout.ms]
+    #[arg(long, value_name = "MINUTES")]
+    idle: Option<u32>,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -70,14 +83,41 @@ pub(crate) struct FindArgs {
 pub(crate) async fn run(command: TransactionCommand) -> anyhow::Result<()> {
     match command {
         TransactionCommand::List(args) if args.hanging => {
-            find_hanging(&args.cluster, None, IDLE_MINUTES).await
+            let client = args.cluster.connect.client().await?;
+            show_hanging(&client, args.cluster.output, None, None).await
         }
         TransactionCommand::List(args) => list(args).await,
+        TransactionCommand::Describe(args) => describe(args).await,
         TransactionCommand::Abort(args) => abort(args).await,
-        TransactionCommand::FindHanging(args) => {
-            find_hanging(&args.cluster, args.topic.as_deref(), args.idle).await
-        }
+        TransactionCommand::FindHanging(args) => find_hanging(args).await,
     }
+}
+
+async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let known = client.describe_transaction(&args.id).await?;
+    let mut cells = row(&known, now_ms());
+    let mut heads = HEADS.to_vec();
+    // Before the partitions, which may be many.
+    cells.insert(3, format!("{} ms", known.timeout_ms));
+    heads.insert(3, "TIME-OUT");
+    output::found(args.cluster.output, &heads, vec![cells], &value(&known))
+}
+
+/// What coordinators know of the transactional ids of some producers.
+async fn transactions_of(
+    client: &Client,
+    producers: &[ActiveProducer],
+) -> Result<Vec<TransactionDescription>, ClientError> {
+    // A filter without producers lets all through.
+    if producers.is_empty() {
+        return Ok(Vec::new());
+    }
+    let filter = TransactionFilter {
+        producer_ids: producers.iter().map(|producer| producer.producer_id).collect(),
+        ..TransactionFilter::default()
+    };
+    client.transactions_of(&filter).await
 }
 
 async fn abort(args: AbortArgs) -> anyhow::Result<()> {
@@ -91,12 +131,8 @@ async fn abort(args: AbortArgs) -> anyhow::Result<()> {
     let partition = TopicPartition::new(topic.as_str(), index);
     let absent = || format!("no open transaction begins at offset {offset} of {partition}");
     let producer = open_at(&client, &partition, offset).await?.with_context(absent)?;
-    if let Some(known) = client
-        .transactions()
-        .await?
-        .iter()
-        .find(|known| producer.is_in(known))
-    {
+    let known = transactions_of(&client, std::slice::from_ref(&producer)).await?;
+    if let Some(known) = known.iter().find(|known| producer.is_in(known)) {
         let id = output::harmless(&known.id);
         anyhow::bail!(
             "that transaction does not hang, and would be torn by an abort in one partition; `gracchus txn abort {id}` \
@@ -148,21 +184,42 @@ pub(crate) async fn searched(
     Ok(partitions.collect())
 }
 
-async fn find_hanging(cluster: &ClusterArgs, topic: Option<&str>, idle_minutes: u32) -> anyhow::Result<()> {
-    let client = cluster.connect.client().await?;
-    let partitions = searched(&client, topic, None).await?;
+async fn find_hanging(args: FindArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let in_ms = |minutes: u32| i64::from(minutes) * 60_000;
+    let idle_ms = match args.idle {
+        Some(minutes) => in_ms(minutes),
+        None => client
+            .longest_transaction_timeout_ms()
+            .await?
+            .unwrap_or(in_ms(IDLE_MINUTES)),
+    };
+    show_hanging(&client, args.cluster.output, args.topic.as_deref(), Some(idle_ms)).await
+}
+
+/// Shows those that hang in a topic or in all: that are idle for longer than so long, or of any age.
+async fn show_hanging(
+    client: &Client,
+    format: Format,
+    topic: Option<&str>,
+    idle_ms: Option<i64>,
+) -> anyhow::Result<()> {
+    let partitions = searched(client, topic, None).await?;
     let now_ms = now_ms();
-    let before_ms = now_ms - i64::from(idle_minutes) * 60_000;
+    let before_ms = idle_ms.map_or(i64::MAX, |idle_ms| now_ms.saturating_sub(idle_ms));
     let hanging = client.hanging_transactions(&partitions, None, before_ms).await?;
-    if cluster.output == Format::Json {
-        return hanging
-            .iter()
-            .try_for_each(|producer| output::line(&hanging_value(producer).to_string()));
+    let known = transactions_of(client, &hanging).await?.into_iter();
+    let ids: BTreeMap<i64, String> = known.map(|known| (known.producer_id, known.id)).collect();
+    if format == Format::Json {
+        return hanging.iter().try_for_each(|producer| {
+            let mut value = hanging_value(producer);
+            value["id"] = json!(ids.get(&producer.producer_id));
+            output::line(&value.to_string())
+        });
     }
     if hanging.is_empty() {
-        return output::line(&format!(
-            "no transaction hangs that is idle for more than {idle_minutes} minutes"
-        ));
+        let idle = idle_ms.map(|idle_ms| format!(" that is idle for more than {} s", idle_ms / 1_000));
+        return output::line(&format!("no transaction hangs{}", idle.unwrap_or_default()));
     }
     let rows = hanging.iter().map(|producer| {
         vec![
@@ -172,6 +229,9 @@ async fn find_hanging(cluster: &ClusterArgs, topic: Option<&str>, idle_minutes: 
             producer.producer_id.to_string(),
             producer.producer_epoch.to_string(),
             format!("{} s", now_ms.saturating_sub(producer.last_timestamp) / 1_000),
+            ids.get(&producer.producer_id)
+                .map_or("-", String::as_str)
+                .to_owned(),
         ]
     });
     let heads = [
@@ -181,6 +241,7 @@ async fn find_hanging(cluster: &ClusterArgs, topic: Option<&str>, idle_minutes: 
         "PRODUCER",
         "EPOCH",
         "IDLE FOR",
+        "ID",
     ];
     output::text(&output::table(&heads, rows.collect()))?;
     eprintln!("`gracchus txn abort --topic TOPIC --partition N --start-offset OFFSET` aborts one");
@@ -213,16 +274,7 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
         Format::Table => {
             let now_ms = now_ms();
             let rows = known.iter().map(|known| row(known, now_ms)).collect();
-            let heads = [
-                "ID",
-                "STATE",
-                "OPEN FOR",
-                "PRODUCER",
-                "EPOCH",
-                "COORDINATOR",
-                "PARTITIONS",
-            ];
-            output::text(&output::table(&heads, rows))
+            output::text(&output::table(&HEADS, rows))
         }
     }
 }
@@ -230,6 +282,17 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
 fn is_open(known: &TransactionDescription) -> bool {
     ["Ongoing", "PrepareCommit", "PrepareAbort"].contains(&&*known.state)
 }
+
+/// The columns of [`row`].
+const HEADS: [&str; 7] = [
+    "ID",
+    "STATE",
+    "OPEN FOR",
+    "PRODUCER",
+    "EPOCH",
+    "COORDINATOR",
+    "PARTITIONS",
+];
 
 fn row(known: &TransactionDescription, now_ms: i64) -> Vec<String> {
     let open_for = known

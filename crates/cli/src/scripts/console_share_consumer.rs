@@ -9,7 +9,7 @@ use super::console_consumer::{ending, formatter, say_total};
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
 use crate::commands::consume::Limits;
-use crate::commands::consume_shared::{Sharing, read};
+use crate::commands::consume_shared::{Repeats, Sharing, read};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script reads records of a topic in a share group and prints them.",
@@ -113,6 +113,7 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
         config,
         topics: &topics,
         verdict: verdict(parsed)?,
+        repeats: Repeats::Written,
     };
     crate::output::text(&parsed.renamed(&RENAMED, "Option")?)?;
     let formatter = formatter(parsed)?;
@@ -126,7 +127,6 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
     };
     let write = |it: &ShareRecord, out: &mut Vec<u8>| {
         formatter.write_delivered(&it.record, Some(it.delivery_count), out);
-        true
     };
     with_runtime(async {
         let tally = read(Client::new(client)?, sharing, &limits, write).await?;

@@ -1,6 +1,6 @@
 //! `kafka-log-dirs`: its flags and its JSON, with members in the script's order, for people cut it with text tools.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::{LogDirDescription, ReplicaOnDisk};
 use serde_json::json;
@@ -57,17 +57,22 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
                 joined(&all)
             )));
         }
-        let ids = if named.is_empty() { all } else { named };
         output::line("Querying brokers for log directories information")?;
+        let mut found = match named.is_empty() {
+            true => client.describe_all_log_dirs().await?,
+            false => BTreeMap::new(),
+        };
+        for id in named {
+            found.insert(id, client.describe_log_dirs(id).await?);
+        }
         let mut brokers = Vec::new();
-        for id in &ids {
-            let dirs = client.describe_log_dirs(*id).await?;
+        for (id, dirs) in &found {
             let dirs = joined(dirs.iter().map(|dir| dir_json(dir, &topics)));
             brokers.push(format!(r#"{{"broker":{id},"logDirs":[{dirs}]}}"#));
         }
         output::line(&format!(
             "Received log directory information from brokers {}",
-            joined(ids)
+            joined(found.keys())
         ))?;
         output::line(&format!(r#"{{"brokers":[{}],"version":1}}"#, joined(brokers)))
     })

@@ -14,7 +14,7 @@ use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, f
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::commands::reset::{self, Target};
-use crate::commands::share_group::Keeping;
+use crate::commands::share_group::{Keeping, note_repeats};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -344,7 +344,8 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
             (offsets.keys().cloned().collect(), Target::Each(offsets))
         }
     };
-    let plan = reset::plan(client, &partitions, &begun, &target).await?;
+    let mut plan = reset::plan(client, &partitions, &begun, &target).await?;
+    note_repeats(client, group, &mut plan).await?;
     for note in &plan.notes {
         eprintln!("WARN {note}");
     }

@@ -14,6 +14,7 @@ use super::java;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
 use super::topics::connect;
 use crate::args::with_runtime;
+use crate::commands::streams_group;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -248,34 +249,14 @@ async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Changelogs and repartition topics that are the group's own by their names. A source topic may serve as a changelog.
+/// The internal topics that may be deleted; of the others it is said that they stay.
 fn internal_topics(streams: &StreamsGroupDescription) -> Vec<String> {
-    let parts = || streams.subtopologies.values();
-    let sources: BTreeSet<&String> = parts().flat_map(|part| &part.sources).collect();
-    let named: BTreeSet<&String> = parts()
-        .flat_map(|it| it.repartitioned.iter().chain(&it.changelogs))
-        .collect();
+    let (own, others) = streams_group::internal_topics(streams);
     let id = &streams.group.id;
-    let is_own = |name: &&&String| {
-        let ends = [
-            "-changelog",
-            "-repartition",
-            "-subscription-registration-topic",
-            "-subscription-response-topic",
-        ];
-        let is_made_up =
-            ends.iter().any(|end| name.ends_with(end)) || name.contains("-KTABLE-FK-JOIN-SUBSCRIPTION-");
-        let is_own = is_made_up && name.starts_with(&format!("{id}-"));
-        if !is_own {
-            eprintln!("The topic '{name}' is not named as an internal one of group '{id}', and is kept.");
-        }
-        is_own
-    };
-    named
-        .difference(&sources)
-        .filter(is_own)
-        .map(|name| (*name).clone())
-        .collect()
+    for name in others {
+        eprintln!("The topic '{name}' is not named as an internal one of group '{id}', and is kept.");
+    }
+    own
 }
 
 /// One that is gone already is no failure.

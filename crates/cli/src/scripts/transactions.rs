@@ -1,8 +1,8 @@
 //! `kafka-transactions`: its flags and its columns.
 
 use clap::{Args, Parser, Subcommand};
-use client::{AbortMarker, Client, ClientError, TransactionFilter};
-use model::{ErrorCode, TopicPartition};
+use client::{AbortMarker, Client, TransactionFilter};
+use model::TopicPartition;
 
 use super::admin::{self, Servers};
 use crate::commands::dev::now_ms;
@@ -148,15 +148,7 @@ async fn list(client: &Client, filter: &TransactionFilter) -> anyhow::Result<()>
 }
 
 async fn describe(client: &Client, id: &str) -> anyhow::Result<()> {
-    let known = client
-        .transactions()
-        .await?
-        .into_iter()
-        .find(|known| known.id == id);
-    let known = known.ok_or_else(|| ClientError::Broker {
-        what: format!("transactional id `{id}`").into(),
-        error: ErrorCode::TransactionalIdNotFound.into(),
-    })?;
+    let known = client.describe_transaction(id).await?;
     let partitions: Vec<String> = known.partitions.iter().map(ToString::to_string).collect();
     let heads = [
         "CoordinatorId",

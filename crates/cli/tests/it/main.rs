@@ -17,6 +17,7 @@ mod settings;
 mod share_groups;
 mod sharing;
 mod start;
+mod streams_groups;
 mod transactions;
 mod waiting;
 mod walk;

@@ -341,3 +341,17 @@ fn a_topic_keeps_its_retention_where_the_rest_of_a_change_is_refused() {
     assert!(refused.err.contains("INVALID_PARTITIONS"), "{}", refused.err);
     assert!(!dev.run(&["config", "describe", "-t", "a"]).ok().contains("77777"));
 }
+
+#[test]
+fn nothing_is_printed_beyond_the_time_to_end_at() {
+    let dev = Dev::start();
+    dev.run(&["topic", "create", "t", "-p", "1"]).ok();
+    dev.run_with(&["produce", "t"], "early\n").ok();
+    dev.run_with(&["produce", "t"], "late\n").ok();
+    let last = dev
+        .run(&["consume", "t", "--offset", "1", "-e", "-o", "json"])
+        .ok();
+    let last: serde_json::Value = serde_json::from_str(&last).unwrap();
+    let until = format!("@{}", last["timestamp"]);
+    assert_eq!(dev.run(&["consume", "t", "--until", &until]).ok(), "early\n");
+}

@@ -2,12 +2,12 @@
 
 use crate::gracchus::Dev;
 
-fn words(line: &str) -> Vec<&str> {
+pub(crate) fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
 /// The lines of a table, with one blank between its cells.
-fn rows(text: &str) -> Vec<String> {
+pub(crate) fn rows(text: &str) -> Vec<String> {
     let lines = text.lines().filter(|line| !line.is_empty());
     lines
         .map(|line| Vec::from_iter(line.split_whitespace()).join(" "))

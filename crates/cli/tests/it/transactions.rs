@@ -10,6 +10,7 @@ use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduce
 use wire::records::{BatchBuilder, Producer};
 
 use crate::gracchus::Dev;
+use crate::share_groups::{rows, words};
 
 /// Has `orders` write to three partitions of `t`, of which its coordinator hears of the first alone.
 fn begin_transaction(dev: &Dev) {
@@ -112,4 +113,51 @@ fn a_transaction_that_hangs_is_told_from_an_open_one_and_aborted() {
     assert!(run("txn find-hanging").ok().starts_with("no transaction hangs"));
     script("forceTerminateTransaction --transactionalId orders").ok();
     assert_eq!(column("describe-producers --topic t --partition 0", 5)[1], "None");
+}
+
+#[test]
+fn an_open_transaction_is_described_and_ends_the_reading_of_what_is_committed() {
+    let dev = Dev::start_with(&[
+        "--override",
+        "transaction.partition.verification.enable=false",
+        "--override",
+        "transaction.max.timeout.ms=700000",
+    ]);
+    let run = |line: &str| dev.run(&words(line));
+    run("topic create t -p 3 -c retention.ms=-1").ok();
+    assert!(run("txn find-hanging").ok().ends_with("more than 700 s\n"));
+    assert!(
+        run("txn find-hanging --idle 2")
+            .ok()
+            .ends_with("more than 120 s\n")
+    );
+    dev.run_with(&words("produce t --partition 0"), "before\n").ok();
+    begin_transaction(&dev);
+    dev.run_with(&words("produce t --partition 0"), "behind\n").ok();
+
+    let described = rows(&run("txn describe orders").ok()).remove(1);
+    assert!(
+        described.starts_with("orders Ongoing ") && described.ends_with(" t-0"),
+        "{described}"
+    );
+    assert!(
+        run("txn describe orders -o json")
+            .ok()
+            .contains(r#""timeout_ms":600000"#)
+    );
+    assert_eq!(run("txn describe nobody").code, 1);
+    assert!(rows(&run("txn list --hanging").ok())[1].ends_with(" orders"));
+    assert!(run("txn find-hanging -o json").ok().contains(r#""id":"orders""#));
+
+    for end in ["-e", "--until 2100-01-01", "-e --offset -1"] {
+        let began = run(&format!("consume t -p 0 --committed -t 20 {end}"));
+        assert!(
+            began.err.contains("t-0 is read only up to offset 1"),
+            "{end}: {began:?}"
+        );
+        assert_eq!(began.ok(), "before\n", "{end}");
+    }
+    run("txn abort orders").ok();
+    let all = run("consume t -p 0 --committed -e");
+    assert_eq!((&*all.out, &*all.err), ("before\nbehind\n", ""));
 }
