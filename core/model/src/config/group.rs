@@ -108,8 +108,17 @@ pub fn validate_group_configs<'a>(
             Value::Text(text) if name == "streams.assignor.name" => {
                 let known = limit("group.streams.assignors").unwrap_or_default();
                 if !known.split(',').any(|known| known.trim() == text) {
-                    return Err(refused(format!("brokers here have {known}")));
+                    // Apache Kafka's tests know the first words.
+                    let why =
+                        format!("'{text}' is not a registered task assignor; brokers here have {known}");
+                    return Err(refused(why));
                 }
+            }
+            _ if name == "streams.rack.aware.assignment.tags"
+                && text.contains(',')
+                && text.split(',').any(|tag| tag.trim().is_empty()) =>
+            {
+                return Err(refused("no tag may be empty".to_owned()));
             }
             Value::Text(text) if name == "errors.deadletterqueue.topic.name" && text.starts_with("__") => {
                 return Err(refused("it must not be an internal topic".to_owned()));
@@ -199,6 +208,11 @@ mod tests {
         for (key, value, words) in [
             ("no.such", "1", "Unknown group config name: no.such"),
             ("streams.assignor.name", "other", "brokers here have sticky"),
+            (
+                "streams.rack.aware.assignment.tags",
+                "a,,b",
+                "no tag may be empty",
+            ),
             ("errors.deadletterqueue.topic.name", "__x", "internal topic"),
             ("share.auto.offset.reset", "never", "latest, earliest"),
             ("consumer.session.timeout.ms", "x", "whole number"),
