@@ -36,7 +36,7 @@ pub struct GroupConfig {
     /// `group.max.size`, at most [`GroupConfig::MAX_MEMBERS`] unless the operator says otherwise.
     pub max_members: usize,
     /// The most that the members of one group may say and be assigned together, in bytes. Their record must fit into the
-    /// log.
+    /// log. So must the offsets of one commit, which may take as much.
     pub max_group_bytes: usize,
     /// The same of all groups of the node.
     pub max_node_bytes: usize,
@@ -72,6 +72,8 @@ impl GroupConfig {
     pub const MAX_MEMBER_BYTES: usize = 2 << 20;
     /// Partitions that one share group has state of. They stand in one record.
     pub const MAX_SHARE_PARTITIONS: usize = 100_000;
+    /// Names in the different subscriptions of one share group together. Its shard goes through them when one changes.
+    pub const MAX_SHARE_NAMES: usize = 100_000;
     /// Different regular expressions in one consumer group.
     pub const MAX_PATTERNS: usize = 256;
     /// Bytes of any other name in a group's record.

@@ -60,6 +60,12 @@ pub enum GroupError {
     /// A heartbeat of an epoch that the member is not at.
     #[error("the member is at another epoch: it must give up its partitions and join again")]
     FencedMemberEpoch,
+    /// The same in a streams group, of an epoch beyond the member's. Apache Kafka's tests know these words.
+    #[error(
+        "The streams group member has a greater member epoch ({0}) than the one known by the group coordinator \
+         ({1}). The member must abandon all its partitions and rejoin."
+    )]
+    EpochAhead(i32, i32),
     /// A commit or a fetch of such an epoch.
     #[error("the member is at another epoch: its next heartbeat tells which")]
     StaleMemberEpoch,
@@ -78,9 +84,9 @@ pub enum GroupError {
          application.id."
     )]
     OtherTopology,
-    /// A description of a topology that the group does not run.
-    #[error("the group's topology has another epoch")]
-    OtherTopologyEpoch,
+    /// A description of a topology that the group does not run. Apache Kafka's tests know these words.
+    #[error("Topology epoch {0} does not match the group's current topology epoch {1}.")]
+    OtherTopologyEpoch(i32, i32),
     /// A member claims a task that the topology does not have.
     #[error("the member names a task that does not exist in the topology")]
     UnknownTask,
@@ -128,7 +134,7 @@ pub enum WriteError {
     #[error("not replicated in time")]
     TimedOut,
     /// The records do not fit into one batch.
-    #[error("larger than max.message.bytes of the offsets topic")]
+    #[error("larger than a batch or a segment of the topic may be")]
     TooLarge,
     /// The log knows a newer epoch of their producer.
     #[error("a newer producer has written")]

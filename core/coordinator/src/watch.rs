@@ -3,10 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::config::GroupConfig;
 use crate::time::Now;
 
 /// All members are looked at in a tick: those whose time ends within this go together.
 pub(crate) const TICK_MS: i32 = 100;
+
+/// About what the tombstones of members that go together may take: half of the smallest segment.
+const PORTION_BYTES: usize = 512 << 10;
 
 /// When a member is out.
 #[derive(Debug, Default)]
@@ -61,13 +65,24 @@ impl Watch {
         }
     }
 
-    /// Those whose time is up. Sets when to look again.
+    /// Those whose time is up, as many as one batch can tell of. Sets when to look again: at once where more are due.
     pub(crate) fn expire(&mut self, now: Now) -> Vec<Arc<str>> {
         let first = |it: &Deadlines| it.duty.map_or(it.session, |duty| duty.min(it.session));
         let is_due = |_: &Arc<str>, it: &mut Deadlines| first(it) <= now.steady_ms;
-        let expired = self.members.extract_if(.., is_due).map(|(id, _)| id).collect();
+        let (mut expired, mut bytes) = (Vec::new(), 0);
+        for (id, _) in self.members.extract_if(.., is_due) {
+            // Three tombstones, each with the ids of group and member.
+            bytes += 3 * (GroupConfig::MAX_GROUP_ID_BYTES + id.len());
+            expired.push(id);
+            if bytes >= PORTION_BYTES {
+                break;
+            }
+        }
         let next = self.members.values().map(first).min();
-        self.wake = next.map(|at| at.max(now.after(TICK_MS)));
+        self.wake = next.map(|at| match at <= now.steady_ms {
+            true => now.steady_ms,
+            false => at.max(now.after(TICK_MS)),
+        });
         expired
     }
 }

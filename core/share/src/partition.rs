@@ -132,6 +132,13 @@ impl SharePartition {
         partition
     }
 
+    /// Whether what the coordinator keeps, read between two writes, is what this one has written. `None` has no start offset.
+    pub fn agrees_with(&self, stored: Option<&SharePartition>) -> bool {
+        stored.map_or(!self.is_anchored, |stored| {
+            stored.runs.start() == self.runs.start()
+        })
+    }
+
     /// Notes what time, and earlier writes, have made due. Yields the number of records whose locks have run out.
     pub fn catch_up(&mut self, now_ms: i64, rules: &Rules) -> i64 {
         let (write, mut expired) = (self.next_write, 0);

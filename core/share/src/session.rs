@@ -124,6 +124,12 @@ impl<T> Sessions<T> {
         self.by_member.contains_key(member)
     }
 
+    /// The partitions in a member's.
+    pub fn partitions(&self, member: &Member) -> Result<&BTreeSet<PartitionId>, SessionError> {
+        let session = self.by_member.get(member).ok_or(SessionError::NotFound)?;
+        Ok(&session.partitions)
+    }
+
     /// Whether any member of a group has one.
     pub fn has_group(&self, group: &Arc<str>) -> bool {
         let first = Member {

@@ -16,7 +16,8 @@ use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 
 use crate::cluster::{
-    CannotJoin, Lifecycle, QUESTION, ask_controller, register, register_controller, wait_for_quorum,
+    CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, register, register_controller,
+    wait_for_quorum,
 };
 use crate::config::{Endpoint, ListenerUse, NodeConfig};
 use crate::controller::{ControllerThread, OpenController, OpenControllerError};
@@ -327,6 +328,7 @@ impl Opened {
             controller: controller.controller.clone(),
             member: controller.member.clone(),
             peers,
+            creations: Creations::default(),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
             metrics,

@@ -7,7 +7,7 @@ use super::{Group, Phase};
 use crate::error::GroupError;
 use crate::record::Record;
 use crate::request::{JoinGroup, JoinRefused, Joined, Newcomers, Rejoins};
-use crate::shard::{Completion, Context};
+use crate::shard::{Completion, Context, Happening};
 use crate::time::Now;
 
 /// A static member that came back under a new id while the group was stable: known once it is in the log.
@@ -41,6 +41,9 @@ impl<T> Group<T> {
             context.refuse_join(Some(token), GroupError::GroupFull, "");
             self.complete_join_if_all_joined(context);
         } else if let Err(error) = self.judge_offer(context, &request) {
+            if let Some(what) = Happening::of_refusal(error, context.free_bytes, context.config) {
+                context.tell(&self.id, self.generation, what);
+            }
             context.refuse_join(Some(token), error, &request.member);
         } else if request.member.is_empty() {
             self.join_newcomer(context, request, token);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::members::check_name;
-use super::{Completion, Context, Decision, GroupShard, Proposal, Step};
+use super::{Completion, Context, Decision, GroupEvent, GroupShard, Happening, Proposal, Step};
 use crate::consumer::{ConsumerGroup, ConsumerHeartbeat, DescribedConsumerGroup, Membership, Plan, Planning};
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
@@ -71,7 +71,6 @@ impl<T> GroupShard<T> {
         if self.recorded(id).is_some() {
             return Err(GroupError::NoConsumerGroup);
         }
-        let entry = self.ledger.group(id);
         if request.epoch != ConsumerHeartbeat::JOINS {
             return Err(self.no_consumers(id));
         }
@@ -87,18 +86,10 @@ impl<T> GroupShard<T> {
             None => ConsumerGroup::found(Arc::clone(id), 1),
         };
         let membership = group.heartbeat(context, request)?;
-        let mut records = Vec::new();
-        if self.room.get(id).is_some() || entry.is_some() {
-            records.push(Record::Group {
-                group: Arc::clone(id),
-                metadata: None,
-            });
-        }
         if let Some(mut classic) = self.room.remove(id) {
             classic.dissolve(context, GroupError::RebalanceInProgress);
         }
-        records.extend(group.take_records());
-        context.write(id, records, Completion::Told(Vec::new()));
+        context.write_first(id, group.take_records());
         self.consumers.insert(group);
         Ok(membership)
     }
@@ -138,6 +129,16 @@ impl<T> GroupShard<T> {
 
     /// Answers once all is committed that the group has decided until now.
     pub(super) fn tell(&mut self, id: &str, token: T, answer: Answer, decision: &mut Decision<T>) {
+        if let Answer::Membership(Err(error)) | Answer::Tasks(Err(error)) | Answer::Errand(Err(error)) =
+            &answer
+            && let Some(what) = Happening::of_refusal(*error, self.free_bytes(), &self.config)
+        {
+            decision.events.push(GroupEvent {
+                group: id.into(),
+                generation: 0,
+                what,
+            });
+        }
         let last = match decision.writes.last_mut() {
             Some(Proposal { completion, .. }) => Some(Some(completion)),
             None => self.flights.last_decided_ahead(id),

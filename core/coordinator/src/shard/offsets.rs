@@ -7,7 +7,7 @@ use wire::records::EndTransactionMarker;
 
 use super::{Completion, Decision, GroupEvent, GroupShard, Happening, Proposal, Step};
 use crate::config::GroupConfig;
-use crate::error::GroupError;
+use crate::error::{GroupError, WriteError};
 use crate::ledger::{CommittedOffset, LedgerGroup};
 use crate::record::{OffsetCommit, Record};
 use crate::request::{
@@ -16,6 +16,9 @@ use crate::request::{
 };
 use crate::time::Now;
 use crate::transaction::ProducerIdentity;
+
+/// About what the record of an offset takes beside its texts.
+const RECORD_BYTES: usize = 64;
 
 impl<T> GroupShard<T> {
     /// Decides on an OffsetCommit. All offsets of the request are one batch (rule 139).
@@ -67,6 +70,17 @@ impl<T> GroupShard<T> {
         if let Err(error) = self.judge_commit(now, &request, in_transaction.is_some()) {
             return Decision::answered(token, Answer::Commit(Err(error)));
         }
+        // Each record repeats the names of group and topic: a small request may make a batch that no log takes.
+        let bytes =
+            |it: &OffsetToCommit| RECORD_BYTES + request.group.len() + it.topic.len() + it.metadata.len();
+        let limit = self.config.max_offset_metadata_units;
+        let fits = |it: &OffsetToCommit| {
+            it.metadata.len() <= limit || it.metadata.encode_utf16().nth(limit).is_none()
+        };
+        let fitting = request.offsets.iter().filter(|it| fits(it));
+        if fitting.map(bytes).sum::<usize>() > self.config.max_group_bytes {
+            return Decision::answered(token, Answer::Commit(Err(WriteError::TooLarge.into())));
+        }
         if !self.has_room(&request, in_transaction.is_some()) {
             let mut decision = Decision::answered(token, Answer::Commit(Err(GroupError::OffsetsFull)));
             if !std::mem::replace(&mut self.has_told_full, true) {
@@ -78,14 +92,13 @@ impl<T> GroupShard<T> {
             }
             return decision;
         }
-        let limit = self.config.max_offset_metadata_units;
         let expire_timestamp_ms = request
             .retention_ms
             .map(|retention| now.wall_ms.saturating_add(retention));
         let mut records = Vec::new();
         let mut results = Vec::new();
         for offered in request.offsets {
-            let fits = offered.metadata.encode_utf16().nth(limit).is_none();
+            let fits = fits(&offered);
             results.push(if fits { Ok(()) } else { Err(MetadataTooLarge) });
             if fits {
                 records.push(offset_record(&request.group, offered, now, expire_timestamp_ms));

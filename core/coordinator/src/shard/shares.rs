@@ -8,7 +8,7 @@ use std::sync::Arc;
 use model::Uuid;
 
 use super::members::check_name;
-use super::{Completion, Context, Decision, GroupShard, Recorded as _, Step};
+use super::{Context, Decision, GroupShard, Recorded as _, Step};
 use crate::consumer::PartitionId;
 use crate::error::GroupError;
 use crate::record::Record;
@@ -199,7 +199,7 @@ impl<T> GroupShard<T> {
         let result = act(&mut group, context);
         let records = group.take_records();
         if !records.is_empty() {
-            context.write(id, records, Completion::Told(Vec::new()));
+            context.write_first(id, records);
             self.shares.insert(group);
         }
         result

@@ -80,6 +80,20 @@ pub enum Happening {
     Expired(Arc<str>),
     /// Offsets were refused for want of room. Told once between two sweeps.
     OffsetsFull,
+    /// Somebody was refused while the groups of the node hold all they may, or nearly.
+    NodeFull,
+}
+
+impl Happening {
+    /// What there is to tell of a refusal, where the groups of the node may still take so many bytes.
+    pub(crate) fn of_refusal(
+        error: GroupError,
+        free_bytes: usize,
+        config: &GroupConfig,
+    ) -> Option<Happening> {
+        let is_short = free_bytes <= config.max_node_bytes / 64;
+        (error == GroupError::GroupFull && is_short).then_some(Happening::NodeFull)
+    }
 }
 
 impl fmt::Display for GroupEvent {
@@ -96,6 +110,10 @@ impl fmt::Display for GroupEvent {
             Happening::PlanningDue => f.write_str("is to be assigned"),
             Happening::ErrandDue => f.write_str("has state to begin or to delete"),
             Happening::OffsetsFull => GroupError::OffsetsFull.fmt(f),
+            Happening::NodeFull => f.write_str(
+                "refuses a member, for the groups of this broker hold all the memory they may: delete groups \
+                 that are not used, empty ones too, or add brokers",
+            ),
             Happening::Stable => f.write_str("stable"),
             Happening::Empty => f.write_str("empty"),
             Happening::Expired(member) => write!(f, "member {member:?} was not heard of in time"),
@@ -234,6 +252,18 @@ impl<T> Context<'_, T> {
             generation,
             what,
         });
+    }
+
+    /// Writes the first records of a group that is not classic, behind the tombstone of a classic one of its name. To Apache
+    /// Kafka's loader any offset makes such a group, also one that was deleted or aborted since and of which nothing is
+    /// known here; and it gives up the whole partition where a share group comes on top of that.
+    pub(crate) fn write_first(&mut self, group: &Arc<str>, mut records: Vec<Record>) {
+        let tombstone = Record::Group {
+            group: Arc::clone(group),
+            metadata: None,
+        };
+        records.insert(0, tombstone);
+        self.write(group, records, Completion::Told(Vec::new()));
     }
 
     pub(crate) fn write(&mut self, group: &Arc<str>, records: Vec<Record>, completion: Completion<T>) {

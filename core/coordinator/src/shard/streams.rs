@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::members::check_name;
-use super::{Completion, Context, Decision, GroupShard, Occupant, Recorded, Step};
+use super::{Context, Decision, GroupShard, Occupant, Recorded, Step};
 use crate::consumer::ConsumerHeartbeat;
 use crate::error::GroupError;
 use crate::ledger::GroupType;
@@ -131,19 +131,10 @@ impl<T> GroupShard<T> {
         };
         let mut group = StreamsGroup::found(Arc::clone(id));
         let membership = group.heartbeat(context, request)?;
-        let mut records = Vec::new();
-        // Offsets alone, be they still under way, are a classic group to Apache Kafka's loader.
-        if self.is_known(id) || self.flights.concern(id) {
-            records.push(Record::Group {
-                group: Arc::clone(id),
-                metadata: None,
-            });
-        }
         if let Some(mut classic) = self.room.remove(id) {
             classic.dissolve(context, GroupError::InconsistentProtocol);
         }
-        records.extend(group.take_records());
-        context.write(id, records, Completion::Told(Vec::new()));
+        context.write_first(id, group.take_records());
         self.streams.insert(group);
         Ok(membership)
     }

@@ -1,5 +1,6 @@
 //! ShareGroupHeartbeat: who gets in, and what a member is told. Whatever refuses does so before anything is recorded.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{ShareFact, ShareGroup};
@@ -124,6 +125,17 @@ impl ShareGroup {
         }
     }
 
+    /// Whether a member's subscription would bring the group beyond its names. Members that name the same share one set.
+    fn names_too_many(&self, before: Option<&Subscriber>, member: &Subscriber) -> bool {
+        let others = self.facts.roster.members.iter().map(|(_, it)| &**it);
+        let others = others.filter(|it| before.is_none_or(|before| !std::ptr::eq(*it, before)));
+        let sets: BTreeMap<_, _> = others.map(|it| (Arc::as_ptr(&it.topics), &it.topics)).collect();
+        let names: usize = sets.values().map(|it| it.len()).sum();
+        names + member.topics.len() > GroupConfig::MAX_SHARE_NAMES
+            && before.is_none_or(|it| it.topics != member.topics)
+            && sets.values().all(|it| **it != member.topics)
+    }
+
     /// Who asks for no more than it has is let in also when the group or the node holds all it may.
     fn judge_room<T>(
         &self,
@@ -134,7 +146,10 @@ impl ShareGroup {
         let free = self.free_bytes(context);
         let is_crowded =
             before.is_none() && (free == 0 || self.members() >= context.config.max_share_members);
-        if is_crowded || !self.facts.roster.has_room(before, member, free) {
+        if is_crowded
+            || self.names_too_many(before, member)
+            || !self.facts.roster.has_room(before, member, free)
+        {
             return Err(GroupError::GroupFull);
         }
         Ok(())

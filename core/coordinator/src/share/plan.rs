@@ -19,6 +19,8 @@ pub(super) struct Schedule {
     pub(super) version: Option<i64>,
     /// Before this the targets stay, by the steady clock.
     next_assignment: Option<i64>,
+    /// The last assignment had partitions to give.
+    had_seats: bool,
     /// The last assignment found no room.
     is_full: bool,
 }
@@ -114,7 +116,12 @@ impl ShareGroup {
     /// Computes the targets, if they are out of date and their time has come.
     pub(super) fn assign<T>(&mut self, context: &mut Context<'_, T>) {
         let now = context.now;
-        if !self.is_assigning() || self.schedule.next_assignment.is_some_and(|at| at > now.steady_ms) {
+        // An assignment of nothing holds up others of nothing, but not the first one that has partitions.
+        let is_first = !self.schedule.had_seats
+            && !self.schedule.is_full
+            && !self.facts.partitions().initialized.is_empty();
+        let is_early = !is_first && self.schedule.next_assignment.is_some_and(|at| at > now.steady_ms);
+        if !self.is_assigning() || is_early {
             return;
         }
         let roster = self.facts.roster.clone();
@@ -137,13 +144,13 @@ impl ShareGroup {
             epoch: self.epoch(),
             timestamp_ms: now.wall_ms,
         })));
-        // An assignment of nothing does not hold up the first one that has partitions.
         let interval_ms = context
             .config
             .catalog
             .share_timing(&self.id)
             .assignment_interval_ms;
-        self.schedule.next_assignment = (seats > 0).then(|| now.after(interval_ms));
+        self.schedule.next_assignment = Some(now.after(interval_ms));
+        self.schedule.had_seats = seats > 0;
         context.tell(&self.id, self.epoch(), Happening::Assigned(self.members()));
     }
 

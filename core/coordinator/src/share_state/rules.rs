@@ -165,8 +165,13 @@ fn initialize(
     if before.is_some_and(|it| state_epoch != ANY_EPOCH && state_epoch < it.state_epoch) {
         return Err(ShareStateError::FencedState);
     }
-    // The same request once more, perhaps long after the first: the group may have begun to read.
-    if before.is_some_and(|it| state_epoch == it.state_epoch && start_offset == NOT_BEGUN) {
+    // The same request once more, perhaps long after the first: the group may have read on from there. Apache Kafka alters
+    // offsets in the epoch that its group has, so state that no leader has touched may still be begun anew in the same one.
+    let is_in_use = kept.is_some_and(|it| it.updates > 0 || !it.sum.state.batches.is_empty());
+    let is_repeated = |it: &ShareState| {
+        start_offset == NOT_BEGUN || state_epoch != ANY_EPOCH && is_in_use && start_offset <= it.start_offset
+    };
+    if before.is_some_and(|it| state_epoch == it.state_epoch && is_repeated(it)) {
         return Ok(None);
     }
     Ok(Some(ShareState {

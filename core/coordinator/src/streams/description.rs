@@ -62,8 +62,12 @@ impl StreamsGroup {
         request: DescribeTopology,
     ) -> Result<(), GroupError> {
         self.identify(&request.member, None)?;
-        if self.facts.topology.as_ref().map(|it| it.epoch) != Some(request.topology_epoch) {
-            return Err(GroupError::OtherTopologyEpoch);
+        let runs = self.facts.topology.as_ref().map(|it| it.epoch);
+        if runs != Some(request.topology_epoch) {
+            return Err(GroupError::OtherTopologyEpoch(
+                request.topology_epoch,
+                runs.unwrap_or(-1),
+            ));
         }
         let free = self.free_bytes(context) + self.description.bytes();
         if request.description.len() > free.min(GroupConfig::MAX_MEMBER_BYTES) {

@@ -152,6 +152,9 @@ impl StreamsGroup {
                 .owned
                 .as_ref()
                 .is_some_and(|owned| owned.iter().all(is_its_own));
+        if request.epoch > held.epoch {
+            return Err(GroupError::EpochAhead(request.epoch, held.epoch));
+        }
         if request.epoch != held.epoch && !missed_an_answer {
             return Err(GroupError::FencedMemberEpoch);
         }
@@ -240,6 +243,13 @@ impl StreamsGroup {
         }
     }
 
+    /// An application is down when none of its members runs. Static ones are still in the group then, and may start again.
+    pub(super) fn end_shutdown(&mut self) {
+        let workloads = &self.facts.workloads;
+        self.shutdown
+            .take_if(|_| workloads.iter().all(|(_, it)| it.epoch == PAUSES));
+    }
+
     fn leave<T>(
         &mut self,
         context: &mut Context<'_, T>,
@@ -252,6 +262,7 @@ impl StreamsGroup {
             let held = at_rest(&self.facts.workload(id), PAUSES);
             self.record(StreamsFact::Workload(id.clone(), Some(Arc::new(held))));
             self.watch.discharge(id);
+            self.end_shutdown();
         } else {
             self.erase(id);
             self.go_on_without(context);

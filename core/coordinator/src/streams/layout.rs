@@ -61,8 +61,9 @@ impl Layout {
             return Err(Status::MissingSourceTopics(some_of(absent.into_iter())));
         }
         let mut wanted = topology.repartition_sizes(|name| self.sizes.get(name).copied());
+        let fixed_size = self.fixed_size(topology, &wanted);
         for part in topology.in_order() {
-            self.copartition(part, &mut wanted)?;
+            self.copartition(part, fixed_size, &mut wanted)?;
         }
         let mut tasks = Sizes::new();
         for (id, part) in &topology.subtopologies {
@@ -91,8 +92,27 @@ impl Layout {
         self.sizes.get(name).or(wanted.get(name)).copied().unwrap_or(0)
     }
 
-    /// Topics that are joined take the size of those among them that have no choice, or else of the largest.
-    fn copartition(&self, part: &Subtopology, wanted: &mut Sizes) -> Result<(), Status> {
+    /// The size of all repartition topics that name one, where they agree. Apache Kafka gives it to those that are joined
+    /// only with their like, be that in another subtopology; an application that has run there has such topics.
+    fn fixed_size(&self, topology: &Topology, wanted: &Sizes) -> Option<i32> {
+        let all = topology
+            .subtopologies
+            .values()
+            .flat_map(|part| &part.repartition_sources);
+        let mut sizes = all
+            .filter(|it| it.partitions != 0)
+            .map(|it| self.size(&it.name, wanted));
+        sizes.next().filter(|first| sizes.all(|size| size == *first))
+    }
+
+    /// Topics that are joined take the size of those among them that have no choice, or else `fixed_size`, or else that of
+    /// the largest.
+    fn copartition(
+        &self,
+        part: &Subtopology,
+        fixed_size: Option<i32>,
+        wanted: &mut Sizes,
+    ) -> Result<(), Status> {
         for joined in &part.copartitioned {
             let repartitioned = || at(&part.repartition_sources, &joined.repartition_sources);
             let fixed = repartitioned().filter(|it| it.partitions != 0).map(|it| &it.name);
@@ -111,7 +131,13 @@ impl Layout {
                 )));
             }
             let largest = repartitioned().map(|it| self.size(&it.name, wanted)).max();
-            let size = given.values().next().copied().or(largest).unwrap_or(0);
+            let size = given
+                .values()
+                .next()
+                .copied()
+                .or(fixed_size)
+                .or(largest)
+                .unwrap_or(0);
             let free = repartitioned().filter(|it| it.partitions == 0);
             wanted.extend(free.map(|it| (it.name.clone(), size)));
         }

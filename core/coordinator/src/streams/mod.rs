@@ -111,7 +111,7 @@ pub(crate) struct StreamsGroup {
     progress_bytes: usize,
     read: progress::Read,
     description: description::Description,
-    /// Who asked for the application to end. All are told until the group is empty.
+    /// Who asked for the application to end. All are told until none of them runs.
     shutdown: Option<Arc<str>>,
     /// What the decision at hand has recorded.
     unwritten: Vec<Record>,
@@ -274,6 +274,7 @@ impl StreamsGroup {
     fn go_on_without<T>(&mut self, context: &mut Context<'_, T>) {
         let present = self.present(context.config, &context.config.catalog.streams(&self.id));
         self.raise_epoch(present);
+        self.end_shutdown();
         if self.members() > 0 {
             return self.watch.wake_by(context.now.after(SOON_MS));
         }

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use model::java_string_hash;
+
 use crate::config::GroupConfig;
 use crate::consumer::ENTRY_BYTES;
 
@@ -77,6 +79,11 @@ pub enum InvalidTopology {
     /// A place beyond its list.
     #[error("subtopology {0} wants topics copartitioned that it does not read")]
     NotRead(Arc<str>),
+    /// Apache Kafka makes maps of these lists, and fails on one that has a key twice.
+    #[error(
+        "subtopology {0} repeats a changelog, a setting of a topic, or a topic among those that it joins"
+    )]
+    Repeats(Arc<str>),
     /// Nothing says how large a repartition topic is to be.
     #[error("repartition topic {0} has no number of partitions: nothing writes to it, or only a loop")]
     Unsized(Arc<str>),
@@ -95,7 +102,9 @@ impl Subtopology {
 
     fn bytes(&self) -> usize {
         let internal = |it: &InternalTopic| 2 * ENTRY_BYTES + it.name.len() + pairs_bytes(&it.configs);
-        let joined = |it: &Copartitioned| ENTRY_BYTES * (1 + it.sources.len() + it.repartition_sources.len());
+        let joined = |it: &Copartitioned| {
+            ENTRY_BYTES + size_of::<i16>() * (it.sources.len() + it.repartition_sources.len())
+        };
         let names = self.sources.iter().chain(&self.repartition_sinks);
         names
             .map(|name| ENTRY_BYTES + name.len())
@@ -122,8 +131,21 @@ impl Subtopology {
         if !self.copartitioned.iter().all(is_read) {
             return Err(InvalidTopology::NotRead(id.clone()));
         }
+        let joins_twice = |it: &Copartitioned| repeats(&it.sources) || repeats(&it.repartition_sources);
+        let sets_twice = |it: &InternalTopic| repeats(it.configs.iter().map(|(key, _)| key));
+        if self.copartitioned.iter().any(joins_twice)
+            || self.internal_topics().any(sets_twice)
+            || repeats(self.changelogs.iter().map(|it| &it.name))
+        {
+            return Err(InvalidTopology::Repeats(id.clone()));
+        }
         Ok(())
     }
+}
+
+fn repeats<E: Ord>(all: impl IntoIterator<Item = E>) -> bool {
+    let mut seen = BTreeSet::new();
+    !all.into_iter().all(|it| seen.insert(it))
 }
 
 /// The elements at those places that a list has.
@@ -186,14 +208,25 @@ impl Topology {
         }
     }
 
-    /// Subtopologies in the order of their numbers, in which Kafka Streams lets records flow.
+    /// Subtopologies in the order in which Apache Kafka goes through them: that of a Java `HashMap` of their ids, which
+    /// clients send sorted. Sizes of repartition topics depend on it, and a broker that expects other sizes than the one
+    /// that made the topics does not let the application run. From twelve on it is not the order of their numbers.
     pub(super) fn in_order(&self) -> Vec<&Subtopology> {
+        // Sixteen buckets, doubled whenever more than three quarters of that many are taken.
+        let buckets = (self.subtopologies.len() * 4)
+            .div_ceil(3)
+            .next_power_of_two()
+            .max(16);
         let mut parts: Vec<_> = self.subtopologies.iter().collect();
-        parts.sort_by_key(|(id, _)| id.len());
+        parts.sort_by_cached_key(|(id, _)| {
+            let hash = java_string_hash(id).cast_unsigned();
+            (hash ^ (hash >> 16)) as usize % buckets
+        });
         parts.into_iter().map(|(_, part)| part).collect()
     }
 
-    /// A repartition topic that does not say otherwise is as large as the largest input of the first that writes to it.
+    /// A repartition topic that does not say otherwise is as large as the largest input of the first that writes to it, of
+    /// the inputs whose sizes are known by then. All are gone through in order, and those that knew none in another round.
     pub(super) fn repartition_sizes(
         &self,
         of_source: impl Fn(&str) -> Option<i32>,
@@ -209,9 +242,9 @@ impl Topology {
                 }
             }
         }
-        let mut due: BTreeSet<usize> = (0..parts.len()).collect();
+        let mut due: BTreeSet<(usize, usize)> = (0..parts.len()).map(|place| (0, place)).collect();
         let mut done = BTreeSet::new();
-        while let Some(place) = due.pop_first() {
+        while let Some((round, place)) = due.pop_first() {
             let part = parts[place];
             let repartitioned = part
                 .repartition_sources
@@ -225,10 +258,16 @@ impl Topology {
             let Some(size) = known.flatten().max() else {
                 continue;
             };
-            done.insert(place);
+            if !done.insert(place) {
+                continue;
+            }
             for sink in &part.repartition_sinks {
                 sizes.entry(sink.clone()).or_insert(size);
-                due.extend(readers.get(sink).filter(|reader| !done.contains(*reader)));
+                due.extend(
+                    readers
+                        .get(sink)
+                        .map(|reader| (round + usize::from(*reader < place), *reader)),
+                );
             }
         }
         sizes

@@ -304,6 +304,88 @@ fn a_share_group_and_one_of_another_kind_never_have_the_same_name() {
     assert_eq!(beat(&mut groups, "a", 0, "t"), "NoShareGroup");
 }
 
+#[test]
+fn a_new_group_of_any_kind_stands_behind_the_tombstone_of_a_classic_one() {
+    let consumer = ConsumerHeartbeat {
+        group: "g".into(),
+        member: "a".into(),
+        ..ConsumerHeartbeat::default()
+    };
+    let worker = coordinator::StreamsHeartbeat {
+        group: "g".into(),
+        member: "a".into(),
+        topology: Some(Arc::default()),
+        ..Default::default()
+    };
+    let (now, shard) = (coordinator::Now::default(), || stage().0.shard);
+    for step in [
+        shard().share_heartbeat(now, &heartbeat("a", 0, "t"), 0),
+        shard().alter_share_offsets(now, &"g".into(), [((T, 0), 0)].into(), 0),
+        shard().consumer_heartbeat(now, &consumer, 0),
+        shard().streams_heartbeat(now, &worker, 0),
+    ] {
+        let first = &step.writes[0].records[0];
+        assert!(
+            matches!(first, coordinator::Record::Group { metadata: None, .. }),
+            "{first:?}"
+        );
+    }
+}
+
+#[test]
+fn a_topic_that_appears_within_the_assignment_interval_takes_one_epoch() {
+    let (mut groups, _, topics) = stage();
+    assert_eq!(beat(&mut groups, "a", 0, "u"), "2 [] in 5000");
+    topics.grow("u", 1);
+    assert_eq!(beat(&mut groups, "a", 2, ""), "2 in 100");
+    let errand = fetch(&mut groups);
+    report(&mut groups, &errand, None);
+    assert_eq!(beat(&mut groups, "a", 2, ""), "3 [0] in 5000");
+}
+
+#[test]
+fn the_different_subscriptions_of_a_group_have_a_bound_on_their_names() {
+    let (mut groups, ..) = stage();
+    let mut subscribe = |member, set: usize| {
+        let names = (0..34_000).map(|name| format!("{set}{name:05}").into());
+        let request = ShareHeartbeat {
+            topics: Some(Arc::new(names.collect())),
+            ..heartbeat(member, 0, "")
+        };
+        let answer = groups.call(|shard, now| shard.share_heartbeat(now, &request, 0));
+        answer != Answer::Membership(Err(GroupError::GroupFull))
+    };
+    let taken =
+        [("a", 1), ("b", 2), ("c", 3), ("c", 1), ("b", 3)].map(|(member, set)| subscribe(member, set));
+    assert_eq!(taken, [true, true, false, true, true]);
+}
+
+#[test]
+fn the_operator_is_told_when_the_memory_of_the_node_keeps_a_member_out() {
+    let (mut groups, _) = reading();
+    let is_told = |groups: &Groups| groups.events.iter().any(|it| it.what == Happening::NodeFull);
+    let told = ["b", "c", "d", "e"].map(|member| beat(&mut groups, member, 0, "t"));
+    assert_eq!((&*told[3], is_told(&groups)), ("GroupFull", false));
+    beat(&mut groups, "d", -1, "");
+    groups.shard.others_hold(usize::MAX);
+    assert_eq!(beat(&mut groups, "e", 0, "t"), "GroupFull");
+    assert!(is_told(&groups));
+}
+
+#[test]
+fn a_commit_that_no_log_would_take_is_refused_before_it_is_written() {
+    let (mut groups, ..) = stage();
+    let mut request = outsiders_commit();
+    request.group = "g".repeat(1_000).into();
+    request.offsets = vec![request.offsets[0].clone(); 70_000];
+    let step = groups.shard.commit(groups.now, request, 0);
+    assert!(step.writes.is_empty());
+    assert_eq!(
+        step.answers,
+        [(0, Answer::Commit(Err(WriteError::TooLarge.into())))]
+    );
+}
+
 fn outsiders_commit() -> CommitOffsets {
     let offset = OffsetToCommit {
         topic: "t".into(),
@@ -381,7 +463,16 @@ fn requests_that_come_late_bring_back_nothing_that_is_done_with() {
     let state = ask(&mut states, 0, &acknowledge(2, 0, 10, 12)).unwrap();
     assert_eq!((state.start_offset, state.batches.len()), (10, 1));
     assert_eq!(ask(&mut states, 0, &acknowledge(2, 0, 4, 5)), Ok(state.clone()));
+    assert_eq!(ask(&mut states, 0, &begin(2, 0)), Ok(state.clone()));
+    assert_eq!(ask(&mut states, 0, &begin(2, 10)), Ok(state.clone()));
     assert_eq!(ask(&mut states, 0, &begin(2, NOT_BEGUN)), Ok(state));
+}
+
+#[test]
+fn offsets_that_nobody_has_read_from_are_altered_again_in_the_same_epoch() {
+    let (_, mut states, _) = stage();
+    ask(&mut states, 0, &begin(2, 8)).unwrap();
+    assert_eq!(ask(&mut states, 0, &begin(2, 3)).unwrap().start_offset, 3);
 }
 
 #[test]

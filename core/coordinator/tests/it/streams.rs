@@ -181,7 +181,7 @@ fn a_task_is_given_up_before_another_member_gets_it() {
     // An answer that was lost, one who knows better, a task that there is not, and a stranger.
     host.tells(runs("a", 2, "A0"), "3 [A0]");
     host.tells(runs("a", 2, "A1"), "FencedMemberEpoch");
-    host.tells(beat("a", 4), "FencedMemberEpoch");
+    host.tells(beat("a", 4), "EpochAhead(4, 3)");
     host.tells(runs("a", 3, "A2"), "UnknownTask");
     host.tells(beat("c", 3), "UnknownMember");
 }
@@ -301,6 +301,72 @@ fn internal_topics_take_their_sizes_from_what_is_read_and_joined() {
     host.tells(join("b"), "OtherTopology");
 }
 
+/// The sizes of the topics that are to be made, where `t` has four partitions and `u` two.
+fn sizes(parts: impl IntoIterator<Item = Subtopology>) -> String {
+    let mut host = host(4);
+    host.topics.sizes.lock().unwrap().insert(b'u', 2);
+    let request = StreamsHeartbeat {
+        topology: Some(topology(parts)),
+        ..join("a")
+    };
+    let layout = host.ask(request).unwrap().layout;
+    let sizes = layout
+        .missing
+        .iter()
+        .map(|it| format!("{}={}", it.name, it.partitions));
+    sizes.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn repartition_topics_are_sized_in_the_order_in_which_apache_kafka_does_it() {
+    // Subtopology 11 comes before 5 there: it knows only `u` when it is asked for the size of `s`.
+    let idle = |place| Subtopology {
+        sources: vec![format!("c{place}").into()],
+        ..Subtopology::default()
+    };
+    let parts = (0..13).map(|place| match place {
+        5 => part("t", "", "r", ""),
+        11 => part("u", "r", "s", ""),
+        12 => part("", "s", "", ""),
+        _ => idle(place),
+    });
+    assert_eq!(sizes(parts), "r=4 s=2");
+    // One that knows no input waits for the next round, and the one behind it does not wait with it.
+    let parts = [
+        part("", "r", "s", ""),
+        part("t", "", "r", ""),
+        part("u", "s", "v", ""),
+        part("", "v", "", ""),
+    ];
+    assert_eq!(sizes(parts), "r=4 s=4 v=2");
+}
+
+#[test]
+fn repartition_topics_that_are_joined_take_the_size_that_another_one_names() {
+    let (mut joining, mut fixed) = (part("", "rs", "v", ""), part("", "", "", ""));
+    joining.copartitioned = vec![Copartitioned {
+        repartition_sources: vec![0, 1],
+        ..Copartitioned::default()
+    }];
+    fixed.repartition_sources = vec![internal("v", 7)];
+    assert_eq!(sizes([part("t", "", "rs", ""), joining, fixed]), "r=7 s=7 v=7");
+}
+
+#[test]
+fn a_topology_that_repeats_itself_is_refused() {
+    let (mut joins, mut sets) = (part("t", "", "", ""), part("t", "", "", "c"));
+    joins.copartitioned = vec![Copartitioned {
+        sources: vec![0; 40_000],
+        ..Copartitioned::default()
+    }];
+    sets.changelogs[0].configs = vec![("k".into(), "v".into()); 2];
+    for part in [joins, sets, part("t", "", "", "cc")] {
+        let topology = topology([part]);
+        assert!(topology.bytes() < 81_000);
+        assert_eq!(topology.check(), Err(InvalidTopology::Repeats("0".into())));
+    }
+}
+
 #[test]
 fn topics_that_are_joined_must_be_of_one_size() {
     let mut host = host(4);
@@ -393,6 +459,47 @@ fn a_shutdown_is_told_to_all_until_the_group_is_empty() {
     );
     host.tells(beat("a", -1), "-1");
     assert_eq!(host.statuses(join("c")), "");
+}
+
+#[test]
+fn a_shutdown_ends_when_only_static_members_are_left_that_have_stopped() {
+    let named = |request| StreamsHeartbeat {
+        instance: Some("i".into()),
+        ..request
+    };
+    let last_words = named(StreamsHeartbeat {
+        shuts_down: true,
+        ..beat("a1", -2)
+    });
+    let mut host = host(2);
+    host.tells(named(join("a1")), "2 [A0 A1]");
+    host.tells(last_words.clone(), "-2");
+    assert_eq!(host.statuses(named(join("a1"))), "");
+    host.ask(join("b")).unwrap();
+    host.tells(last_words, "-2");
+    assert!(host.statuses(beat("b", 3)).contains("fatal error"));
+    host.tells(beat("b", -1), "-1");
+    assert_eq!(host.statuses(named(join("a2"))), "");
+}
+
+#[test]
+fn members_that_are_out_at_once_go_in_batches_that_any_log_takes() {
+    let mut host = host(1);
+    host.set(|it| it.initial_delay_ms = i32::MAX);
+    for member in 0..400 {
+        host.ask(join(&format!("{member:1000}"))).unwrap();
+    }
+    host.now.steady_ms += i64::from(SESSION_MS);
+    while host.shard.next_deadline() <= Some(host.now.steady_ms) {
+        host.decide(|shard, now| {
+            let step = shard.tick(now);
+            let bytes = |write| coordinator::encode_write(write, 0).unwrap().len();
+            assert!(step.writes.iter().all(|write| bytes(write) < 1 << 20));
+            step
+        });
+        host.flush();
+    }
+    assert_eq!(host.streams_state(), "Empty");
 }
 
 #[test]
@@ -489,7 +596,10 @@ fn a_coordinator_that_lacks_the_description_asks_one_member_for_it() {
         };
         host.shard.describe_topology(host.now, request)
     };
-    assert_eq!([send(1), send(0)], [Err(GroupError::OtherTopologyEpoch), Ok(())]);
+    assert_eq!(
+        [send(1), send(0)],
+        [Err(GroupError::OtherTopologyEpoch(1, 0)), Ok(())]
+    );
     assert_eq!(
         host.shard.describe_streams("g").unwrap().description.unwrap(),
         "it"

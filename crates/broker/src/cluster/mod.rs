@@ -3,11 +3,13 @@
 
 mod ask;
 mod auto_create;
+mod creations;
 mod forward;
 mod lifecycle;
 
 pub(crate) use ask::{ask_broker, ask_controller};
 pub(crate) use auto_create::{auto_create, create, may_be_asked_for, refusal};
+pub(crate) use creations::{Attempt, Creations};
 pub(crate) use forward::{forward, forward_rest};
 pub use lifecycle::CannotJoin;
 pub(crate) use lifecycle::{Lifecycle, QUESTION, register, register_controller, wait_for_quorum};

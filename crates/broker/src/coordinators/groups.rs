@@ -11,7 +11,11 @@ use super::kind::OfGroups;
 use super::state_log::StateLog;
 use crate::config::NodeConfig;
 use crate::halt::Halt;
+use crate::network::LogLimit;
 use crate::replicas::Replicas;
+
+/// Who finds no room asks again and again.
+static REFUSALS: LogLimit = LogLimit::new();
 
 /// All groups whose partitions this broker leads.
 pub(crate) type Groups = Coordinators<OfGroups>;
@@ -47,6 +51,11 @@ impl Groups {
             Happening::PlanningDue => drop(to_plan.send(event.group)),
             Happening::ErrandDue => drop(errands_due.send(event.group)),
             Happening::NotAssigned | Happening::OffsetsFull => tracing::warn!("{event}"),
+            Happening::NodeFull => {
+                if let Some(left_out) = REFUSALS.permit() {
+                    tracing::warn!(left_out, "{event}");
+                }
+            }
             _ => tracing::info!("{event}"),
         };
         let runtime = tokio::runtime::Builder::new_current_thread().build()?;

@@ -25,6 +25,10 @@ use super::kind::{Config, Kind, Outcome, Record, Shard, Waiter};
 use super::loading::{LoadError, load};
 use super::state_log::{Fate, StateLog};
 use super::upkeep::Alarm;
+use crate::network::LogLimit;
+
+/// What fails is tried again, by clients and by timers.
+static FAILED_WRITES: LogLimit = LogLimit::new();
 
 /// A log that could not be read, or a shard that failed, is loaded again after this; twice that after each load that
 /// fails too.
@@ -432,6 +436,17 @@ impl<K: Kind> Host<K> {
             };
             let Some(write) = write else { return };
             let result = self.append(&write);
+            // The others are the everyday work of fencing. Nobody may be waiting for this one, to be told.
+            if let Err(error @ (WriteError::TooLarge | WriteError::NotEnoughReplicas | WriteError::Storage)) =
+                result
+                && let Some(left_out) = FAILED_WRITES.permit()
+            {
+                let (what, topic, partition) = (K::WHAT, K::TOPIC, self.partition);
+                tracing::warn!(
+                    left_out,
+                    "a write of the {what} of {topic}-{partition} has failed: {error}"
+                );
+            }
             appended = Some((write, result));
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use crate::cluster::Creations;
 use crate::config::NodeConfig;
 use crate::controller::{Controller, QuorumMember};
 use crate::coordinators::{Groups, ShareErrands, ShareStates, Transactions};
@@ -33,6 +34,8 @@ pub struct Node {
     pub(crate) member: QuorumMember,
     /// The way to other nodes.
     pub(crate) peers: Arc<Peers>,
+    /// The internal topics that are asked of the controller for streams groups.
+    pub(crate) creations: Creations,
     /// What clients may use.
     pub(crate) quotas: Quotas,
     /// The metrics that clients push.

@@ -5,7 +5,6 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -37,6 +36,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 const ENABLED: &str = "errors.deadletterqueue.group.enable";
 
 static KEPT: LogLimit = LogLimit::new();
+static GONE: LogLimit = LogLimit::new();
 static UNCOPIED: LogLimit = LogLimit::new();
 
 /// Why letters were not written.
@@ -61,8 +61,8 @@ struct Target {
     leader: BrokerId,
 }
 
-/// Writes the letters of a share partition as they become due. `are_stuck` tells whether the last attempt has failed.
-pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>, are_stuck: &AtomicBool) -> Infallible {
+/// Writes the letters of a share partition as they become due.
+pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>) -> Infallible {
     let (mut most, mut pause, mut may_copy) = (LETTERS_MAX, FIRST_PAUSE, true);
     loop {
         let settings = GroupSettings::of(node, &share.group);
@@ -73,7 +73,6 @@ pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>, are_stuck
                 share.due.notify_one();
             }
             (most, may_copy) = (LETTERS_MAX, true);
-            are_stuck.store(false, Ordering::Relaxed);
             share.letters_due.notified().await;
             continue;
         };
@@ -85,7 +84,6 @@ pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>, are_stuck
         let why = match write(node, share, &topic, letters, copying).await {
             Ok(()) => {
                 (most, pause, may_copy) = (LETTERS_MAX.min(most * 2), FIRST_PAUSE, true);
-                are_stuck.store(false, Ordering::Relaxed);
                 continue;
             }
             Err(Unwritten::TooLarge) if most > 1 => {
@@ -105,8 +103,6 @@ pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>, are_stuck
         if let Some(left_out) = KEPT.permit() {
             tracing::warn!(?group, %partition, left_out, "records that the group has given up are kept, and hold it back, until the dead-letter topic {topic} takes them: {why}");
         }
-        are_stuck.store(true, Ordering::Relaxed);
-        share.due.notify_one();
         sleep(pause).await;
         pause = LONGEST_PAUSE.min(pause * 2);
     }
@@ -124,8 +120,18 @@ async fn write(
     let of = share.clone();
     let composed =
         tokio::task::spawn_blocking(move || Letters::compose(&of.group, &of.log, &letters, copying));
-    let Letters { batch, offsets } = composed.await.map_err(|error| error.to_string())??;
+    let Letters {
+        batch,
+        offsets,
+        without_record,
+    } = composed.await.map_err(|error| error.to_string())??;
     produce(node, target, batch).await?;
+    if without_record > 0
+        && let Some(left_out) = GONE.permit()
+    {
+        let (group, partition) = (&share.group, share.log.topic_partition());
+        tracing::warn!(?group, %partition, left_out, "{without_record} dead letters in {topic} have neither key nor value: their records were deleted before, or cannot be read");
+    }
     let count = offsets.iter().map(|range| range.end.abs_diff(range.start)).sum();
     Metrics::add(&node.share_partitions().counts.letters, count);
     share.lettered(offsets);

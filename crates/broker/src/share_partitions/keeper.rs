@@ -1,8 +1,8 @@
 //! The life of a share partition, as one task: it is loaded from the share coordinator, its changes are written there one
-//! write after the other, its locks run out, and it ends when it is fenced or nobody reads it any more.
+//! write after the other, its locks run out, and it ends when it is fenced, its state is another, or nobody reads it any
+//! more and no dead letter waits.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use coordinator::{ShareKey, ShareState, StateChange};
@@ -40,12 +40,11 @@ impl Drop for Kept {
 /// See the module.
 pub(super) async fn keep(node: Arc<Node>, share: Arc<LedShare>) {
     let _kept = Kept(node.clone(), share.clone());
-    let letters_are_stuck = AtomicBool::new(false);
     let why = match load(&node, &share).await {
         Err(why) => why,
         Ok(state_epoch) => tokio::select! {
-            why = write_changes(&node, &share, state_epoch, &letters_are_stuck) => why,
-            never = dead_letters::write_all(&node, &share, &letters_are_stuck) => match never {},
+            why = write_changes(&node, &share, state_epoch) => why,
+            never = dead_letters::write_all(&node, &share) => match never {},
         },
     };
     // First, so that who is told and asks again at once finds another one.
@@ -70,7 +69,17 @@ async fn load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<i32, Refusal> {
     }
 }
 
-async fn try_load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<(SharePartition, i32), Refusal> {
+async fn try_load(node: &Arc<Node>, share: &LedShare) -> Result<(SharePartition, i32), Refusal> {
+    let (stored, state_epoch) = read(node, share).await?;
+    let partition = match stored {
+        Some(partition) => partition,
+        None => SharePartition::beginning_at(find_beginning(share, beginning(node, &share.group)).await?),
+    };
+    Ok((partition, state_epoch))
+}
+
+/// What the coordinator has, unless the group has not begun yet; and the epoch of that.
+async fn read(node: &Arc<Node>, share: &LedShare) -> Result<(Option<SharePartition>, i32), Refusal> {
     let (sender, receiver) = oneshot::channel();
     read_share_state(node, key(share), share.leader_epoch.0, move |read| {
         drop(sender.send(read));
@@ -78,8 +87,7 @@ async fn try_load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<(ShareParti
     let read = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
     let state: ShareState = read.map_err(|refused| told(share, "read", refused))?;
     if state.start_offset < 0 {
-        let start_offset = find_beginning(share, beginning(node, &share.group)).await?;
-        return Ok((SharePartition::beginning_at(start_offset), state.state_epoch));
+        return Ok((None, state.state_epoch));
     }
     let batch = |batch: &coordinator::StateBatch| StateBatch {
         offsets: batch.first_offset..batch.last_offset.saturating_add(1),
@@ -89,7 +97,7 @@ async fn try_load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<(ShareParti
     let batches: Vec<StateBatch> = state.batches.iter().map(batch).collect();
     let rules = GroupSettings::of(node, &share.group).rules;
     Ok((
-        SharePartition::load(state.start_offset, &batches, &rules),
+        Some(SharePartition::load(state.start_offset, &batches, &rules)),
         state.state_epoch,
     ))
 }
@@ -116,14 +124,20 @@ async fn find_beginning(share: &LedShare, query: OffsetQuery) -> Result<i64, Ref
 }
 
 /// Yields why there is no more to write.
-async fn write_changes(
-    node: &Arc<Node>,
-    share: &Arc<LedShare>,
-    state_epoch: i32,
-    letters_are_stuck: &AtomicBool,
-) -> Refusal {
+async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, state_epoch: i32) -> Refusal {
     let all = node.share_partitions();
     loop {
+        // Between two writes, so that the coordinator has all that counts here.
+        if share.take_doubt() {
+            match confirm(node, share, state_epoch).await {
+                Ok(()) => {}
+                Err(why) if may_pass(&why) && is_wanted(node, share) => {
+                    sleep(PAUSE).await;
+                    share.due.notify_one();
+                }
+                Err(why) => return why,
+            }
+        }
         let rules = GroupSettings::of(node, &share.group).rules;
         let (chore, expired) = match share.check().and_then(|()| share.chore(&rules)) {
             Ok(next) => next,
@@ -133,7 +147,7 @@ async fn write_changes(
         match chore {
             Chore::Write(id, change) => match write(node, share, state_epoch, change).await {
                 Ok(()) => share.written(id, &Ok(()), &rules),
-                Err(why) if may_pass(&why) && all.is_read_by(&share.group) => {
+                Err(why) if may_pass(&why) && is_wanted(node, share) => {
                     share.written(id, &Err(why), &rules);
                     sleep(PAUSE).await;
                 }
@@ -146,16 +160,36 @@ async fn write_changes(
                 if has_letters {
                     share.letters_due.notify_one();
                 }
-                // Letters that cannot be written are in the coordinator's state, for whoever loads it next.
-                let is_done = !has_letters || letters_are_stuck.load(Ordering::Relaxed);
-                if is_done && all.retire(share) {
+                if !has_letters && all.retire(share) {
                     return Refusal::NOT_LEADER;
                 }
                 let rest_ms = u64::try_from(until_ms.saturating_sub(steady_ms())).unwrap_or(0);
                 let _ = timeout(Duration::from_millis(rest_ms), share.due.notified()).await;
+                // Only letters keep it, and the group may be deleted meanwhile.
+                if has_letters && !all.is_read_by(&share.group) {
+                    share.doubt();
+                }
             }
         }
     }
+}
+
+fn is_wanted(node: &Node, share: &LedShare) -> bool {
+    node.share_partitions().is_read_by(&share.group) || !share.dead_letters(1).is_empty()
+}
+
+/// Fails where the state is another than was loaded and written. Epochs alone do not tell: a later group of the same name
+/// counts them anew.
+async fn confirm(node: &Arc<Node>, share: &LedShare, state_epoch: i32) -> Result<(), Refusal> {
+    let is_same = match node.config.share_groups.keeps_state {
+        true => {
+            let (stored, epoch) = read(node, share).await?;
+            epoch == state_epoch && share.confirm(|it| it.agrees_with(stored.as_ref()))
+        }
+        false => share.confirm(|_| true),
+    };
+    // Members ask again, and it is loaded anew.
+    is_same.then_some(()).ok_or(Refusal::NOT_LEADER)
 }
 
 async fn write(node: &Arc<Node>, share: &LedShare, state_epoch: i32, write: Write) -> Result<(), Refusal> {

@@ -48,8 +48,18 @@ enum Phase {
     Ended(Refusal),
 }
 
+/// Whether the coordinator's state is still the one that was loaded. Nothing is delivered until that is sure.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Trust {
+    Sure,
+    Doubted,
+    /// It is being read, and nobody has doubted since.
+    Asked,
+}
+
 struct State {
     phase: Phase,
+    trust: Trust,
     /// Acknowledgements that wait for a write.
     awaited: Vec<(WriteId, oneshot::Sender<Result<(), Refusal>>)>,
     /// Fetches that wait for free records, by the addresses of their bells.
@@ -112,6 +122,7 @@ impl LedShare {
             letters_due: Notify::new(),
             state: Mutex::new(State {
                 phase: Phase::Loading,
+                trust: Trust::Sure,
                 awaited: Vec::new(),
                 bells: BTreeMap::new(),
                 looks_at_ms: i64::MIN,
@@ -126,6 +137,32 @@ impl LedShare {
             state.phase = Phase::Serving(partition);
             state.ring();
         }
+    }
+
+    /// The group's offsets may have been changed or deleted since it was loaded.
+    pub(super) fn doubt(&self) {
+        self.state.lock().trust = Trust::Doubted;
+    }
+
+    /// Whether the state is to be read again, which the caller does now.
+    pub(super) fn take_doubt(&self) -> bool {
+        let mut state = self.state.lock();
+        let is_doubted = state.trust != Trust::Sure;
+        if is_doubted {
+            state.trust = Trust::Asked;
+        }
+        is_doubted
+    }
+
+    /// Delivers again if it `agrees` with what was read, and tells whether it does.
+    pub(super) fn confirm(&self, agrees: impl FnOnce(&SharePartition) -> bool) -> bool {
+        let mut state = self.state.lock();
+        let agrees = state.serving().is_some_and(|it| agrees(it));
+        if agrees && state.trust == Trust::Asked {
+            state.trust = Trust::Sure;
+            state.ring();
+        }
+        agrees
     }
 
     /// It serves nobody any more; who waits is told the first reason.
@@ -158,7 +195,9 @@ impl LedShare {
         bell: &Arc<Notify>,
     ) -> Result<Option<Range<i64>>, Refusal> {
         let mut state = self.state.lock();
-        let wanted = state.partition()?.and_then(|it| it.wanted(max_records, rules));
+        let is_sure = state.trust == Trust::Sure;
+        let partition = state.partition()?.filter(|_| is_sure);
+        let wanted = partition.and_then(|it| it.wanted(max_records, rules));
         state.bells.insert(Arc::as_ptr(bell).addr(), bell.clone());
         Ok(wanted)
     }

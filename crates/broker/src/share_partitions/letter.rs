@@ -29,6 +29,8 @@ pub(super) struct Letters {
     pub(super) batch: Bytes,
     /// The records that they are about.
     pub(super) offsets: Vec<Range<i64>>,
+    /// How many of them were to be copied, and are not there for that.
+    pub(super) without_record: usize,
 }
 
 impl Letters {
@@ -40,7 +42,7 @@ impl Letters {
         copying: Copying,
     ) -> Result<Letters, String> {
         let (source, now_ms) = (log.topic_partition(), now_ms());
-        let (mut batch, mut offsets) = (BatchBuilder::new(), Vec::new());
+        let (mut batch, mut offsets, mut without_record) = (BatchBuilder::new(), Vec::new(), 0);
         let mut originals = Originals {
             log,
             end: 0,
@@ -53,6 +55,7 @@ impl Letters {
                     Copying::KeyAndValue => originals.at(offset)?,
                     Copying::Nothing => None,
                 };
+                without_record += usize::from(copying == Copying::KeyAndValue && original.is_none());
                 let (key, value) = original.map_or((None, None), |record| (record.key, record.value));
                 let texts = [
                     ("__dlq.errors.topic", source.topic.to_string()),
@@ -73,7 +76,11 @@ impl Letters {
             offsets.push(letter.offsets.start..offset);
         }
         let batch = batch.build().map_err(|error| error.to_string())?;
-        Ok(Letters { batch, offsets })
+        Ok(Letters {
+            batch,
+            offsets,
+            without_record,
+        })
     }
 }
 

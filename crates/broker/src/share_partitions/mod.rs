@@ -1,8 +1,9 @@
 //! Share groups at the leaders of partitions (KIP-932): the sessions of their members, and what each group has of each
 //! partition. The rules are those of the crate `share`; protocol versions are not known here.
 //!
-//! A share partition is loaded when a member first asks for it, and let go of with the last session of its group: only
-//! then may somebody change the group's offsets, and nobody tells the leader of that (ADR 0045).
+//! A share partition is loaded when a member first asks for it, and let go of with the last session of its group, unless
+//! dead letters wait. Nobody tells the leader when the group's offsets are changed or deleted: it reads the state again for
+//! each member that comes (ADR 0045).
 //!
 //! Locks are taken in this order: the table's, a share partition's, its log's.
 
@@ -18,6 +19,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::thread::JoinHandle;
 
+use metadata::Image;
 use model::ErrorCode;
 use parking_lot::Mutex;
 use share::{Acknowledgement, Figures, Member, PartitionId, Rules, SessionError, SessionLimits, Sessions};
@@ -37,6 +39,10 @@ use led::LedShare;
 const SESSION_PARTITIONS_MAX: usize = 1_000_000;
 /// The most share partitions of a broker: some two kilobytes each while nothing is in flight.
 const SHARE_PARTITIONS_MAX: usize = 200_000;
+
+/// The most partitions in one session that this broker has not heard of. They have to stay in it: the broker may be behind,
+/// and clients name a partition once, whatever they are told of it. A session with more is refused, and begun anew.
+const UNKNOWN_PARTITIONS_MAX: usize = 250;
 
 /// Why a partition gives no records, or takes no acknowledgements.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -193,14 +199,36 @@ impl SharePartitions {
         Ok(session.subscribe())
     }
 
-    /// See [`Sessions::change`].
+    /// See [`Sessions::change`]. A share partition that is new to the session, and was loaded before, has its state read
+    /// again: the group may have been empty since.
     pub(crate) fn change(
         &self,
+        image: &Image,
         member: &Member,
         added: &BTreeSet<PartitionId>,
         forgotten: &[PartitionId],
     ) -> Result<Vec<PartitionId>, SessionError> {
-        self.table.lock().sessions.change(member, added, forgotten)
+        let is_unknown = |id: &&PartitionId| {
+            let topic = image.topics.by_id(id.topic_id);
+            topic.is_none_or(|topic| topic.partition(id.index).is_none())
+        };
+        let mut table = self.table.lock();
+        let had = table.sessions.partitions(member)?;
+        let new = || added.difference(had);
+        if new().any(|id| is_unknown(&id))
+            && new()
+                .chain(had)
+                .filter(is_unknown)
+                .nth(UNKNOWN_PARTITIONS_MAX)
+                .is_some()
+        {
+            return Err(SessionError::Full);
+        }
+        for share in new().filter_map(|id| table.get(&member.group, *id)) {
+            share.doubt();
+            share.due.notify_one();
+        }
+        table.sessions.change(member, added, forgotten)
     }
 
     pub(crate) fn has_session(&self, member: &Member) -> bool {

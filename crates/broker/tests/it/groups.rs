@@ -415,6 +415,27 @@ fn row_39_a_group_is_told_once_however_often_it_is_asked_for() {
 }
 
 #[test]
+fn a_partition_that_a_commit_names_again_is_written_once_with_its_last_offset() {
+    let (_node, mut client, topic_id) = with_topic();
+    // A record for each would be more than a batch may have.
+    let group = "g".repeat(1_024);
+    let places = Vec::from_iter((0..70_000).map(|offset| (0, offset)));
+    assert_eq!(
+        codes(&client.call(10, &commit(&group, topic_id, &places))),
+        [NONE; 70_000]
+    );
+    let request = OffsetFetchRequest {
+        group_id: group.into(),
+        topics: None,
+        ..OffsetFetchRequest::default()
+    };
+    assert_eq!(
+        client.call(7, &request).topics[0].partitions[0].committed_offset,
+        69_999
+    );
+}
+
+#[test]
 fn an_unknown_topic_id_fails_its_own_partitions() {
     let (_node, mut client, topic_id) = with_topic();
     let mut request = commit("g", topic_id, &[(0, 7)]);

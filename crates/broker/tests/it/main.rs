@@ -6,6 +6,7 @@ mod bad_input;
 mod cluster;
 mod compaction;
 mod configs;
+mod consumer_groups;
 mod data;
 mod deposed;
 mod groups;

@@ -1,9 +1,15 @@
 //! Records of share groups over sockets: acquired, acknowledged, freed, given up, and what a restart keeps of that.
 
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
 use model::{ErrorCode, Uuid};
+use wire::messages::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+use wire::messages::delete_groups::DeleteGroupsRequest;
 use wire::messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use wire::messages::end_txn::EndTxnRequest;
 use wire::messages::fetch::{self, FetchRequest};
@@ -25,6 +31,7 @@ use crate::support::{Client, Node};
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
+const RENEW: i8 = 4;
 /// Longer than any test: what comes, comes because the fetch was woken.
 const LONG_WAIT_MS: i32 = 120_000;
 
@@ -35,11 +42,15 @@ type Got = Vec<(i64, i64, i16)>;
 struct Stage {
     node: Node,
     topic_id: Uuid,
+    http: SocketAddr,
 }
 
 impl Stage {
     fn new(of_group: &[(&str, &str)]) -> Stage {
+        // An address that no connection of another test comes from.
+        let http = TcpListener::bind("127.0.0.10:0").unwrap().local_addr().unwrap();
         let node = Node::start(&[
+            ("http.listener", &http.to_string()),
             ("offsets.topic.num.partitions", "1"),
             ("offsets.topic.replication.factor", "1"),
             ("share.coordinator.state.topic.num.partitions", "1"),
@@ -52,7 +63,7 @@ impl Stage {
             ("group.share.max.share.sessions", "3"),
         ]);
         let topic_id = create(&node, "t", &[]);
-        let stage = Stage { node, topic_id };
+        let stage = Stage { node, topic_id, http };
         stage.set(&[("share.auto.offset.reset", "earliest")]);
         stage.set(of_group);
         stage.join();
@@ -91,6 +102,44 @@ impl Stage {
             request.member_epoch = answer.member_epoch;
             answer.assignment.filter(|it| !it.topic_partitions.is_empty())
         });
+    }
+
+    fn leave(&self) {
+        let request = ShareGroupHeartbeatRequest {
+            group_id: "g".into(),
+            member_id: "first".into(),
+            member_epoch: -1,
+            ..ShareGroupHeartbeatRequest::default()
+        };
+        assert_eq!(self.node.connect().call(1, &request).error_code, 0);
+    }
+
+    fn delete_group(&self) {
+        let request = DeleteGroupsRequest {
+            groups_names: vec!["g".into()],
+        };
+        assert_eq!(self.node.connect().call(2, &request).results[0].error_code, 0);
+    }
+
+    fn reset_offsets(&self) {
+        let request = AlterShareGroupOffsetsRequest {
+            group_id: "g".into(),
+            topics: vec![AlterShareGroupOffsetsRequestTopic {
+                topic_name: "t".into(),
+                partitions: vec![AlterShareGroupOffsetsRequestPartition::default()],
+            }],
+        };
+        let answer = self.node.connect().call(0, &request);
+        assert_eq!(answer.responses[0].partitions[0].error_code, 0);
+    }
+
+    /// The value of the first sample of a metric.
+    fn metric(&self, name: &str) -> Option<String> {
+        let (mut socket, mut page) = (TcpStream::connect(self.http).unwrap(), String::new());
+        socket.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+        socket.read_to_string(&mut page).unwrap();
+        let line = page.lines().find(|line| line.starts_with(name))?;
+        Some(line.rsplit_once(' ')?.1.to_owned())
     }
 
     fn produce(&self, mut batch: BatchBuilder, count: usize, transactional_id: Option<&str>) -> i16 {
@@ -182,7 +231,7 @@ impl Member {
             group_id: Some("g".into()),
             member_id: Some(self.id.into()),
             share_session_epoch: self.epoch - 1,
-            is_renew_ack: false,
+            is_renew_ack: kind == RENEW,
             topics: vec![AcknowledgeTopic {
                 topic_id: self.topic_id,
                 partitions: vec![AcknowledgePartition {
@@ -195,7 +244,7 @@ impl Member {
                 }],
             }],
         };
-        let answer = self.client.call(1, &request);
+        let answer = self.client.call(if kind == RENEW { 2 } else { 1 }, &request);
         answer
             .responses
             .first()
@@ -398,6 +447,16 @@ fn records_that_are_given_up_wait_for_the_dead_letter_topic_even_over_a_restart(
     stage.node.restart();
     let mut b = stage.member("b");
     assert_eq!(b.fetch(100), [(2, 2, 1)]);
+    // They wait on when the last member has gone.
+    drop(b);
+    let waiting = || stage.metric("gracchus_share_dead_letters_waiting");
+    eventually(|| {
+        stage
+            .metric("kafka_server_sharesessioncache_sharesessionscount")
+            .filter(|it| it == "0")
+    });
+    assert_eq!(waiting().as_deref(), Some("2"));
+    let mut client = stage.node.connect();
     let request = FetchRequest {
         max_bytes: 1 << 20,
         topics: vec![fetch::FetchTopic {
@@ -415,7 +474,7 @@ fn records_that_are_given_up_wait_for_the_dead_letter_topic_even_over_a_restart(
         ..FetchRequest::default()
     };
     let letters = eventually(|| {
-        let answer = b.client.call(16, &request);
+        let answer = client.call(16, &request);
         Some(records(answer.responses[0].partitions[0].records.as_ref()?)).filter(|all| !all.is_empty())
     });
     let text = |letter: &Record| {
@@ -434,4 +493,74 @@ fn records_that_are_given_up_wait_for_the_dead_letter_topic_even_over_a_restart(
         "t|0|1|g|2|Offset delivery count exceeded the threshold.|1",
     ];
     assert_eq!(letters.iter().map(text).collect::<Vec<_>>(), expected);
+    eventually(|| waiting().is_none().then_some(()));
+}
+
+#[test]
+fn a_record_whose_lock_is_renewed_stays_with_its_member_for_the_time_that_holds_then() {
+    let stage = Stage::new(&[]);
+    stage.append(3);
+    let (mut a, mut b) = (stage.member("a"), stage.member("b"));
+    assert_eq!(a.fetch(3), [(0, 2, 1)]);
+    assert_eq!(a.acknowledge(0, 0, RENEW), 0);
+    stage.set(&[("share.record.lock.duration.ms", "1000")]);
+    assert_eq!((a.acknowledge(1, 1, RENEW), a.acknowledge(2, 2, ACCEPT)), (0, 0));
+    assert_eq!(b.fetch(100), [(1, 1, 2)]);
+    assert_eq!(a.acknowledge(0, 0, ACCEPT), 0);
+}
+
+#[test]
+fn a_session_that_outlives_its_member_hides_no_reset_and_no_deletion_of_the_group() {
+    let changes: [&[fn(&Stage)]; 3] = [
+        &[Stage::reset_offsets],
+        &[Stage::delete_group],
+        &[Stage::delete_group, Stage::reset_offsets],
+    ];
+    for change in changes {
+        let stage = Stage::new(&[]);
+        stage.append(10);
+        let mut lingering = stage.member("a");
+        assert_eq!(
+            (lingering.fetch(100), lingering.acknowledge(0, 9, ACCEPT)),
+            (vec![(0, 9, 1)], 0)
+        );
+        stage.leave();
+        change.iter().for_each(|step| step(&stage));
+        stage.join();
+        stage.append(1);
+        let mut next = stage.member("b");
+        let answer = eventually(|| {
+            let request = next.request(100, LONG_WAIT_MS);
+            let answer = next.client.call(2, &request);
+            let code = answer.responses[0].partitions[0].error_code;
+            (code != ErrorCode::NotLeaderOrFollower.code()).then_some(answer)
+        });
+        let (first, _, deliveries) = got(&answer)[0];
+        assert_eq!((first, deliveries), (0, 1));
+    }
+}
+
+#[test]
+fn a_session_keeps_few_partitions_that_the_broker_has_not_heard_of() {
+    let stage = Stage::new(&[]);
+    let mut a = stage.member("a");
+    let mut add = |indexes: std::ops::Range<i32>| {
+        let mut request = a.request(1, 0);
+        let partitions = indexes.map(|partition_index| FetchPartition {
+            partition_index,
+            ..FetchPartition::default()
+        });
+        request.topics[0].partitions = partitions.collect();
+        a.client.call(2, &request)
+    };
+    let told = add(0..251);
+    assert_eq!(
+        told.responses[0].partitions[250].error_code,
+        ErrorCode::UnknownTopicOrPartition.code()
+    );
+    assert_eq!(
+        add(251..252).error_code,
+        ErrorCode::ShareSessionLimitReached.code()
+    );
+    assert_eq!(add(0..1).error_code, ErrorCode::ShareSessionNotFound.code());
 }

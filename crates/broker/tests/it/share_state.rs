@@ -8,6 +8,9 @@ use wire::messages::alter_share_group_offsets::{
 };
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::delete_groups::DeleteGroupsRequest;
+use wire::messages::delete_share_group_state::{
+    DeleteShareGroupStateRequest, DeleteStateData, PartitionData,
+};
 use wire::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequestGroup,
     DescribeShareGroupOffsetsRequestTopic,
@@ -203,5 +206,25 @@ fn who_asks_is_told_what_to_set_where_the_topic_of_the_state_cannot_be_made() {
     assert!(
         message.contains("Set share.coordinator.state.topic.replication.factor"),
         "{message}"
+    );
+}
+
+#[test]
+fn a_request_for_state_is_answered_for_no_more_partitions_than_a_group_can_have() {
+    let node = Node::start(&SETTINGS);
+    let mut partitions = vec![PartitionData::default(); 100_001];
+    (0..)
+        .zip(&mut partitions)
+        .for_each(|(index, it)| it.partition = index);
+    let request = DeleteShareGroupStateRequest {
+        group_id: "g".into(),
+        topics: vec![DeleteStateData {
+            topic_id: Uuid([9; 16]),
+            partitions,
+        }],
+    };
+    assert_eq!(
+        node.connect().call(0, &request).results[0].partitions.len(),
+        100_000
     );
 }

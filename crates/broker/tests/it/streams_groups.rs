@@ -8,7 +8,7 @@ use wire::messages::leave_group::LeaveGroupRequest;
 use wire::messages::list_groups::ListGroupsRequest;
 use wire::messages::streams_group_describe::{DescribedGroup, StreamsGroupDescribeRequest};
 use wire::messages::streams_group_heartbeat::{
-    Endpoint, StreamsGroupHeartbeatRequest as Heartbeat, Subtopology, TopicInfo, Topology,
+    Endpoint, KeyValue, StreamsGroupHeartbeatRequest as Heartbeat, Subtopology, TopicInfo, Topology,
 };
 use wire::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest as Update, SubtopologyDescription, TopologyDescription,
@@ -18,7 +18,7 @@ use crate::groups::join as join_classic;
 use crate::support::{Client, Node};
 
 /// A broker whose groups serve, with the topic `t`.
-fn serving(more: &[(&str, &str)]) -> (Node, Client) {
+pub(crate) fn serving(more: &[(&str, &str)]) -> (Node, Client) {
     let own = [
         ("group.initial.rebalance.delay.ms", "0"),
         ("group.streams.initial.rebalance.delay.ms", "0"),
@@ -137,7 +137,12 @@ fn what_is_wrong_with_a_request_or_its_topics_is_said() {
         member_epoch: 1,
         ..join("c", 0)
     };
+    let (mut tagged_twice, mut far_away) = (join("c", 0), join("c", 0));
+    tagged_twice.client_tags = Some(vec![KeyValue::default(); 2]);
+    far_away.user_endpoint.as_mut().unwrap().host = "h".repeat(256).into();
     for (request, expected) in [
+        (tagged_twice, ErrorCode::InvalidRequest),
+        (far_away, ErrorCode::InvalidRequest),
         (join("__consumer_offsets", 0), ErrorCode::StreamsInvalidTopology),
         (join("no name", 0), ErrorCode::StreamsInvalidTopology),
         (beat(0), ErrorCode::InvalidRequest),
@@ -151,12 +156,14 @@ fn what_is_wrong_with_a_request_or_its_topics_is_said() {
         );
     }
     let told = client.call(1, &join("c", 3));
-    assert!(
-        told.status.unwrap()[0]
-            .status_detail
-            .contains("c; Creation failed: c (")
-    );
-    assert_eq!(told.heartbeat_interval_ms, 5_000);
+    for told in [client.call(1, &beat(told.member_epoch)), told] {
+        assert!(
+            told.status.unwrap()[0]
+                .status_detail
+                .contains("c; Creation failed: c (")
+        );
+        assert_eq!(told.heartbeat_interval_ms, 5_000);
+    }
 }
 
 #[test]

@@ -6,7 +6,9 @@ use bytes::Bytes;
 use model::{CONSUMER_OFFSETS, ErrorCode, ProducerEpoch, ProducerId, Uuid, partition_for_id};
 use wire::Records;
 use wire::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
-use wire::messages::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use wire::messages::add_partitions_to_txn::{
+    AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
+};
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::end_txn::EndTxnRequest;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -117,12 +119,12 @@ impl Writer {
             producer_epoch: self.epoch,
             topics: vec![TxnOffsetCommitRequestTopic {
                 name: "t".into(),
+                topic_id: self.topic_id,
                 partitions: vec![TxnOffsetCommitRequestPartition {
                     partition_index: 0,
                     committed_offset: 7,
                     ..TxnOffsetCommitRequestPartition::default()
                 }],
-                ..TxnOffsetCommitRequestTopic::default()
             }],
             ..TxnOffsetCommitRequest::default()
         };
@@ -385,6 +387,49 @@ fn offsets_take_effect_with_their_transaction() {
         let after = if commits { 7 } else { before };
         until(|| committed(&mut client) == (0, after));
     }
+}
+
+#[test]
+fn offsets_name_their_topics_by_id_from_version_6_on() {
+    let (node, mut client, topic) = start();
+    let mut writer = Writer::new(&node, Uuid([9; 16]), "w");
+    assert_eq!(writer.commit_offset(6), ErrorCode::UnknownTopicId.code());
+    writer.topic_id = topic;
+    assert_eq!((writer.commit_offset(6), writer.end(5, true)), (0, 0));
+    until(|| committed(&mut client) == (0, 7));
+}
+
+#[test]
+fn each_transaction_of_a_request_to_add_partitions_has_its_own_answer() {
+    let (node, mut client, topic) = start();
+    let mut ask = |writers: &[Writer; 2], verify_only: [bool; 2]| {
+        let transactions =
+            writers
+                .iter()
+                .zip(verify_only)
+                .map(|(it, verify_only)| AddPartitionsToTxnTransaction {
+                    transactional_id: it.id.into(),
+                    producer_id: it.producer_id,
+                    producer_epoch: it.epoch,
+                    verify_only,
+                    topics: vec![AddPartitionsToTxnTopic {
+                        name: "t".into(),
+                        partitions: vec![0],
+                    }],
+                });
+        let request = AddPartitionsToTxnRequest {
+            transactions: transactions.collect(),
+            ..AddPartitionsToTxnRequest::default()
+        };
+        let results = client.call(5, &request).results_by_transaction;
+        ["v", "w"].map(|id| {
+            let own = results.iter().find(|it| &*it.transactional_id == id).unwrap();
+            own.topic_results[0].results_by_partition[0].partition_error_code
+        })
+    };
+    let writers = ["v", "w"].map(|id| Writer::new(&node, topic, id));
+    assert_eq!(ask(&writers, [false, true]), [0, ABORTABLE]);
+    assert_eq!(ask(&writers, [true, false]), [0, 0]);
 }
 
 #[test]

@@ -166,7 +166,7 @@ fn begin(
         Step::Close => return Ok((said.note_last(node, &member, &settings.rules)?, None, answer)),
     };
     let partitions = all
-        .change(&member, &named, &forgotten(request))
+        .change(&node.metadata.image(), &member, &named, &forgotten(request))
         .inspect_err(|_| {
             // The client begins anew after this refusal.
             all.close(&member, &settings.rules);

@@ -47,13 +47,13 @@ pub(crate) fn code(error: GroupError) -> ErrorCode {
         | GroupError::NoConsumerGroup
         | GroupError::NoShareGroup
         | GroupError::NoUpgrade(_) => ErrorCode::GroupIdNotFound,
-        GroupError::FencedMemberEpoch => ErrorCode::FencedMemberEpoch,
+        GroupError::FencedMemberEpoch | GroupError::EpochAhead(..) => ErrorCode::FencedMemberEpoch,
         GroupError::StaleMemberEpoch => ErrorCode::StaleMemberEpoch,
         GroupError::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
         GroupError::CommitTooOld => ErrorCode::UnsupportedVersion,
         GroupError::Busy => ErrorCode::CoordinatorLoadInProgress,
         GroupError::NoStreamsGroup => ErrorCode::GroupIdNotFound,
-        GroupError::OtherTopology | GroupError::OtherTopologyEpoch | GroupError::UnknownTask => {
+        GroupError::OtherTopology | GroupError::OtherTopologyEpoch(..) | GroupError::UnknownTask => {
             ErrorCode::InvalidRequest
         }
         GroupError::NotCoordinator => ErrorCode::NotCoordinator,

@@ -4,13 +4,15 @@
 //! - v9 (KIP-848): an unknown group is GROUP_ID_NOT_FOUND; before, ILLEGAL_GENERATION.
 //! - v10 (KIP-848): topics by id; an unknown one is UNKNOWN_TOPIC_ID for its partitions.
 //!
-//! Partitions that do not exist are refused one by one, the others are kept.
+//! Partitions that do not exist are refused one by one, the others are kept. Of one that is named again the last offset
+//! counts, and its answer is that of all.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use coordinator::{Answer, CommitOffsets, GroupError, OffsetToCommit};
 use metadata::Image;
-use model::ErrorCode;
+use model::{ErrorCode, Uuid};
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
     OffsetCommitResponsePartition, OffsetCommitResponseTopic,
@@ -33,7 +35,7 @@ impl Handler for OffsetCommit {
     ) -> Reply<OffsetCommitResponse> {
         let version = context.api_version;
         let image = node.metadata.image();
-        let mut offsets = Vec::new();
+        let mut offsets = Offered::default();
         let judged: Vec<_> = request
             .topics
             .iter()
@@ -50,7 +52,7 @@ impl Handler for OffsetCommit {
             knows_member_epochs: version >= 9,
             // -1 asks for the broker's retention.
             retention_ms: Some(request.retention_time_ms).filter(|retention| *retention != -1),
-            offsets,
+            offsets: offsets.into(),
         };
         ask(
             node,
@@ -76,6 +78,36 @@ impl Handler for OffsetCommit {
 /// A topic of the answer whose partitions are judged: refused, or the number of an offset given to the group.
 pub(in crate::handlers) type Judged = (OffsetCommitResponseTopic, Vec<(i32, Result<usize, ErrorCode>)>);
 
+/// The offsets of a request, one a partition.
+#[derive(Default)]
+pub(in crate::handlers) struct Offered {
+    offsets: Vec<OffsetToCommit>,
+    numbers: BTreeMap<(Uuid, i32), usize>,
+}
+
+impl Offered {
+    pub(in crate::handlers) fn is_empty(&self) -> bool {
+        self.offsets.is_empty()
+    }
+
+    /// Yields its number, which is that of the one whose place it takes.
+    fn put(&mut self, offset: OffsetToCommit) -> usize {
+        let place = (offset.topic_id, offset.partition);
+        let number = *self.numbers.entry(place).or_insert(self.offsets.len());
+        match self.offsets.get_mut(number) {
+            Some(earlier) => *earlier = offset,
+            None => self.offsets.push(offset),
+        }
+        number
+    }
+}
+
+impl From<Offered> for Vec<OffsetToCommit> {
+    fn from(offered: Offered) -> Vec<OffsetToCommit> {
+        offered.offsets
+    }
+}
+
 /// How a request names its topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::handlers) enum TopicNames {
@@ -97,7 +129,7 @@ pub(in crate::handlers) fn judge_topic(
     image: &Image,
     names: TopicNames,
     topic: &OffsetCommitRequestTopic,
-    offsets: &mut Vec<OffsetToCommit>,
+    offsets: &mut Offered,
 ) -> Judged {
     let by_id = names == TopicNames::Ids;
     let found = if by_id {
@@ -115,15 +147,14 @@ pub(in crate::handlers) fn judge_topic(
         topic
             .partition(asked.partition_index)
             .ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        offsets.push(OffsetToCommit {
+        Ok(offsets.put(OffsetToCommit {
             topic: Arc::clone(&topic.name),
             topic_id: topic.id,
             partition: asked.partition_index,
             offset: asked.committed_offset,
             leader_epoch: Some(asked.committed_leader_epoch).filter(|epoch| *epoch >= 0),
             metadata: asked.committed_metadata.as_deref().unwrap_or_default().into(),
-        });
-        Ok(offsets.len() - 1)
+        }))
     };
     let mut judge = judge;
     let partitions = topic

@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use coordinator::{
-    Answer, ConsumerHeartbeat, Copartitioned, Endpoint, InternalTopic, Pairs, Role, StreamsHeartbeat,
-    Subtopology, TaskOffsets, Tasks, Topology,
+    Answer, ConsumerHeartbeat, Copartitioned, Endpoint, GroupError, InternalTopic, Pairs, Role,
+    StreamsHeartbeat, Subtopology, TaskOffsets, Tasks, Topology,
 };
 use model::ErrorCode;
 use wire::Str;
@@ -24,6 +24,9 @@ use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
 /// More tasks than a whole group has room for.
 const MAX_TASKS: usize = 200_000;
 
+/// The longest name that DNS has. Every member is told those of all the others.
+const MAX_HOST_BYTES: usize = 255;
+
 /// The handler.
 pub struct StreamsGroupHeartbeat;
 
@@ -36,7 +39,7 @@ impl Handler for StreamsGroupHeartbeat {
         if !serves_streams_groups(node) {
             return refused(ErrorCode::UnsupportedVersion, None);
         }
-        if let Some(mistake) = mistake(&request) {
+        if let Some(mistake) = mistake(&request).or_else(|| burden(&request)) {
             return refused(ErrorCode::InvalidRequest, Some(mistake.into()));
         }
         let topology = match request.topology.as_ref().map(checked).transpose() {
@@ -51,7 +54,14 @@ impl Handler for StreamsGroupHeartbeat {
             &heartbeat.group,
             |shard, now, waiter| shard.streams_heartbeat(now, &heartbeat, waiter),
             move |told| match told {
-                Ok(Answer::Tasks(Ok(membership))) => answer::accepted(own_node, version, member, membership),
+                Ok(Answer::Tasks(Ok(membership))) => {
+                    answer::accepted(own_node, version, (group, member), membership)
+                }
+                // Apache Kafka's tests know these words.
+                Ok(Answer::Tasks(Err(GroupError::UnknownMember))) => {
+                    let why = format!("Member {} is not a member of group {}.", &*member, &*group);
+                    refused(ErrorCode::UnknownMemberId, Some(why))
+                }
                 Ok(Answer::Tasks(Err(error))) => refused(code(error), Some(message(&group, error))),
                 Ok(_) => refused(MISMATCH, None),
                 Err(error) => refused(error, None),
@@ -157,6 +167,22 @@ fn checked(said: &said::Topology) -> Result<Arc<Topology>, String> {
     }
     topology.check().map_err(|why| why.to_string())?;
     Ok(Arc::new(topology))
+}
+
+/// What a member may not say of itself, because others would bear it.
+fn burden(request: &Request) -> Option<&'static str> {
+    let mut keys = BTreeSet::new();
+    // Apache Kafka could not load the record of such a member, nor any group beside it.
+    if !request
+        .client_tags
+        .iter()
+        .flatten()
+        .all(|it| keys.insert(&*it.key))
+    {
+        return Some("ClientTags can't have a key twice.");
+    }
+    let host = &request.user_endpoint.as_ref()?.host;
+    (host.len() > MAX_HOST_BYTES).then_some("The host of UserEndpoint has 255 bytes at most.")
 }
 
 fn subtopology(said: &said::Subtopology) -> (Arc<str>, Subtopology) {

@@ -1,5 +1,6 @@
 //! What the five APIs of the share coordinator have in common: each names share partitions of one group, topic by topic, and is
-//! answered for each. One that is named twice is asked about once.
+//! answered for each. One that is named twice is asked about once. Those beyond the most that a group can have are left out of
+//! the answer, which has no other way to refuse them; brokers ask again for what is left out.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ pub(super) fn serve<R: Send + 'static>(
 ) -> Reply<R> {
     let group: Arc<str> = group.into();
     let mut waiting = BTreeMap::new();
-    for ((topic, partition), request) in asked {
+    for ((topic, partition), request) in asked.take(coordinator::GroupConfig::MAX_SHARE_PARTITIONS) {
         let key = ShareKey {
             group: group.clone(),
             topic,

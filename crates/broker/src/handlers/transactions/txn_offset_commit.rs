@@ -17,7 +17,7 @@ use wire::messages::txn_offset_commit::{
 use super::{Enlisted, enlist, identity, offsets_partition};
 use crate::coordinators::Waiter;
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::groups::offset_commit::{Judged, TopicNames, judge_topic};
+use crate::handlers::groups::offset_commit::{Judged, Offered, TopicNames, judge_topic};
 use crate::handlers::groups::{code, own, own_some};
 use crate::replicas::Verification;
 
@@ -34,7 +34,7 @@ impl Handler for TxnOffsetCommit {
         request: TxnOffsetCommitRequest,
     ) -> Reply<TxnOffsetCommitResponse> {
         let version = context.api_version;
-        let mut offsets = Vec::new();
+        let mut offsets = Offered::default();
         let judged: Vec<Judged> = {
             let image = node.metadata.image();
             let names = TopicNames::of(version >= 6);
@@ -53,7 +53,7 @@ impl Handler for TxnOffsetCommit {
             instance: own_some(&request.group_instance_id),
             knows_member_epochs: true,
             retention_ms: None,
-            offsets,
+            offsets: offsets.into(),
         };
         let node = node.clone();
         let answer = async move {

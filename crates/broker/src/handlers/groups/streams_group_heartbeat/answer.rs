@@ -9,21 +9,23 @@ use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::streams_group_heartbeat::{self as told, StreamsGroupHeartbeatResponse as Response};
 
 use super::super::text;
-use crate::cluster::create;
-use crate::dispatch::{Keeps, Node, Reply};
+use crate::cluster::{Attempt, create};
+use crate::dispatch::{Keeps, Node, Reply, steady_ms};
 
 /// How soon a member comes again whose topics were just made.
 const SOON_MS: i32 = 100;
+/// And one whose topics are being made for another.
+const MEANWHILE_MS: i32 = 500;
 
 pub(super) fn accepted(
     node: Arc<Node>,
     version: i16,
-    member: Str,
+    (group, member): (Str, Str),
     membership: StreamsMembership,
 ) -> Reply<Response> {
     if !membership.layout.missing.is_empty() {
         let answer = async move {
-            let membership = make_topics(&node, membership).await;
+            let membership = make_topics(&node, &group, membership).await;
             Reply::blocking(move || response(version, member, &membership))
         };
         return Reply::of_future(answer, Keeps::Request);
@@ -36,29 +38,42 @@ pub(super) fn accepted(
 }
 
 /// The group sees them with the next heartbeat. After a failure that comes at the usual time, and tries again.
-async fn make_topics(node: &Arc<Node>, mut membership: StreamsMembership) -> StreamsMembership {
-    let layout = membership.layout.clone();
-    let topics = layout.missing.iter().map(creatable).collect();
-    let not_made = create(node, topics).await;
+async fn make_topics(node: &Arc<Node>, group: &str, mut membership: StreamsMembership) -> StreamsMembership {
+    let usual_ms = membership.heartbeat_interval_ms;
+    let attempt = match node.creations.begin(group, steady_ms()) {
+        Some(of_another) => of_another,
+        None => {
+            let attempt = make(node, &membership.layout.missing).await;
+            node.creations
+                .end(group, &attempt, steady_ms().saturating_add(usual_ms.into()));
+            attempt
+        }
+    };
+    match attempt {
+        Attempt::UnderWay => membership.heartbeat_interval_ms = usual_ms.min(MEANWHILE_MS),
+        Attempt::Made => membership.heartbeat_interval_ms = usual_ms.min(SOON_MS),
+        Attempt::Failed(reasons) => {
+            for status in membership.statuses.iter_mut().filter(|_| !reasons.is_empty()) {
+                if let Status::MissingInternalTopics(names) = status {
+                    *names += &format!("; Creation failed: {reasons}.");
+                }
+            }
+        }
+    }
+    membership
+}
+
+async fn make(node: &Arc<Node>, missing: &[InternalTopic]) -> Attempt {
+    let not_made = create(node, missing.iter().map(creatable).collect()).await;
     let image = node.metadata.image();
-    if layout
-        .missing
-        .iter()
-        .all(|it| image.topics.by_name(&it.name).is_some())
-    {
-        membership.heartbeat_interval_ms = membership.heartbeat_interval_ms.min(SOON_MS);
+    if missing.iter().all(|it| image.topics.by_name(&it.name).is_some()) {
+        return Attempt::Made;
     }
     let reasons = not_made
         .iter()
         .take(3)
         .map(|it| format!("{} ({:.1000})", it.name, it.reason));
-    let reasons = reasons.collect::<Vec<_>>().join(", ");
-    for status in membership.statuses.iter_mut().filter(|_| !reasons.is_empty()) {
-        if let Status::MissingInternalTopics(names) = status {
-            *names += &format!("; Creation failed: {reasons}.");
-        }
-    }
-    membership
+    Attempt::Failed(reasons.collect::<Vec<_>>().join(", ").into())
 }
 
 fn creatable(topic: &InternalTopic) -> CreatableTopic {
