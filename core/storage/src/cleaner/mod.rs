@@ -107,17 +107,24 @@ pub struct Cleaning {
 enum Work {
     /// What an earlier one has left is to be removed.
     Tidying,
-    /// Keys are noted, from the segment with this number on.
-    Noting {
-        index: usize,
-        reading: Option<Reading>,
-        transactions: Transactions,
-    },
+    /// Keys are noted.
+    Noting(Walk),
+    /// No more keys are noted, but the log is read on until each transaction that counted as committed has shown its marker.
+    Confirming(Walk),
     /// Segments are written anew, in groups that become one each.
     Writing {
         left: VecDeque<Range<usize>>,
         group: Option<Box<Group>>,
     },
+}
+
+/// A way through what is new in a log.
+#[derive(Debug, Default)]
+struct Walk {
+    /// The number of the segment.
+    index: usize,
+    reading: Option<Reading>,
+    transactions: Transactions,
 }
 
 /// Segments that become one.
@@ -180,14 +187,14 @@ impl Cleaning {
                 exchange.settle()?;
                 remove_unfinished(&*self.log.disk, &self.log.dir)?;
                 self.log.drop_idle_snapshots()?;
-                self.work = Work::Noting {
+                self.work = Work::Noting(Walk {
                     index: self.log.holder(self.dirt.first_offset),
-                    reading: None,
-                    transactions: Transactions::default(),
-                };
+                    ..Walk::default()
+                });
                 Ok(CleanProgress::Moved(0))
             }
-            Work::Noting { .. } => Ok(self.note()?),
+            Work::Noting(_) => Ok(self.note()?),
+            Work::Confirming(_) => Ok(self.confirm()?),
             Work::Writing { .. } => Ok(self.write(&mut exchange)?),
         }
     }
@@ -215,19 +222,19 @@ impl Cleaning {
 
     /// Notes the keys of the next part of what is new.
     fn note(&mut self) -> Result<CleanProgress, ReadError> {
-        let Work::Noting {
+        let Work::Noting(walk) = &mut self.work else {
+            return Ok(CleanProgress::Moved(0));
+        };
+        let Walk {
             index,
             reading,
             transactions,
-        } = &mut self.work
-        else {
-            return Ok(CleanProgress::Moved(0));
-        };
+        } = walk;
         let (log, first_offset) = (&self.log, self.dirt.first_offset);
         let segment = log.segments().get(*index);
         let Some(segment) = segment.filter(|segment| segment.base_offset() < self.dirt.upto) else {
             self.filter.upto = self.dirt.upto;
-            self.begin_writing()?;
+            self.work = Work::Confirming(std::mem::take(walk));
             return Ok(CleanProgress::Moved(0));
         };
         let current = match reading {
@@ -251,15 +258,7 @@ impl Cleaning {
         let read = current.next(self.read_bytes, limit, |stored| {
             let header = stored.batch.header();
             if header.attributes.is_control() {
-                // Its records are noted as the newest of their keys by now, and would take the place of committed ones.
-                if transactions.is_unlisted_abort(&stored.batch) {
-                    return Err(ReadError::UnlistedAbort {
-                        segment: segment.base_offset(),
-                        marker: header.base_offset,
-                    });
-                }
-                transactions.marker(&stored.batch);
-                return Ok(Go::On);
+                return pass_marker(transactions, segment, stored);
             }
             if transactions.is_aborted(header) {
                 return Ok(Go::On);
@@ -280,8 +279,37 @@ impl Cleaning {
         if let Some(offset) = full_at {
             // The rest comes with the next cleaning.
             self.filter.upto = offset;
-            self.begin_writing()?;
+            self.work = Work::Confirming(std::mem::take(walk));
         }
+        Ok(CleanProgress::Moved(read))
+    }
+
+    /// Looks for markers in the next part of what follows. They are there, be it in the segment that is appended to: nothing
+    /// of an open transaction is cleaned.
+    fn confirm(&mut self) -> Result<CleanProgress, ReadError> {
+        let Work::Confirming(walk) = &mut self.work else {
+            return Ok(CleanProgress::Moved(0));
+        };
+        let segment = self.log.segments().get(walk.index);
+        let Some(segment) = segment.filter(|_| walk.transactions.awaits_marker()) else {
+            self.begin_writing()?;
+            return Ok(CleanProgress::Moved(0));
+        };
+        let reading = match &mut walk.reading {
+            Some(reading) => reading,
+            None => walk.reading.insert(Reading::new(segment, 0)?),
+        };
+        if reading.is_at_end() {
+            (walk.index, walk.reading) = (walk.index + 1, None);
+            return Ok(CleanProgress::Moved(0));
+        }
+        let limit = self.log.config.decompression_limit;
+        let read = reading.next(self.read_bytes, limit, |stored| {
+            match stored.batch.header().attributes.is_control() {
+                true => pass_marker(&mut walk.transactions, segment, stored),
+                false => Ok(Go::On),
+            }
+        })?;
         Ok(CleanProgress::Moved(read))
     }
 
@@ -344,6 +372,18 @@ impl Cleaning {
         written.output.exchange(&self.log, aborted, old, exchange)?;
         Ok(CleanProgress::Exchanged)
     }
+}
+
+/// Fails where a marker aborts records that are noted as the newest of their keys: they would take the place of committed ones.
+fn pass_marker(transactions: &mut Transactions, segment: &Segment, stored: &Stored) -> Result<Go, ReadError> {
+    if transactions.is_unlisted_abort(&stored.batch) {
+        return Err(ReadError::UnlistedAbort {
+            segment: segment.base_offset(),
+            marker: stored.batch.header().base_offset,
+        });
+    }
+    transactions.marker(&stored.batch);
+    Ok(Go::On)
 }
 
 /// Where a segment ends.

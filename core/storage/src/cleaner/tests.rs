@@ -566,6 +566,13 @@ fn rule_121_damage_is_told_and_stays_where_it_is() {
     assert!(files(&topic.disk).iter().all(|name| !name.ends_with("cleaned")));
 }
 
+fn restart_after(topic: &mut Topic, change: &dyn Fn(&SimDisk)) {
+    let (other, end) = (create(&SimDisk::new(2), config()), topic.log.log_end_offset());
+    std::mem::replace(&mut topic.log, other).close().unwrap();
+    change(&topic.disk);
+    topic.log = reopen(&topic.disk, config(), Shutdown::Clean, end.0).0;
+}
+
 #[test]
 fn rule_121_aborted_records_that_their_index_has_lost_supersede_nothing() {
     let mut topic = Topic::new();
@@ -575,12 +582,6 @@ fn rule_121_aborted_records_that_their_index_has_lost_supersede_nothing() {
     topic.end(7, ControlRecordType::Abort).roll();
     sync(&mut topic.log);
     let index = path("00000000000000000002.txnindex");
-    let restart_after = |topic: &mut Topic, change: &dyn Fn(&SimDisk)| {
-        let other = create(&SimDisk::new(2), config());
-        std::mem::replace(&mut topic.log, other).close().unwrap();
-        change(&topic.disk);
-        topic.log = reopen(&topic.disk, config(), Shutdown::Clean, 4).0;
-    };
     restart_after(&mut topic, &|disk| disk.remove_file(&index).unwrap());
     let cleaning = topic.begin(LIMITS);
     let told = topic.run(cleaning).unwrap_err().to_string();
@@ -592,6 +593,28 @@ fn rule_121_aborted_records_that_their_index_has_lost_supersede_nothing() {
     // The way out that the operator is told.
     restart_after(&mut topic, &|disk| drop(disk.write(&index, b"x").unwrap()));
     assert_eq!(topic.clean().content()[0], "0..0 0:a=1");
+}
+
+#[test]
+fn rule_121_aborted_records_supersede_nothing_though_their_marker_lies_beyond_what_is_compacted() {
+    // Either the marker's segment is too young, or memory holds one key and no more.
+    for (lag_ms, map_bytes) in [(DAY, LIMITS.map_bytes), (0, 0)] {
+        let mut topic = Topic::new();
+        topic.add(&["a=1"]).add_of((7, 0), true, &["a=2"]).add(&["b=1"]).roll();
+        topic.now_ms += 2 * DAY;
+        topic.add(&["c=1"]).roll().end(7, ControlRecordType::Abort).roll();
+        sync(&mut topic.log);
+        let index = path("00000000000000000004.txnindex");
+        restart_after(&mut topic, &|disk| disk.remove_file(&index).unwrap());
+        let (mut log, _) = topic.look();
+        Arc::make_mut(&mut log.config).min_compaction_lag_ms = lag_ms;
+        let dirt = log.look(None, topic.now_ms).unwrap();
+        let limits = CleanerLimits { map_bytes, ..LIMITS };
+        let cleaning = Cleaning::begin(log, dirt, limits, [1, 2], topic.now_ms).unwrap();
+        let told = topic.run(cleaning).unwrap_err().to_string();
+        assert!(told.ends_with("offset 4 is missing in 00000000000000000004.txnindex"), "{told}");
+        assert_eq!(topic.content()[0], "0..0 0:a=1");
+    }
 }
 
 #[test]

@@ -77,6 +77,11 @@ impl Transactions {
             && marker_of(batch).is_some_and(|marker| marker.kind == ControlRecordType::Abort)
     }
 
+    /// Whether records were taken for committed whose marker has not come yet.
+    pub(super) fn awaits_marker(&self) -> bool {
+        !self.with_records.is_empty()
+    }
+
     /// Takes note of a control batch.
     pub(super) fn marker(&mut self, batch: &Batch) -> Marker {
         let header = batch.header();
