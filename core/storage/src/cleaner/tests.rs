@@ -600,19 +600,27 @@ fn rule_121_aborted_records_supersede_nothing_though_their_marker_lies_beyond_wh
     // Either the marker's segment is too young, or memory holds one key and no more.
     for (lag_ms, map_bytes) in [(DAY, LIMITS.map_bytes), (0, 0)] {
         let mut topic = Topic::new();
-        topic.add(&["a=1"]).add_of((7, 0), true, &["a=2"]).add(&["b=1"]).roll();
+        topic
+            .add(&["a=1"])
+            .add_of((7, 0), true, &["a=2"])
+            .add(&["b=1"])
+            .roll();
         topic.now_ms += 2 * DAY;
         topic.add(&["c=1"]).roll().end(7, ControlRecordType::Abort).roll();
         sync(&mut topic.log);
         let index = path("00000000000000000004.txnindex");
         restart_after(&mut topic, &|disk| disk.remove_file(&index).unwrap());
+        sync(&mut topic.log);
         let (mut log, _) = topic.look();
         Arc::make_mut(&mut log.config).min_compaction_lag_ms = lag_ms;
         let dirt = log.look(None, topic.now_ms).unwrap();
         let limits = CleanerLimits { map_bytes, ..LIMITS };
         let cleaning = Cleaning::begin(log, dirt, limits, [1, 2], topic.now_ms).unwrap();
         let told = topic.run(cleaning).unwrap_err().to_string();
-        assert!(told.ends_with("offset 4 is missing in 00000000000000000004.txnindex"), "{told}");
+        assert!(
+            told.ends_with("offset 4 is missing in 00000000000000000004.txnindex"),
+            "{told}"
+        );
         assert_eq!(topic.content()[0], "0..0 0:a=1");
     }
 }

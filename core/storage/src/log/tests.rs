@@ -3,6 +3,7 @@
 mod ages;
 mod append;
 mod aside;
+mod compressed;
 mod cutting;
 mod damage;
 mod journaled;
