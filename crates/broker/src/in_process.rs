@@ -50,7 +50,7 @@ impl InProcess {
 
     /// Serves a frame, its length field not included, until it is answered or has to wait.
     pub fn serve(&self, frame: Bytes) -> Served {
-        let outcome = match parse(&self.apis, frame) {
+        let outcome = match parse(&self.apis, self.parts.node.config.network.versions, frame) {
             Ok(request) => request.run(&self.parts.node, &self.connection),
             Err(outcome) => outcome,
         };

@@ -13,6 +13,7 @@ use super::share_groups::ShareGroupsConfig;
 use super::share_partitions::SharePartitionsConfig;
 use super::streams_groups::StreamsGroupsConfig;
 use super::transactions::TransactionsConfig;
+use crate::dispatch::Versions;
 use model::BrokerId;
 use model::config::{NOT_ENFORCED, Value};
 use std::collections::BTreeMap;
@@ -100,6 +101,8 @@ pub struct NetworkConfig {
     pub queued_max_requests: usize,
     /// Bytes of requests in the broker; `None` for a quarter of the memory.
     pub queued_max_request_bytes: Option<usize>,
+    /// Which versions of the APIs are served.
+    pub versions: Versions,
     /// Where probes are answered.
     pub http_listener: Option<Address>,
     /// SO_SNDBUF; `None` for the system's choice.
@@ -518,6 +521,10 @@ fn network(reader: &Reader<'_>) -> NetworkConfig {
         write_timeout_ms: reader.number("connections.write.timeout.ms"),
         of_listeners: ListenerConfig::read_all(reader),
         http_listener: http_listener(reader),
+        versions: match reader.flag("unstable.api.versions.enable") {
+            true => Versions::Unstable,
+            false => Versions::Stable,
+        },
     }
 }
 

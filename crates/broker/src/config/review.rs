@@ -268,6 +268,7 @@ mod tests {
         let review = review(&[
             ("log.dirs", "/data"),
             ("transaction.state.log.load.buffer.size", "1"),
+            ("compression.lz4.level", "17"),
             ("listener.name.x.ssl.key", "1"),
             ("authorizer.class.name", "org.example.Strict"),
             ("ssl.client.auth", "perhaps"),
@@ -276,6 +277,7 @@ mod tests {
         assert_eq!(
             review.idle,
             [
+                "compression.lz4.level",
                 "listener.name.x.ssl.key",
                 "transaction.state.log.load.buffer.size"
             ]

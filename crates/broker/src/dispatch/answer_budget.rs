@@ -8,7 +8,7 @@ use model::ErrorCode;
 
 /// The memory that the elements of one answer may take, texts included, in bytes: some 500,000 partitions of Metadata.
 /// As many answers are made at the same time as there are threads.
-const ELEMENT_BYTES_MAX: usize = 64 << 20;
+pub(crate) const ELEMENT_BYTES_MAX: usize = 64 << 20;
 /// The bytes of an answer on the wire, records in files not counted: what the widest spread clients take at most.
 pub(super) const ANSWER_BYTES_MAX: usize = 100_000_000;
 

@@ -20,6 +20,8 @@ pub struct ApiSpec {
     pub key: ApiKey,
     /// The lowest version that ApiVersions shows, where it is not the lowest that is served.
     advertised_min: Option<i16>,
+    /// The highest version that its messages have, stable or not.
+    newest: i16,
     /// Whether ApiVersions shows it only on a node that has a collector of metrics.
     pub needs_collector: bool,
     /// Whether controllers' listeners serve it, where Apache Kafka's do.
@@ -34,6 +36,15 @@ pub struct ApiSpec {
     pub order: Order,
     /// Where the handler runs.
     pub place: Place,
+}
+
+/// Which versions a node serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Versions {
+    /// Those that will not change.
+    Stable,
+    /// Also those that may: `unstable.api.versions.enable`.
+    Unstable,
 }
 
 /// When a request may start, seen from the other requests of its connection. Replies always leave in order.
@@ -67,6 +78,7 @@ impl ApiSpec {
         ApiSpec {
             key: R::API_KEY,
             advertised_min: None,
+            newest: R::MAX_VERSION,
             needs_collector: false,
             on_controller: true,
             on_broker: true,
@@ -147,13 +159,17 @@ impl ApiSpec {
     }
 
     /// Whether a version is served.
-    pub fn serves(&self, version: i16) -> bool {
-        self.key.has_version(version)
+    pub fn serves(&self, version: i16, versions: Versions) -> bool {
+        self.key.has_version(version) || versions == Versions::Unstable && version == self.newest
     }
 
     /// The lowest and the highest version that ApiVersions shows.
-    pub fn advertised(&self) -> (i16, i16) {
-        let (min, max) = self.key.versions();
+    pub fn advertised(&self, versions: Versions) -> (i16, i16) {
+        let (min, stable) = self.key.versions();
+        let max = match versions {
+            Versions::Stable => stable,
+            Versions::Unstable => self.newest,
+        };
         (self.advertised_min.unwrap_or(min), max)
     }
 }

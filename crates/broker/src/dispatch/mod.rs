@@ -8,8 +8,9 @@ mod node;
 mod registry;
 mod serve;
 
+pub(crate) use answer_budget::ELEMENT_BYTES_MAX;
 pub use answer_budget::{AnswerBudget, AnswerFull};
-pub use api::{ApiSpec, Awaited, Charge, Handler, Keeps, Order, Place, Reply};
+pub use api::{ApiSpec, Awaited, Charge, Handler, Keeps, Order, Place, Reply, Versions};
 pub(crate) use context::AtEnd;
 pub use context::{ANONYMOUS, ClientSoftware, ConnectionInfo, RequestContext};
 pub use listener::ListenerInfo;

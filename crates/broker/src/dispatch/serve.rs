@@ -13,7 +13,7 @@ use wire::header::{RequestHeader, ResponseHeader};
 use wire::{DecodeError, EncodeError, Message, Reader, Segment, Writer};
 
 use super::answer_budget::ANSWER_BYTES_MAX;
-use super::api::{Awaited, Charge, Handler, Keeps, Order, Place, Reply};
+use super::api::{Awaited, Charge, Handler, Keeps, Order, Place, Reply, Versions};
 use super::context::{ConnectionInfo, RequestContext};
 use super::node::Node;
 use super::registry::{Api, ApiTable, ServeApi};
@@ -103,7 +103,7 @@ pub(crate) struct Request {
 
 /// Reads a frame's header. `Err` is what becomes of a frame that no handler sees: nearly always the end of its
 /// connection.
-pub(crate) fn parse(apis: &ApiTable, frame: Bytes) -> Result<Request, Outcome> {
+pub(crate) fn parse(apis: &ApiTable, versions: Versions, frame: Bytes) -> Result<Request, Outcome> {
     let mut body = Reader::of_request(frame.clone());
     let (key, header) = match RequestHeader::read_any(&mut body) {
         Ok(read) => read,
@@ -113,7 +113,7 @@ pub(crate) fn parse(apis: &ApiTable, frame: Bytes) -> Result<Request, Outcome> {
         return Err(Outcome::Close(CloseReason::UnservedApi(key.name())));
     };
     let version = header.request_api_version;
-    if api.spec.serves(version) {
+    if api.spec.serves(version, versions) {
         let travels = api.spec.by_controller && !api.spec.has_part_of_broker;
         let frame = travels.then_some(frame);
         return Ok(Request {

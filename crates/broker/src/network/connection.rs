@@ -240,7 +240,7 @@ impl Connection {
                     *turns -= 1;
                     self.deadlines.request_received(now);
                     let bytes = frame.len();
-                    match parse(&self.apis, frame) {
+                    match parse(&self.apis, self.shared.node.config.network.versions, frame) {
                         Ok(request) => (request, bytes),
                         Err(outcome) => {
                             self.await_outcome(outcome, 0, Order::Alone, None);

@@ -438,3 +438,31 @@ fn a_transaction_of_the_second_protocol_begins_with_sequence_zero() {
     writer.sequence = 0;
     assert_eq!([writer.send(13, "first"), writer.send(13, "second")], [0, 0]);
 }
+
+#[test]
+fn an_unstable_version_is_served_where_that_is_asked_for_and_two_phase_commit_is_not() {
+    let init = |enable2_pc: bool| InitProducerIdRequest {
+        transactional_id: enable2_pc.then(|| "t".into()),
+        enable2_pc,
+        ..InitProducerIdRequest::default()
+    };
+    let newest = |client: &mut Client| {
+        let apis = client.api_versions().api_keys;
+        apis.iter().find(|api| api.api_key == 22).unwrap().max_version
+    };
+    let node = Node::start(&[]);
+    let mut client = node.connect();
+    assert_eq!(newest(&mut client), 5);
+    client.send(6, &init(false));
+    client.assert_closed();
+
+    let node = Node::start(&[("unstable.api.versions.enable", "true")]);
+    let mut client = node.connect();
+    assert_eq!(newest(&mut client), 6);
+    let answer = client.call(6, &init(false));
+    assert_eq!((answer.error_code, answer.ongoing_txn_producer_id), (0, -1));
+    assert_eq!(
+        client.call(6, &init(true)).error_code,
+        ErrorCode::TransactionalIdAuthorizationFailed.code()
+    );
+}

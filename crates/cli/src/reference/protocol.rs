@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use broker::config::ListenerUse;
+use broker::dispatch::Versions;
 use broker::handlers::APIS;
 use wire::api::ApiKey;
 
@@ -21,14 +22,18 @@ pub(super) fn page() -> String {
         if APIS[..place].iter().any(|other| other.spec.key == api.spec.key) {
             continue;
         }
-        let (least, most) = api.spec.advertised();
+        let (least, most) = api.spec.advertised(Versions::Stable);
         let condition = match api.spec.needs_collector {
             true => "; shown only with `otlp.metrics.endpoint`",
             false => "",
         };
+        let unstable = match api.spec.advertised(Versions::Unstable) {
+            (_, newest) if newest > most => format!("; {newest} with `unstable.api.versions.enable`"),
+            _ => String::new(),
+        };
         let _ = writeln!(
             page,
-            "| {} | {} | {least} to {most} | {}{condition} |",
+            "| {} | {} | {least} to {most}{unstable} | {}{condition} |",
             api.spec.key.key(),
             api.spec.key.name(),
             listeners(api.spec.key)

@@ -17,7 +17,7 @@ use wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsRe
 
 use super::features;
 use crate::config::ListenerUse;
-use crate::dispatch::{ApiSpec, ClientSoftware, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{ApiSpec, ClientSoftware, Handler, Node, Place, Reply, RequestContext, Versions};
 use crate::handlers::APIS;
 
 /// The handler.
@@ -57,7 +57,9 @@ impl Handler for ApiVersions {
             .map(|(name, level)| (&**name, level))
             .chain(kraft_version);
         Reply::Now(ApiVersionsResponse {
-            api_keys: served.map(|api| advertised(&api.spec)).collect(),
+            api_keys: served
+                .map(|api| advertised(&api.spec, node.config.network.versions))
+                .collect(),
             supported_features: features::supported(context.api_version),
             finalized_features_epoch: image.position.offset.0,
             finalized_features: features::finalized(levels),
@@ -85,13 +87,13 @@ fn refusal(node: &Node, context: &RequestContext, request: &ApiVersionsRequest) 
 pub(crate) fn unsupported_version() -> ApiVersionsResponse {
     ApiVersionsResponse {
         error_code: ErrorCode::UnsupportedVersion as i16,
-        api_keys: vec![advertised(&ApiVersions::SPEC)],
+        api_keys: vec![advertised(&ApiVersions::SPEC, Versions::Stable)],
         ..ApiVersionsResponse::default()
     }
 }
 
-fn advertised(spec: &ApiSpec) -> ApiVersion {
-    let (min_version, max_version) = spec.advertised();
+fn advertised(spec: &ApiSpec, versions: Versions) -> ApiVersion {
+    let (min_version, max_version) = spec.advertised(versions);
     ApiVersion {
         api_key: ApiKey::key(spec.key),
         min_version,

@@ -39,7 +39,7 @@ impl Handler for Envelope {
         let Some(connection) = client(context, &request) else {
             return Reply::Now(refused(ErrorCode::PrincipalDeserializationFailure));
         };
-        match parse(&FORWARDED, request.request_data) {
+        match parse(&FORWARDED, node.config.network.versions, request.request_data) {
             Ok(inner) if inner.is_by_controller() => {
                 // The listener it came through decides nothing here: what is forwarded is the controller's to do.
                 reply(node, inner.run_here(node, &connection))

@@ -2,7 +2,8 @@
 //!
 //! - Without a transactional id every producer gets an id of its own, whatever it had before.
 //! - v3 (KIP-360): a producer that names what it had goes on as it. v4 knows PRODUCER_FENCED, which was
-//!   INVALID_PRODUCER_EPOCH before. v6 (KIP-939): two-phase commit, which is not served.
+//!   INVALID_PRODUCER_EPOCH before. v6 (KIP-939) is unstable, and can ask for two-phase commit: that is refused as where
+//!   Apache Kafka has it switched off.
 
 use std::sync::Arc;
 
