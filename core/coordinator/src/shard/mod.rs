@@ -82,6 +82,8 @@ pub struct GroupShard<T> {
     has_told_full: bool,
     /// Everything below is committed, as far as the host has said.
     high_watermark: i64,
+    /// The offset after the last record that the ledger has.
+    ledger_end: i64,
 }
 
 impl<T> GroupShard<T> {
@@ -102,12 +104,14 @@ impl<T> GroupShard<T> {
             others_offset_bytes: 0,
             has_told_full: false,
             high_watermark: 0,
+            ledger_end: 0,
         }
     }
 
     /// Replays a committed record while loading. `producer` is set for a record of a transaction.
     pub fn load(&mut self, offset: i64, producer: Option<i64>, record: Record) {
         self.ledger.apply(offset, producer, record);
+        self.ledger_end = offset.saturating_add(1);
     }
 
     /// Takes the marker that ends a transaction: while loading, and whenever one is committed to the partition later.
@@ -280,7 +284,7 @@ impl<T> GroupShard<T> {
         while let Some(arrival) = self.flights.arrive(self.high_watermark) {
             let producer = arrival.in_transaction.map(|producer| producer.id.0);
             for (offset, record) in arrival.records {
-                self.ledger.apply(offset, producer, record);
+                self.load(offset, producer, record);
             }
             if let (Some(producer), Some(marker)) = (producer, arrival.marker) {
                 self.ledger.apply_marker(producer, Marker::of(marker));
@@ -296,8 +300,13 @@ impl<T> GroupShard<T> {
     }
 
     /// From here on the writes of a decision are under way, and later decisions see them.
-    fn depart(&mut self, now: Now, decision: Decision<T>) -> Step<T> {
+    fn depart(&mut self, now: Now, mut decision: Decision<T>) -> Step<T> {
         let deadline = now.after(self.config.commit_timeout_ms);
+        for (_, answer) in &mut decision.answers {
+            if let Answer::Errand(Ok(Some(errand))) = answer {
+                errand.group_log_end = self.ledger_end;
+            }
+        }
         for record in decision.writes.iter().flat_map(|write| &write.records) {
             if let Some(group) = record.ends_group() {
                 self.unseat(group);

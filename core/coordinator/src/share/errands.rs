@@ -1,7 +1,8 @@
 //! What a group has done at the share coordinator: state is begun, begun anew at other offsets, or deleted.
 //!
 //! The intent is recorded first, and an errand leaves when that is committed; what came of it is recorded last. Whoever
-//! coordinates next finds what lies between, and does it again. A group has one errand at a time, so none overtakes another.
+//! coordinates next finds what lies between, and does it again. A group has one errand at a time; what the network
+//! brings late is known by [`Errand::group_log_end`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -29,6 +30,8 @@ pub struct Errand {
     pub group: Arc<str>,
     /// The epoch of the state that is begun: it fences whoever has read an older one.
     pub state_epoch: i32,
+    /// Where the committed records of the group's shard ended when it left: see [`StateRequest::AsOf`](crate::StateRequest::AsOf).
+    pub group_log_end: i64,
     /// The partitions whose state is to begin, and at which offsets.
     pub initialize: BTreeMap<PartitionId, i64>,
     /// Those whose state is to go.
@@ -101,7 +104,7 @@ impl ShareGroup {
         }
         let next_call = next_call.unwrap_or(context.now.after(PAUSE_MS));
         self.errands.next_call = Some(next_call);
-        self.wake_by(next_call);
+        self.watch.wake_by(next_call);
     }
 
     fn send(&mut self, initialize: BTreeMap<PartitionId, i64>, delete: Partitions) -> Option<Errand> {
@@ -113,6 +116,8 @@ impl ShareGroup {
         Some(Errand {
             group: self.id.clone(),
             state_epoch: self.epoch(),
+            // The shard says it, when it lets the errand leave.
+            group_log_end: -1,
             initialize,
             delete,
             ticket,

@@ -11,7 +11,6 @@ mod heartbeat;
 mod plan;
 pub(crate) mod record;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use errands::{Errand, Setback};
@@ -25,6 +24,7 @@ use crate::ledger::GroupType;
 use crate::record::Record;
 use crate::shard::{Context, Happening, Occupant, Recorded};
 use crate::time::Now;
+use crate::watch::Watch;
 
 /// What clients call the one way in which share groups are assigned.
 pub const SHARE_ASSIGNOR: &str = "simple";
@@ -49,14 +49,11 @@ pub struct DescribedShareGroup {
 pub(crate) struct ShareGroup {
     id: Arc<str>,
     facts: ShareFacts,
-    /// When each member is out unless it is heard of, by the steady clock.
-    sessions: BTreeMap<Arc<str>, i64>,
+    watch: Watch,
     schedule: plan::Schedule,
     errands: errands::Errands,
     /// What the decision at hand has recorded.
     unwritten: Vec<Record>,
-    /// When the group must be looked at, at the latest.
-    wake: Option<i64>,
 }
 
 impl ShareGroup {
@@ -73,19 +70,17 @@ impl ShareGroup {
             group.expect(id, now, config);
         }
         if group.has_errand() {
-            group.wake_by(now.steady_ms);
+            group.watch.wake_by(now.steady_ms);
         }
         group
     }
 
     /// The same in place of one whose write failed. Who was silent gets no more time by that, and an errand under way goes on.
     pub(crate) fn succeed(&mut self, failed: ShareGroup, now: Now) {
-        for (id, session) in &mut self.sessions {
-            *session = failed.sessions.get(id).copied().unwrap_or(*session);
-        }
+        self.watch.succeed(&failed.watch);
         self.errands = failed.errands;
         // Not at once: the log has just refused.
-        self.wake = Some(now.after(errands::PAUSE_MS));
+        self.watch.wake = Some(now.after(errands::PAUSE_MS));
     }
 
     /// A group that the log does not have yet.
@@ -98,7 +93,13 @@ impl ShareGroup {
 
     /// Changes the group, and has that written.
     fn record(&mut self, fact: ShareFact) {
+        let sets = &self.facts.roster.subscriptions;
+        let is_new = matches!(&fact, ShareFact::Member(_, Some(it)) if sets.find(&it.topics).is_none());
+        let before = sets.len();
         self.facts.apply(fact.clone());
+        if is_new || self.facts.roster.subscriptions.len() != before {
+            self.schedule.version = None;
+        }
         let group = Arc::clone(&self.id);
         self.unwritten.push(Record::Share { group, fact });
     }
@@ -117,15 +118,10 @@ impl ShareGroup {
         own.min(context.free_bytes)
     }
 
-    fn wake_by(&mut self, at: i64) {
-        self.wake = Some(self.wake.map_or(at, |wake| wake.min(at)));
-    }
-
     /// A member was heard of.
     fn expect(&mut self, id: &Arc<str>, now: Now, config: &GroupConfig) {
         let at = now.after(config.catalog.share_timing(&self.id).session_timeout_ms);
-        self.sessions.insert(id.clone(), at);
-        self.wake_by(at);
+        self.watch.expect(id, at);
     }
 
     /// Removes members, each by its records in the order that Apache Kafka's loader insists on.
@@ -134,7 +130,7 @@ impl ShareGroup {
             self.record(ShareFact::Holding(id.clone(), None));
             self.record(ShareFact::Target(id.clone(), None));
             self.record(ShareFact::Member(id.clone(), None));
-            self.sessions.remove(id);
+            self.watch.forget(id);
         }
         self.regroup(context);
         if self.members() == 0 {
@@ -144,9 +140,7 @@ impl ShareGroup {
 
     /// Does what is due, and sets when to look again.
     pub(crate) fn tick<T>(&mut self, context: &mut Context<'_, T>) {
-        let is_due = |_: &Arc<str>, at: &mut i64| *at <= context.now.steady_ms;
-        let expired: Vec<_> = self.sessions.extract_if(.., is_due).map(|(id, _)| id).collect();
-        self.wake = self.sessions.values().copied().min();
+        let expired = self.watch.expire(context.now);
         for id in &expired {
             context.tell(&self.id, self.epoch(), Happening::Expired(id.clone()));
         }
@@ -180,7 +174,7 @@ impl Occupant for ShareGroup {
     }
 
     fn wake(&self) -> Option<i64> {
-        self.wake
+        self.watch.wake
     }
 
     /// Share groups never expire, so one that has nothing counts too.

@@ -139,6 +139,9 @@ pub enum StateRequest {
     Write(StateChange),
     /// Its group is done with it.
     Delete,
+    /// One of the group's requests, made when the log of its coordinator ended at this offset. That tells which of two is the
+    /// later one, across coordinators and across groups of one name; -1 tells nothing.
+    AsOf(i64, Box<StateRequest>),
 }
 
 /// The state after a request, once that is committed.

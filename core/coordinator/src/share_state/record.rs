@@ -22,6 +22,8 @@ pub struct Snapshot {
     pub created_ms: i64,
     /// When this was written.
     pub written_ms: i64,
+    /// Where the log of the group's coordinator ended when it had the state begun; -1 where that is not known.
+    pub group_log_end: i64,
     /// The state.
     pub state: Arc<ShareState>,
 }
@@ -132,6 +134,7 @@ fn snapshot_value(snapshot: &Snapshot) -> ShareSnapshotValue {
         delivery_complete_count: state.delivery_complete_count,
         create_timestamp: snapshot.created_ms,
         write_timestamp: snapshot.written_ms,
+        group_log_end: snapshot.group_log_end,
         state_batches: to_written(&state.batches),
     }
 }
@@ -141,6 +144,7 @@ fn snapshot(value: ShareSnapshotValue) -> StateEntry {
         epoch: value.snapshot_epoch,
         created_ms: value.create_timestamp,
         written_ms: value.write_timestamp,
+        group_log_end: value.group_log_end,
         state: Arc::new(ShareState {
             state_epoch: value.state_epoch,
             leader_epoch: value.leader_epoch,

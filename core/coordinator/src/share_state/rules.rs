@@ -11,6 +11,13 @@ use super::{
 /// An epoch that is not to be looked at.
 const ANY_EPOCH: i32 = -1;
 
+/// Of a request that does not say where its group's log ended: one of Apache Kafka.
+const NO_END: i64 = -1;
+
+/// No request is under way for longer. After this one that seems late is one of a group whose log has lost its end, or was made
+/// anew: it must not be refused for ever.
+const LATE_MAX_MS: i64 = 600_000;
+
 /// What the records of a share partition come to.
 #[derive(Clone, Debug)]
 pub(super) struct Kept {
@@ -62,6 +69,12 @@ impl Kept {
             written_ms: wall_ms,
             ..self.sum.clone()
         })
+    }
+
+    /// Whether a request was made before the one that began this state.
+    fn has_overtaken(&self, group_log_end: i64, wall_ms: i64) -> bool {
+        (0..self.sum.group_log_end).contains(&group_log_end)
+            && wall_ms.saturating_sub(self.sum.created_ms) < LATE_MAX_MS
     }
 
     fn judge_leader(&self, leader_epoch: i32) -> Result<(), ShareStateError> {
@@ -122,32 +135,49 @@ pub(super) fn decide(
     config: &ShareConfig,
     wall_ms: i64,
 ) -> Result<Option<StateEntry>, ShareStateError> {
-    let snapshot = |state| {
+    decide_as_of(NO_END, kept, request, config, wall_ms)
+}
+
+fn decide_as_of(
+    group_log_end: i64,
+    kept: Option<&Kept>,
+    request: &StateRequest,
+    config: &ShareConfig,
+    wall_ms: i64,
+) -> Result<Option<StateEntry>, ShareStateError> {
+    if kept.is_some_and(|kept| kept.has_overtaken(group_log_end, wall_ms)) {
+        return Err(ShareStateError::FencedState);
+    }
+    let snapshot = |state, group_log_end| {
         StateEntry::Snapshot(Snapshot {
             epoch: kept.map_or(0, |kept| kept.sum.epoch.wrapping_add(1)),
             created_ms: wall_ms,
             written_ms: wall_ms,
+            group_log_end,
             state,
         })
     };
     let known = kept.ok_or(ShareStateError::NotInitialized);
     let update = match *request {
+        StateRequest::AsOf(end, ref request) => return decide_as_of(end, kept, request, config, wall_ms),
         StateRequest::Summary => None,
         StateRequest::Delete => return Ok(kept.map(|_| StateEntry::Tombstone)),
         StateRequest::Initialize {
             state_epoch,
             start_offset,
         } => {
-            return Ok(initialize(kept, state_epoch, start_offset)?
-                .map(Arc::new)
-                .map(snapshot));
+            // State that stays as it is belongs to the later request from now on.
+            let claimed = kept.filter(|kept| kept.sum.group_log_end < group_log_end);
+            let begun = initialize(kept, state_epoch, start_offset)?.map(Arc::new);
+            let state = begun.or(claimed.map(|kept| kept.sum.state.clone()));
+            return Ok(state.map(|state| snapshot(state, group_log_end)));
         }
         StateRequest::Read { leader_epoch } => known?.read(leader_epoch)?,
         StateRequest::Write(ref change) => Some(known?.write(change)?),
     };
     Ok(kept.zip(update).map(
         |(kept, update)| match kept.updates >= config.updates_per_snapshot {
-            true => snapshot(kept.updated(&update)),
+            true => snapshot(kept.updated(&update), kept.sum.group_log_end),
             false => StateEntry::Update(update),
         },
     ))

@@ -384,6 +384,60 @@ fn requests_that_come_late_bring_back_nothing_that_is_done_with() {
     assert_eq!(ask(&mut states, 0, &begin(2, NOT_BEGUN)), Ok(state));
 }
 
+/// What an errand asks about the first partition.
+fn part_of(errand: &Errand) -> StateRequest {
+    let request = match errand.initialize.get(&(T, 0)) {
+        Some(offset) => begin(errand.state_epoch, *offset),
+        None => StateRequest::Delete,
+    };
+    StateRequest::AsOf(errand.group_log_end, request.into())
+}
+
+#[test]
+fn what_a_replaced_coordinator_has_asked_does_nothing_to_state_that_was_begun_since() {
+    for is_another_group in [false, true] {
+        let (mut groups, mut states, _) = stage();
+        let mut carry_out = |groups: &mut Groups, errand: Errand| {
+            ask(&mut states, 0, &part_of(&errand)).unwrap();
+            report(groups, &errand, None);
+            part_of(&errand)
+        };
+        let altered =
+            groups.call(|shard, now| shard.alter_share_offsets(now, &"g".into(), [((T, 0), 3)].into(), 0));
+        let late_beginning = carry_out(&mut groups, errand_of(altered));
+        let late_deletion = part_of(&errand_of(delete(&mut groups)));
+        groups.fail_over(0);
+        groups.pass(0);
+        let again = fetch(&mut groups);
+        carry_out(&mut groups, again);
+        if is_another_group {
+            assert_eq!(delete(&mut groups), Answer::Delete(Ok(())));
+        }
+        beat(&mut groups, "a", 0, "t");
+        let anew = fetch(&mut groups);
+        carry_out(&mut groups, anew);
+        // So many that the state is written whole once more.
+        let read = (0..5).map(|offset| ask(&mut states, 0, &acknowledge(-1, 0, 10, 10 + offset)));
+        let read = Vec::from_iter(read).pop().unwrap();
+        states.fail_over(0);
+        for late in [&late_beginning, &late_deletion] {
+            assert_eq!(ask(&mut states, 0, late), Err(ShareStateError::FencedState));
+        }
+        assert_eq!(ask(&mut states, 0, &StateRequest::Summary), read);
+    }
+}
+
+#[test]
+fn a_group_whose_log_was_made_anew_is_not_taken_for_late_for_ever() {
+    let (_, mut states, _) = stage();
+    ask(&mut states, 0, &StateRequest::AsOf(900, begin(2, 0).into())).unwrap();
+    let deletion = StateRequest::AsOf(5, StateRequest::Delete.into());
+    assert_eq!(ask(&mut states, 0, &deletion), Err(ShareStateError::FencedState));
+    states.pass(600_000);
+    ask(&mut states, 0, &deletion).unwrap();
+    assert_eq!(states.shard.held_bytes(), 0);
+}
+
 #[test]
 fn a_write_that_fails_takes_along_the_later_ones_of_its_share_partition_and_no_others() {
     let (_, mut states, _) = stage();

@@ -27,6 +27,9 @@ pub struct ShareSnapshotValue {
     pub create_timestamp: i64,
     pub write_timestamp: i64,
     pub state_batches: Vec<StateBatch>,
+    /// Ours alone: where the log of the group's coordinator ended when it had this state begun.
+    #[wire(tag = 1000, default = -1)]
+    pub group_log_end: i64,
 }
 
 /// An element of [`ShareSnapshotValue::state_batches`] and [`ShareUpdateValue::state_batches`].

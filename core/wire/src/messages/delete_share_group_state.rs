@@ -24,6 +24,9 @@ pub struct DeleteStateData {
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct PartitionData {
     pub partition: i32,
+    /// Ours alone: where the log of the group's coordinator ended when this was asked.
+    #[wire(tag = 1000, default = -1)]
+    pub group_log_end: i64,
 }
 
 /// Answers [`DeleteShareGroupStateRequest`]: the outcome for each partition.

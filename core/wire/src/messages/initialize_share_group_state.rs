@@ -26,6 +26,9 @@ pub struct PartitionData {
     pub partition: i32,
     pub state_epoch: i32,
     pub start_offset: i64,
+    /// Ours alone: where the log of the group's coordinator ended when this was asked.
+    #[wire(tag = 1000, default = -1)]
+    pub group_log_end: i64,
 }
 
 /// Answers [`InitializeShareGroupStateRequest`]: the outcome for each partition.

@@ -105,7 +105,8 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
 }
 
 /// Fields that Kafka's schema does not have, with tags from 1000 on, which only our own nodes send.
-const OURS: [&str; 4] = [
+const OURS: [&str; 5] = [
+    "group_log_end",
     "committed_end",
     "durable_end_offset",
     "kept_broker_epoch",

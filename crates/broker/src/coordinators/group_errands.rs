@@ -56,14 +56,17 @@ pub(crate) async fn carry_out(
     errand: Errand,
 ) -> Result<BTreeMap<PartitionId, StateRefused>, GroupError> {
     let group = &errand.group;
-    // A coordinator that was replaced must not delete what its successor has begun.
+    // A coordinator that was replaced asks no more. What it has sent until then is known to be late by `group_log_end`.
     let is_wanted = || node.groups().look(group, |shard, _| shard.awaits(&errand)) == Ok(true);
-    let to_delete = errand.delete.iter().map(|partition| (*partition, ()));
+    let to_delete = errand
+        .delete
+        .iter()
+        .map(|partition| (*partition, errand.group_log_end));
     let mut told = ask_all::<DeleteShareGroupState>(node, group, to_delete.collect(), is_wanted).await;
     let to_begin = errand
         .initialize
         .iter()
-        .map(|(partition, offset)| (*partition, (errand.state_epoch, *offset)));
+        .map(|(partition, offset)| (*partition, (errand.state_epoch, *offset, errand.group_log_end)));
     let to_begin = to_begin.collect();
     told.extend(ask_all::<InitializeShareGroupState>(node, group, to_begin, is_wanted).await);
     let refused: BTreeMap<_, _> = told

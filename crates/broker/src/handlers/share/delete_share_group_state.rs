@@ -23,7 +23,9 @@ impl Handler for DeleteShareGroupState {
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let asked = request.topics.iter().flat_map(|topic| {
             let partitions = topic.partitions.iter();
-            partitions.map(|it| ((topic.topic_id, it.partition), StateRequest::Delete))
+            let delete =
+                |it: &PartitionData| StateRequest::AsOf(it.group_log_end, StateRequest::Delete.into());
+            partitions.map(move |it| ((topic.topic_id, it.partition), delete(it)))
         });
         serve(node, &request.group_id, asked, |told| {
             let partition = |partition, answer| {
@@ -43,11 +45,15 @@ impl Handler for DeleteShareGroupState {
 }
 
 impl StateApi for DeleteShareGroupState {
-    type Asked = ();
+    /// Where the group's log ends.
+    type Asked = i64;
     type Answered = ();
 
     fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition = |partition, _| PartitionData { partition };
+        let partition = |partition, &group_log_end: &i64| PartitionData {
+            partition,
+            group_log_end,
+        };
         let topic = |topic_id, partitions| DeleteStateData { topic_id, partitions };
         Request {
             group_id,

@@ -43,16 +43,18 @@ impl Handler for InitializeShareGroupState {
 }
 
 impl StateApi for InitializeShareGroupState {
-    /// The epoch of the state, and its start offset.
-    type Asked = (i32, i64);
+    /// The epoch of the state, its start offset, and where the group's log ends.
+    type Asked = (i32, i64, i64);
     type Answered = ();
 
     fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition = |partition, &(state_epoch, start_offset): &(i32, i64)| PartitionData {
-            partition,
-            state_epoch,
-            start_offset,
-        };
+        let partition =
+            |partition, &(state_epoch, start_offset, group_log_end): &Self::Asked| PartitionData {
+                group_log_end,
+                partition,
+                state_epoch,
+                start_offset,
+            };
         let topic = |topic_id, partitions| InitializeStateData { topic_id, partitions };
         Request {
             group_id,
@@ -73,8 +75,9 @@ impl StateApi for InitializeShareGroupState {
 }
 
 fn to_domain(asked: &PartitionData) -> StateRequest {
-    StateRequest::Initialize {
+    let begin = StateRequest::Initialize {
         state_epoch: asked.state_epoch,
         start_offset: asked.start_offset,
-    }
+    };
+    StateRequest::AsOf(asked.group_log_end, begin.into())
 }
