@@ -9,6 +9,7 @@ use std::path::PathBuf;
 const PAGES: &[(&str, &str)] = &[
     ("protocol.md", "protocol"),
     ("configuration.md", "configuration"),
+    ("bounds.md", "bounds"),
     ("command-line.md", "command-line"),
 ];
 

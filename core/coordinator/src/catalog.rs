@@ -37,6 +37,9 @@ impl Default for Timing {
     }
 }
 
+/// The names that a regular expression matches, found as they are asked for.
+pub type Matches = Box<dyn Iterator<Item = Vec<Arc<str>>> + Send>;
+
 /// Topics and settings as they are now. Read under a shard's lock: nothing here may wait.
 pub trait Catalog: Debug + Send + Sync {
     /// Changes after topics have come, gone or grown.
@@ -50,6 +53,11 @@ pub trait Catalog: Debug + Send + Sync {
 
     /// The names that a regular expression matches. This alone may take long, and is never called under a lock.
     fn matching(&self, pattern: &str) -> Vec<Arc<str>>;
+
+    /// The same in parts, each of which takes a moment only.
+    fn matching_in_parts(&self, pattern: &str) -> Matches {
+        Box::new(std::iter::once(self.matching(pattern)))
+    }
 
     /// What holds for a streams group.
     fn streams(&self, _group: &str) -> StreamsSettings {

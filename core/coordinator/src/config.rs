@@ -72,6 +72,10 @@ impl GroupConfig {
     pub const MAX_MEMBER_BYTES: usize = 2 << 20;
     /// Partitions that one share group has state of. They stand in one record.
     pub const MAX_SHARE_PARTITIONS: usize = 100_000;
+    /// A streams group with more members is told who answers queries for what only while it is stable.
+    pub const MAX_MEMBERS_TOLD_EACH_STEP: usize = 500;
+    /// A classic group that holds more stays one while it has members: all of it would be read under the shard's lock.
+    pub const MAX_UPGRADE_BYTES: usize = 8 << 20;
     /// Different regular expressions in one consumer group.
     pub const MAX_PATTERNS: usize = 256;
     /// Bytes of any other name in a group's record.

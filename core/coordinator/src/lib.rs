@@ -34,7 +34,7 @@ mod transaction;
 mod watch;
 
 pub use batch::{EncodeBatchError, Passed, encode_batch, encode_write};
-pub use catalog::{Catalog, Timing, TopicShape};
+pub use catalog::{Catalog, Matches, Timing, TopicShape};
 pub use config::{GroupConfig, MigrationPolicy};
 pub use consumer::{
     Assignor, ClassicOffer, ConsumerFact, ConsumerHeartbeat, DescribedConsumer, DescribedConsumerGroup,

@@ -352,11 +352,22 @@ pub(crate) fn versioned<M: Message>(kind: i16, value: &Bytes) -> Result<M, Decod
     Ok(from_versioned_bytes(value.clone())?.1)
 }
 
-/// The topics in a subscription of Kafka's consumers; `None` where it cannot be read. Every version begins like the
-/// first.
-pub(crate) fn subscribed_topics(subscription: &Bytes) -> Option<BTreeSet<Arc<str>>> {
-    let mut reader = Reader::new(subscription.clone());
-    reader.read_i16().ok()?;
-    let subscription = ConsumerProtocolSubscription::decode(&mut reader, 0).ok()?;
-    Some(subscription.topics.iter().map(shared).collect())
+/// The topics in subscriptions of Kafka's consumers; `None` where one cannot be read. Every version begins like the
+/// first. Most members name what the one before them does: that is not read again.
+pub(crate) fn subscribed_topics(subscriptions: impl Iterator<Item = Bytes>) -> Option<BTreeSet<Arc<str>>> {
+    let (mut topics, mut last_list) = (BTreeSet::new(), None::<Bytes>);
+    for subscription in subscriptions {
+        let mut reader = Reader::new(subscription.clone());
+        reader.read_i16().ok()?;
+        let body = subscription.slice(reader.position()..);
+        if last_list.as_ref().is_some_and(|list| body.starts_with(list)) {
+            continue;
+        }
+        let names = ConsumerProtocolSubscription::decode(&mut reader, 0).ok()?.topics;
+        // A count of four bytes, and two before each name.
+        let list_bytes = 4 + names.iter().map(|name| 2 + name.len()).sum::<usize>();
+        last_list = Some(body.slice(..list_bytes.min(body.len())));
+        topics.extend(names.iter().map(shared));
+    }
+    Some(topics)
 }

@@ -8,7 +8,7 @@ use crate::partition::{Rules, SharePartition};
 use crate::runs::{Change, Run, State};
 
 /// How far a batch that is given whole may reach beyond the limit of locks: a producer decides how many records it has.
-const OVERSHOOT_MAX: i64 = 10_000;
+pub const OVERSHOOT_MAX: i64 = 10_000;
 
 /// How the number of records that a member asks for is meant (KIP-1206).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ mod stored;
 mod tests;
 
 pub use acknowledge::{AcknowledgeError, Acknowledgement, Verdict};
-pub use acquire::{AcquireMode, Acquired, Ask, Content, Outline};
+pub use acquire::{AcquireMode, Acquired, Ask, Content, OVERSHOOT_MAX, Outline};
 pub use partition::{Cause, DeadLetter, Figures, Rules, SharePartition, WriteId};
-pub use session::{Member, PartitionId, SessionError, SessionLimits, Sessions, Step};
+pub use session::{Member, PARTITIONS_OF_ONE_MAX, PartitionId, SessionError, SessionLimits, Sessions, Step};
 pub use stored::{StateBatch, StoredState, Write};

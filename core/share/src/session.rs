@@ -7,7 +7,7 @@ use std::sync::Arc;
 use model::{ErrorCode, Uuid};
 
 /// The most partitions of one session: each of its requests goes through all of them, however small it is.
-const PARTITIONS_OF_ONE_MAX: usize = 100_000;
+pub const PARTITIONS_OF_ONE_MAX: usize = 100_000;
 
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

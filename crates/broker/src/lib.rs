@@ -1,5 +1,6 @@
 //! The node: listeners, dispatch, handlers, replicas, coordinators, controller.
 
+pub mod bounds;
 mod broker;
 mod cluster;
 pub mod config;

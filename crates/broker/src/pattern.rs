@@ -14,7 +14,7 @@ pub(crate) struct Limits {
 }
 
 /// Enough for a client that joins hundreds of names.
-const OF_NAMES: Limits = Limits {
+pub(crate) const OF_NAMES: Limits = Limits {
     text_bytes: 64 << 10,
     compiled_bytes: 256 << 10,
     width: 512,

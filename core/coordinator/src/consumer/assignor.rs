@@ -27,7 +27,7 @@ pub(super) struct Candidate {
 
 /// Topics that the same members subscribe to.
 pub(super) struct Pool {
-    /// Those members, in lists that other pools share; one may be in several.
+    /// Those members, in lists that other pools share. One may be in two: by its names, and by its pattern.
     pub(super) circles: Vec<Arc<[usize]>>,
     pub(super) topics: Vec<TopicShape>,
 }
@@ -35,6 +35,25 @@ pub(super) struct Pool {
 impl Pool {
     fn members(&self) -> impl Iterator<Item = usize> {
         self.circles.iter().flat_map(|circle| circle.iter().copied())
+    }
+
+    /// Its members by some rank: all of them, or at least the first so many. A group may have as many pools as topics, and
+    /// all its members in each: they are not sorted for a few partitions.
+    fn first<R: Ord>(&self, count: usize, rank: impl Fn(usize) -> R) -> BTreeSet<R> {
+        if count == 0 {
+            return BTreeSet::new();
+        }
+        let mut ranks: Vec<R> = self.members().map(rank).collect();
+        let most = count.saturating_mul(2);
+        if most < ranks.len() {
+            ranks.select_nth_unstable(most);
+            ranks.truncate(most);
+        }
+        ranks.into_iter().collect()
+    }
+
+    fn size(&self) -> usize {
+        self.topics.iter().map(|topic| topic.partitions as usize).sum()
     }
 
     fn partitions(&self) -> impl Iterator<Item = PartitionId> {
@@ -67,15 +86,21 @@ impl Assignor {
 
 fn range(members: &[Candidate], pools: &[Pool]) -> Vec<Partitions> {
     let mut targets = vec![Partitions::new(); members.len()];
+    // Static members keep their stretch under any id.
+    let mut places: Vec<usize> = (0..members.len()).collect();
+    places.sort_by_key(|place| (members[*place].instance.is_none(), &members[*place].instance));
+    let mut ranks = vec![0; members.len()];
+    for (rank, place) in places.iter().enumerate() {
+        ranks[*place] = rank;
+    }
     for pool in pools {
-        // Static members keep their stretch under any id.
-        let rank = |place: usize| (members[place].instance.is_none(), &members[place].instance, place);
-        let order: BTreeSet<_> = pool.members().map(rank).collect();
+        // Where some are left out, there are enough for each to get one partition of a topic at most.
+        let order = pool.first(pool.size(), |place| ranks[place]);
         for topic in &pool.topics {
             let mut left = 0..topic.partitions;
-            for (served, (.., place)) in order.iter().enumerate().take(left.len()) {
+            for (served, rank) in order.iter().enumerate().take(left.len()) {
                 let share = left.len().div_ceil(order.len() - served);
-                targets[*place].extend(left.by_ref().take(share).map(|index| (topic.id, index)));
+                targets[places[*rank]].extend(left.by_ref().take(share).map(|index| (topic.id, index)));
             }
         }
     }
@@ -91,7 +116,7 @@ struct Deal {
 
 fn uniform(members: &[Candidate], mut pools: Vec<Pool>) -> Vec<Partitions> {
     // What few can take is dealt first.
-    pools.sort_by_cached_key(|pool| pool.members().count());
+    pools.sort_by_cached_key(|pool| pool.circles.iter().map(|circle| circle.len()).sum::<usize>());
     let mut owners = BTreeMap::new();
     for (place, member) in members.iter().enumerate() {
         owners.extend(member.before.iter().map(|partition| (*partition, place)));
@@ -120,17 +145,14 @@ fn uniform(members: &[Candidate], mut pools: Vec<Pool>) -> Vec<Partitions> {
     targets
 }
 
-fn by_load(members: impl Iterator<Item = usize>, loads: &[usize]) -> BTreeSet<(usize, usize)> {
-    members.map(|place| (loads[place], place)).collect()
-}
-
 impl Deal {
     /// Everybody keeps what it had and still subscribes to.
     fn kept(pool: &Pool, owners: &BTreeMap<PartitionId, usize>, loads: &mut [usize]) -> Deal {
-        let members: BTreeSet<usize> = pool.members().collect();
+        let mut subscribes = vec![false; loads.len()];
+        pool.members().for_each(|place| subscribes[place] = true);
         let mut deal = Deal::default();
         for partition in pool.partitions() {
-            match owners.get(&partition).filter(|owner| members.contains(owner)) {
+            match owners.get(&partition).filter(|owner| subscribes[**owner]) {
                 Some(owner) => deal.give(*owner, partition, loads),
                 None => deal.free.push(partition),
             }
@@ -149,7 +171,7 @@ impl Deal {
 
     /// What nobody has goes to whoever has least.
     fn hand_out(&mut self, pool: &Pool, loads: &mut [usize]) {
-        let mut takers = by_load(pool.members(), loads);
+        let mut takers = pool.first(self.free.len(), |place| (loads[place], place));
         for partition in std::mem::take(&mut self.free) {
             if let Some((load, place)) = takers.pop_first() {
                 self.give(place, partition, loads);
@@ -160,8 +182,12 @@ impl Deal {
 
     /// From who has most to who has least, until they are one apart. How many moved.
     fn even_out(&mut self, pool: &Pool, loads: &mut [usize]) -> usize {
-        let mut takers = by_load(pool.members(), loads);
-        let mut givers = by_load(self.hands.keys().copied(), loads);
+        let mut givers: BTreeSet<_> = self.hands.keys().map(|place| (loads[*place], *place)).collect();
+        // Nobody has two less than one.
+        if givers.last().is_none_or(|(most, _)| *most < 2) {
+            return 0;
+        }
+        let mut takers = pool.first(pool.size(), |place| (loads[place], place));
         let mut moved = 0;
         while let (Some((most, giver)), Some(&(least, taker))) = (givers.pop_last(), takers.first())
             && most > least + 1
@@ -220,6 +246,14 @@ mod tests {
             .map(|it| it.iter().map(|it| it.1).collect())
             .collect();
         assert_eq!(indexes, [vec![2, 2], vec![3, 3], vec![0, 1, 0, 1, 0]]);
+    }
+
+    #[test]
+    fn for_a_few_partitions_a_few_members_are_ranked_also_where_each_subscribes_twice() {
+        let mut pool = pool(1, &[3], 0..10_000);
+        pool.circles.push(pool.circles[0].clone());
+        let first = pool.first(pool.size(), |place| 9_999 - place);
+        assert_eq!(Vec::from_iter(first), [0, 1, 2]);
     }
 
     proptest! {

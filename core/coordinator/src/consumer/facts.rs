@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use model::{SharedMap, Uuid};
 
+use super::subscriptions::Subscriptions;
 use crate::config::GroupConfig;
 use crate::request::Protocol;
 
@@ -135,8 +136,8 @@ pub(crate) struct Facts {
     pub(crate) targets: SharedMap<Arc<str>, Arc<Partitions>>,
     pub(crate) holdings: SharedMap<Arc<str>, Arc<Holding>>,
     pub(crate) patterns: SharedMap<Arc<str>, Arc<Resolved>>,
-    /// Each set of names that members have, kept once, and how many have it.
-    pub(crate) subscriptions: SharedMap<Arc<TopicNames>, (Arc<TopicNames>, usize)>,
+    /// The sets of names that `members` point to.
+    pub(crate) subscriptions: Subscriptions,
     topics: Option<()>,
     /// About what all that takes in memory.
     pub(crate) bytes: usize,
@@ -164,23 +165,14 @@ impl Facts {
 
     fn put_member(&mut self, id: Arc<str>, mut member: Option<Arc<Subscriber>>) {
         if let Some(member) = &mut member {
-            if let Some((kept, count)) = self.subscriptions.get_mut(&member.topics) {
-                *count += 1;
-                Arc::make_mut(member).topics = kept.clone();
-            } else {
-                self.bytes += names_bytes(&member.topics);
-                self.subscriptions
-                    .insert(member.topics.clone(), (member.topics.clone(), 1));
+            let (kept, bytes) = self.subscriptions.add(&member.topics);
+            self.bytes += bytes;
+            if !Arc::ptr_eq(&kept, &member.topics) {
+                Arc::make_mut(member).topics = kept;
             }
         }
-        if let Some(before) = self.members.get(&id)
-            && let Some((_, count)) = self.subscriptions.get_mut(&before.topics)
-        {
-            *count -= 1;
-            if *count == 0 {
-                self.bytes -= names_bytes(&before.topics);
-                self.subscriptions.remove(&before.topics);
-            }
+        if let Some(before) = self.members.get(&id) {
+            self.bytes -= self.subscriptions.remove(&before.topics);
         }
         put(
             &mut self.members,
@@ -191,14 +183,29 @@ impl Facts {
         );
     }
 
+    /// A member with the group's own copy of its names, if there is one. Its record then holds no other while it is under way.
+    pub(crate) fn sharing(&self, mut member: Subscriber) -> Subscriber {
+        if let Some(kept) = self.subscriptions.find(&member.topics) {
+            member.topics = kept.clone();
+        }
+        member
+    }
+
     /// Whether a member may say this, where so many bytes are free. Topics that others name too take none.
     pub(crate) fn has_room(&self, before: Option<&Subscriber>, member: &Subscriber, free: usize) -> bool {
-        let bytes = match self.subscriptions.contains_key(&member.topics) {
-            true => member.unshared_bytes(),
-            false => member.bytes(),
+        let whole = member.bytes();
+        let bytes = match self.subscriptions.find(&member.topics) {
+            Some(_) => member.unshared_bytes(),
+            None => whole,
         };
-        member.bytes() <= GroupConfig::MAX_MEMBER_BYTES
+        whole <= GroupConfig::MAX_MEMBER_BYTES
             && bytes.saturating_sub(before.map_or(0, Subscriber::unshared_bytes)) <= free
+    }
+
+    /// Each set of names, with the places of the members that have it.
+    pub(crate) fn circles(&self) -> impl Iterator<Item = (&TopicNames, Vec<usize>)> {
+        self.subscriptions
+            .circles(self.members.iter().map(|(_, it)| &**it))
     }
 
     /// Whether no record is left.

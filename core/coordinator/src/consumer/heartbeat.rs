@@ -168,7 +168,10 @@ impl ConsumerGroup {
         (former, id): (&Arc<str>, &Arc<str>),
         member: Subscriber,
     ) -> Result<(), GroupError> {
-        let before = self.facts.members.get(former).cloned();
+        let (before, member) = (
+            self.facts.members.get(former).cloned(),
+            self.facts.sharing(member),
+        );
         if former != id && self.facts.members.contains_key(id) {
             return Err(GroupError::FencedInstance);
         }

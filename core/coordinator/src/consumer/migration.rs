@@ -9,14 +9,12 @@ use wire::internal::consumer_protocol::ConsumerProtocolAssignment;
 use super::classic::{by_id, embedded};
 use super::{ConsumerFact, ConsumerGroup, Holding, MemberState, Partitions, TargetEpoch};
 use crate::catalog::Catalog;
+use crate::config::GroupConfig;
 use crate::config::MigrationPolicy::{Bidirectional, Downgrade, Upgrade};
 use crate::error::{GroupError, NoUpgrade};
 use crate::group::{CONSUMER, Group};
 use crate::record::{GroupMember, GroupMetadata};
 use crate::shard::Context;
-
-/// A classic group that holds more stays one while it has members: all of it would be read under the shard's lock.
-const UPGRADE_BYTES: usize = 8 << 20;
 
 /// The partitions in what a leader handed out.
 fn assigned(catalog: &dyn Catalog, assignment: &Bytes) -> Result<Partitions, NoUpgrade> {
@@ -43,7 +41,9 @@ impl ConsumerGroup {
         if !classic.is_of_consumers() {
             return Err(NoUpgrade::OtherProtocol.into());
         }
-        if classic.members() > config.max_consumer_members || classic.held_bytes() > UPGRADE_BYTES {
+        if classic.members() > config.max_consumer_members
+            || classic.held_bytes() > GroupConfig::MAX_UPGRADE_BYTES
+        {
             return Err(NoUpgrade::TooLarge.into());
         }
         let epoch = classic.generation.max(1);

@@ -9,10 +9,12 @@ mod assignor;
 mod classic;
 mod facts;
 mod heartbeat;
+mod matching;
 mod migration;
 mod plan;
 mod reconcile;
 pub(crate) mod record;
+mod subscriptions;
 mod view;
 
 use std::collections::BTreeMap;
@@ -28,6 +30,7 @@ pub(crate) use heartbeat::impatient_ms;
 pub use heartbeat::{ConsumerHeartbeat, Membership};
 pub(crate) use plan::{FULL_MS, SMALL, fnv, hash};
 pub use plan::{Plan, Planning};
+pub(crate) use subscriptions::by_readers;
 pub use view::{DescribedConsumer, DescribedConsumerGroup};
 
 use crate::config::GroupConfig;

@@ -6,7 +6,10 @@ use std::sync::Arc;
 
 use super::assignor::{Assignor, Candidate, Pool};
 use super::facts::{ENTRY_BYTES, names_bytes};
-use super::{ConsumerFact, ConsumerGroup, Facts, GroupEpoch, Partitions, Resolved, TargetEpoch, TopicNames};
+use super::matching::Matching;
+use super::{
+    ConsumerFact, ConsumerGroup, Facts, GroupEpoch, Partitions, Resolved, TargetEpoch, TopicNames, by_readers,
+};
 use crate::catalog::{Catalog, TopicShape};
 use crate::config::GroupConfig;
 use crate::shard::{Context, Happening};
@@ -22,6 +25,8 @@ pub(crate) const FULL_MS: i32 = 30_000;
 pub(super) struct Schedule {
     /// The catalog's version that the last one saw.
     version: Option<i64>,
+    /// The one with which all recorded patterns were matched. Unlike that, it stays when a pattern is added.
+    matched_version: Option<i64>,
     /// When the targets last changed, by the steady clock.
     pub(super) assigned_at: Option<i64>,
     /// Of the one that the host is to run. A group that was rebuilt since has another, or none.
@@ -36,14 +41,15 @@ pub struct Planning {
     facts: Facts,
     assignor: Assignor,
     catalog: Arc<dyn Catalog>,
-    max_bytes: usize,
+    /// The catalog's version before anything was looked up: what changes from then on leads to another plan.
+    version: i64,
+    matching: Matching,
 }
 
 /// What came of a [`Planning`].
 #[derive(Debug)]
 pub struct Plan {
     of: Planning,
-    version: i64,
     topics_hash: i64,
     patterns: BTreeMap<Arc<str>, TopicNames>,
     /// One a member, in their order; `None` where the present ones hold.
@@ -67,12 +73,16 @@ impl Plan {
 }
 
 impl Planning {
-    /// Matches patterns, looks topics up, and assigns if anything has changed. It may take seconds.
-    pub fn run(self) -> Plan {
-        // First, so that what changes from here on leads to another plan.
-        let version = self.catalog.version();
+    /// Matches patterns for a moment; `false` once all are matched.
+    pub fn match_some(&mut self) -> bool {
+        self.matching.advance(&*self.catalog)
+    }
+
+    /// Matches the patterns that are left, looks topics up, and assigns if anything has changed.
+    pub fn run(mut self) -> Plan {
+        while self.match_some() {}
+        let patterns = std::mem::take(&mut self.matching.found);
         let facts = &self.facts;
-        let patterns = self.match_patterns();
         let pools = self.pools(&patterns);
         let topics = pools.iter().flat_map(|pool| &pool.topics);
         let topics_hash = topics.fold(0_i64, |sum, topic| sum.wrapping_add(hash(topic)));
@@ -94,60 +104,28 @@ impl Planning {
         });
         Plan {
             of: self,
-            version,
             topics_hash,
             patterns,
             targets,
         }
     }
 
-    /// Patterns that come when the others have matched all that a group may hold match nothing.
-    fn match_patterns(&self) -> BTreeMap<Arc<str>, TopicNames> {
-        let mut patterns = BTreeMap::new();
-        let mut bytes = 0;
-        for (_, member) in self.facts.members.iter().filter(|(_, it)| !it.pattern.is_empty()) {
-            patterns.entry(member.pattern.clone()).or_insert_with(|| {
-                let mut topics = TopicNames::new();
-                if bytes < self.max_bytes {
-                    topics.extend(self.catalog.matching(&member.pattern));
-                }
-                bytes += names_bytes(&topics);
-                topics
-            });
-        }
-        patterns
-    }
-
     /// Members are taken by their subscriptions, so that a thousand with the same cost no more than one.
     fn pools(&self, patterns: &BTreeMap<Arc<str>, TopicNames>) -> Vec<Pool> {
-        let mut by_names: BTreeMap<&TopicNames, Vec<usize>> = BTreeMap::new();
         let mut by_pattern: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (place, (_, member)) in self.facts.members.iter().enumerate() {
-            by_names.entry(&member.topics).or_default().push(place);
             by_pattern.entry(&member.pattern).or_default().push(place);
         }
         let matched = by_pattern
             .into_iter()
             .filter_map(|(it, members)| Some((patterns.get(it)?, members)));
-        let mut circles: Vec<Arc<[usize]>> = Vec::new();
-        let mut readers: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (topics, members) in by_names.into_iter().chain(matched) {
-            for topic in topics {
-                readers.entry(topic).or_default().push(circles.len());
-            }
-            circles.push(members.into());
-        }
-        let mut pools: BTreeMap<Vec<usize>, Vec<TopicShape>> = BTreeMap::new();
-        for (name, readers) in readers {
-            if let Some(topic) = self.catalog.topic(name) {
-                pools.entry(readers).or_default().push(topic);
-            }
-        }
-        let pool = |(readers, topics): (Vec<usize>, _)| Pool {
-            circles: readers.iter().map(|circle| circles[*circle].clone()).collect(),
-            topics,
-        };
-        pools.into_iter().map(pool).collect()
+        let pools = by_readers(self.facts.circles().chain(matched), |name| {
+            self.catalog.topic(name)
+        });
+        pools
+            .into_iter()
+            .map(|(circles, topics)| Pool { circles, topics })
+            .collect()
     }
 
     fn is_small(&self) -> bool {
@@ -206,13 +184,22 @@ impl ConsumerGroup {
 
     /// What is to be run, if anything.
     pub(crate) fn planning(&self, config: &GroupConfig) -> Option<Planning> {
+        let (ticket, version) = (self.schedule.ticket.clone()?, config.catalog.version());
+        let is_current = self.schedule.matched_version == Some(version);
+        let known = Some(&self.facts.patterns).filter(|_| is_current);
+        let patterns = self.index.patterns.0.keys().cloned().collect();
         Some(Planning {
-            ticket: self.schedule.ticket.clone()?,
+            ticket,
             group: self.id.clone(),
             facts: self.facts.clone(),
             assignor: self.assignor(config),
             catalog: config.catalog.clone(),
-            max_bytes: config.max_group_bytes / 2,
+            version,
+            matching: Matching::new(
+                patterns,
+                known.cloned().unwrap_or_default(),
+                config.max_group_bytes / 2,
+            ),
         })
     }
 
@@ -262,8 +249,9 @@ impl ConsumerGroup {
     }
 
     fn record_plan<T>(&mut self, context: &mut Context<'_, T>, plan: Plan, epoch: i32) {
-        let (version, timestamp_ms) = (plan.version, context.now.wall_ms);
+        let (version, timestamp_ms) = (plan.of.version, context.now.wall_ms);
         self.schedule.version = Some(version);
+        self.schedule.matched_version = Some(version).filter(|_| plan.of.matching.is_whole());
         for (pattern, topics) in plan.patterns {
             let is_known = self
                 .facts

@@ -80,9 +80,7 @@ impl ConsumerGroup {
         for pattern in self.index.patterns.0.keys() {
             topics.extend(self.facts.patterns.get(pattern)?.topics.iter().cloned());
         }
-        for (named, _) in self.facts.subscriptions.iter() {
-            topics.extend(named.iter().cloned());
-        }
+        topics.extend(self.facts.subscriptions.names().cloned());
         Some(topics)
     }
 

@@ -42,6 +42,10 @@ impl<T> Group<T> {
             self.complete_join_if_all_joined(context);
         } else if let Err(error) = self.judge_offer(context, &request) {
             context.refuse_join(Some(token), error, &request.member);
+            // Who finds no room does not come back: the others need not wait for its id to lapse.
+            if error == GroupError::GroupFull && self.pending.remove(&request.member).is_some() {
+                self.complete_join_if_all_joined(context);
+            }
         } else if request.member.is_empty() {
             self.join_newcomer(context, request, token);
         } else {

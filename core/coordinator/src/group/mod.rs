@@ -197,11 +197,7 @@ impl<T> Group<T> {
         if !self.is_of_consumers() {
             return None;
         }
-        let mut topics = BTreeSet::new();
-        for (_, member) in self.roster.iter() {
-            topics.extend(crate::record::subscribed_topics(&member.metadata(protocol))?);
-        }
-        Some(topics)
+        crate::record::subscribed_topics(self.roster.iter().map(|(_, member)| member.metadata(protocol)))
     }
 
     /// The group as DescribeGroups shows it: what members offer only while it is stable.

@@ -5,6 +5,10 @@ use std::sync::Arc;
 use super::{Gathering, Group, Phase};
 use crate::shard::{Context, Happening};
 
+/// A tick walks over all members, so the next is a millisecond later for so many of them at least: those of a large group that
+/// fall silent one after the other go together.
+const MEMBERS_A_MS: usize = 100;
+
 impl<T> Group<T> {
     /// Does what is due, and sets when to look again.
     pub(crate) fn tick(&mut self, context: &mut Context<'_, T>) {
@@ -29,7 +33,9 @@ impl<T> Group<T> {
         {
             self.session_is_due(context, &id);
         }
-        self.wake = self.next_deadline();
+        let pause_ms = (self.roster.len() + self.pending.len()) / MEMBERS_A_MS;
+        let soonest = now.saturating_add(i64::try_from(pause_ms).unwrap_or(0));
+        self.wake = self.next_deadline().map(|at| at.max(soonest));
     }
 
     /// Members that joined but never asked for their assignment are out.

@@ -14,14 +14,12 @@ use crate::time::Now;
 impl<T> GroupShard<T> {
     /// Decides on a ConsumerGroupHeartbeat.
     pub fn consumer_heartbeat(&mut self, now: Now, request: &ConsumerHeartbeat, token: T) -> Step<T> {
-        let mut decision = Decision::new();
-        let result = self
-            .with_consumers(now, &request.group, &mut decision, |group, context| {
+        self.ask_recorded(now, &request.group, token, |shard, decision| {
+            let result = shard.with_consumers(now, &request.group, decision, |group, context| {
                 group.heartbeat(context, request)
-            })
-            .unwrap_or_else(|| self.found_consumers(now, request, &mut decision));
-        self.tell(&request.group, token, Answer::Membership(result), &mut decision);
-        self.depart(now, decision)
+            });
+            Answer::Membership(result.unwrap_or_else(|| shard.found_consumers(now, request, decision)))
+        })
     }
 
     /// What the host is to run after [`Happening::PlanningDue`](super::Happening::PlanningDue), without holding the shard.
@@ -43,15 +41,11 @@ impl<T> GroupShard<T> {
     /// # Errors
     /// There is no such group, or it is of another kind.
     pub fn describe_consumers(&self, id: &str) -> Result<DescribedConsumerGroup, GroupError> {
-        let group = self.consumers.get(id).ok_or_else(|| self.no_consumers(id))?;
+        let group = self
+            .consumers
+            .get(id)
+            .ok_or_else(|| self.missing(id, GroupError::NoConsumerGroup))?;
         Ok(group.describe(&self.config))
-    }
-
-    fn no_consumers(&self, id: &str) -> GroupError {
-        match self.is_known(id) {
-            true => GroupError::NoConsumerGroup,
-            false => GroupError::GroupNotFound,
-        }
     }
 
     /// Whether there is a group of that name, of any kind.
@@ -73,7 +67,7 @@ impl<T> GroupShard<T> {
         }
         let entry = self.ledger.group(id);
         if request.epoch != ConsumerHeartbeat::JOINS {
-            return Err(self.no_consumers(id));
+            return Err(self.missing(id, GroupError::NoConsumerGroup));
         }
         let free_bytes = self.free_bytes();
         let context = &mut Context {

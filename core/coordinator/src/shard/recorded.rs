@@ -4,11 +4,13 @@
 use std::sync::Arc;
 
 use super::room::{Occupant, Room};
-use super::{Completion, Context, Decision, GroupShard};
+use super::{Completion, Context, Decision, GroupShard, Step};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
+use crate::error::GroupError;
 use crate::ledger::GroupType;
 use crate::record::Record;
+use crate::request::Answer;
 use crate::time::Now;
 
 /// A group that changes by recording.
@@ -70,6 +72,28 @@ impl<T> GroupShard<T> {
             .all_recorded()
             .chain(self.shares.all_recorded())
             .chain(self.streams.all_recorded())
+    }
+
+    /// Why there is no group of some kind under a name: `of_another_kind`, or there is none at all.
+    pub(super) fn missing(&self, id: &str, of_another_kind: GroupError) -> GroupError {
+        match self.is_known(id) {
+            true => of_another_kind,
+            false => GroupError::GroupNotFound,
+        }
+    }
+
+    /// Decides on a request to a group, and answers once all is committed that the group has decided by then.
+    pub(super) fn ask_recorded(
+        &mut self,
+        now: Now,
+        id: &str,
+        token: T,
+        decide: impl FnOnce(&mut Self, &mut Decision<T>) -> Answer,
+    ) -> Step<T> {
+        let mut decision = Decision::new();
+        let answer = decide(self, &mut decision);
+        self.tell(id, token, answer, &mut decision);
+        self.depart(now, decision)
     }
 
     /// The last tombstone of a group is decided.

@@ -19,14 +19,14 @@ use crate::time::Now;
 impl<T> GroupShard<T> {
     /// Decides on a ShareGroupHeartbeat.
     pub fn share_heartbeat(&mut self, now: Now, request: &ShareHeartbeat, token: T) -> Step<T> {
-        let (id, mut decision) = (&request.group, Decision::new());
+        let id = &request.group;
         let act = |group: &mut ShareGroup, context: &mut Context<'_, T>| group.heartbeat(context, request);
-        let result = match request.epoch {
-            ShareHeartbeat::JOINS => self.with_shares_or_new(now, id, &mut decision, act),
-            _ => self.with_known_shares(now, id, &mut decision, act),
-        };
-        self.tell(id, token, Answer::Membership(result), &mut decision);
-        self.depart(now, decision)
+        self.ask_recorded(now, id, token, |shard, decision| {
+            Answer::Membership(match request.epoch {
+                ShareHeartbeat::JOINS => shard.with_shares_or_new(now, id, decision, act),
+                _ => shard.with_known_shares(now, id, decision, act),
+            })
+        })
     }
 
     /// A share group.
@@ -34,17 +34,20 @@ impl<T> GroupShard<T> {
     /// # Errors
     /// There is no such group, or it is of another kind.
     pub fn describe_shares(&self, id: &str) -> Result<DescribedShareGroup, GroupError> {
-        let group = self.shares.get(id).ok_or_else(|| self.no_shares(id))?;
+        let group = self
+            .shares
+            .get(id)
+            .ok_or_else(|| self.missing(id, GroupError::NoShareGroup))?;
         Ok(group.describe())
     }
 
     /// What the host is to do after [`Happening::ErrandDue`](super::Happening::ErrandDue).
     pub fn share_errand(&mut self, now: Now, id: &Arc<str>, token: T) -> Step<T> {
-        let mut decision = Decision::new();
-        let errand =
-            self.with_known_shares(now, id, &mut decision, |group, context| Ok(group.errand(context)));
-        self.tell(id, token, Answer::Errand(errand), &mut decision);
-        self.depart(now, decision)
+        self.ask_recorded(now, id, token, |shard, decision| {
+            Answer::Errand(
+                shard.with_known_shares(now, id, decision, |group, context| Ok(group.errand(context))),
+            )
+        })
     }
 
     /// Decides on an AlterShareGroupOffsets, which makes the group if there is none.
@@ -55,12 +58,11 @@ impl<T> GroupShard<T> {
         offsets: BTreeMap<PartitionId, i64>,
         token: T,
     ) -> Step<T> {
-        let mut decision = Decision::new();
-        let errand = self.with_shares_or_new(now, id, &mut decision, |group, context| {
-            group.alter_offsets(context, offsets)
-        });
-        self.tell(id, token, Answer::Errand(errand), &mut decision);
-        self.depart(now, decision)
+        self.ask_recorded(now, id, token, |shard, decision| {
+            Answer::Errand(shard.with_shares_or_new(now, id, decision, |group, context| {
+                group.alter_offsets(context, offsets)
+            }))
+        })
     }
 
     /// Decides on a DeleteShareGroupOffsets. The errand names those of the topics that have any.
@@ -71,12 +73,11 @@ impl<T> GroupShard<T> {
         topics: &BTreeSet<Uuid>,
         token: T,
     ) -> Step<T> {
-        let mut decision = Decision::new();
-        let errand = self.with_known_shares(now, id, &mut decision, |group, context| {
-            group.delete_offsets(context, |topic| topics.contains(&topic))
-        });
-        self.tell(id, token, Answer::Errand(errand), &mut decision);
-        self.depart(now, decision)
+        self.ask_recorded(now, id, token, |shard, decision| {
+            Answer::Errand(shard.with_known_shares(now, id, decision, |group, context| {
+                group.delete_offsets(context, |topic| topics.contains(&topic))
+            }))
+        })
     }
 
     /// Whether an errand is still to be done, by this coordinator.
@@ -167,7 +168,7 @@ impl<T> GroupShard<T> {
         act: impl FnOnce(&mut ShareGroup, &mut Context<'_, T>) -> Result<R, GroupError>,
     ) -> Result<R, GroupError> {
         self.with_shares(now, id, decision, act)
-            .unwrap_or_else(|| Err(self.no_shares(id)))
+            .unwrap_or_else(|| Err(self.missing(id, GroupError::NoShareGroup)))
     }
 
     /// A share group takes no other's place, not even an empty one's. One that records nothing is not made.
@@ -203,12 +204,5 @@ impl<T> GroupShard<T> {
             self.shares.insert(group);
         }
         result
-    }
-
-    fn no_shares(&self, id: &str) -> GroupError {
-        match self.is_known(id) {
-            true => GroupError::NoShareGroup,
-            false => GroupError::GroupNotFound,
-        }
     }
 }

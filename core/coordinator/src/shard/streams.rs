@@ -54,14 +54,12 @@ impl Recorded for StreamsGroup {
 impl<T> GroupShard<T> {
     /// Decides on a StreamsGroupHeartbeat.
     pub fn streams_heartbeat(&mut self, now: Now, request: &StreamsHeartbeat, token: T) -> Step<T> {
-        let mut decision = Decision::new();
-        let result = self
-            .with_streams(now, &request.group, &mut decision, |group, context| {
+        self.ask_recorded(now, &request.group, token, |shard, decision| {
+            let result = shard.with_streams(now, &request.group, decision, |group, context| {
                 group.heartbeat(context, request)
-            })
-            .unwrap_or_else(|| self.found_streams(now, request, &mut decision));
-        self.tell(&request.group, token, Answer::Tasks(result), &mut decision);
-        self.depart(now, decision)
+            });
+            Answer::Tasks(result.unwrap_or_else(|| shard.found_streams(now, request, decision)))
+        })
     }
 
     /// As [`GroupShard::planning`], of a streams group.
@@ -87,7 +85,7 @@ impl<T> GroupShard<T> {
         self.with_streams(now, &id, &mut Decision::new(), |group, context| {
             group.keep_description(context, request)
         })
-        .unwrap_or_else(|| Err(self.no_streams(&id)))
+        .unwrap_or_else(|| Err(self.missing(&id, GroupError::NoStreamsGroup)))
     }
 
     /// A streams group.
@@ -98,15 +96,8 @@ impl<T> GroupShard<T> {
         Ok(self
             .streams
             .get(id)
-            .ok_or_else(|| self.no_streams(id))?
+            .ok_or_else(|| self.missing(id, GroupError::NoStreamsGroup))?
             .describe())
-    }
-
-    fn no_streams(&self, id: &str) -> GroupError {
-        match self.is_known(id) {
-            true => GroupError::NoStreamsGroup,
-            false => GroupError::GroupNotFound,
-        }
     }
 
     /// The first member makes the group: of nothing, or of a classic one that is empty. If it is refused, all stays as it was.
@@ -120,7 +111,7 @@ impl<T> GroupShard<T> {
         check_name(id)?;
         let is_taken = self.recorded(id).is_some() || self.room.get(id).is_some_and(|it| it.members() > 0);
         if request.epoch != ConsumerHeartbeat::JOINS || is_taken {
-            return Err(self.no_streams(id));
+            return Err(self.missing(id, GroupError::NoStreamsGroup));
         }
         let free_bytes = self.free_bytes();
         let context = &mut Context {

@@ -68,6 +68,7 @@ impl ShareGroup {
             return Err(GroupError::FencedMemberEpoch);
         }
         let member = request.update(before.as_deref().cloned().unwrap_or_default());
+        let member = self.facts.roster.sharing(member);
         let resubscribes = before.as_ref().is_none_or(|it| it.topics != member.topics);
         if before.as_deref() != Some(&member) {
             self.judge_room(context, before.as_deref(), &member)?;

@@ -9,7 +9,7 @@ use super::facts::add;
 use super::{ShareFact, ShareGroup, StatePartitions};
 use crate::catalog::{Catalog, TopicShape};
 use crate::config::GroupConfig;
-use crate::consumer::{ENTRY_BYTES, FULL_MS, Partitions, TargetEpoch, TopicNames, hash};
+use crate::consumer::{ENTRY_BYTES, FULL_MS, Partitions, TargetEpoch, by_readers, hash};
 use crate::shard::{Context, Happening, Recorded as _};
 
 /// What a group remembers of its looks at the topics, and of its assignments.
@@ -19,13 +19,18 @@ pub(super) struct Schedule {
     pub(super) version: Option<i64>,
     /// Before this the targets stay, by the steady clock.
     next_assignment: Option<i64>,
+    /// At the last look some partitions found no room for their state.
+    lacks_state: bool,
     /// The last assignment found no room.
     is_full: bool,
 }
 
 impl ShareGroup {
-    /// Members or subscriptions have changed.
+    /// Members or subscriptions have changed. Who subscribes as others do costs no look at the topics.
     pub(super) fn regroup<T>(&mut self, context: &mut Context<'_, T>) {
+        if self.schedule.version == Some(context.config.catalog.version()) && !self.schedule.lacks_state {
+            return self.set_epoch(self.epoch().saturating_add(1), self.facts.roster.topics_hash());
+        }
         let topics = self.survey(&*context.config.catalog);
         self.set_epoch(self.epoch().saturating_add(1), sum(&topics));
         self.claim(context, &topics);
@@ -47,8 +52,7 @@ impl ShareGroup {
     fn survey(&mut self, catalog: &dyn Catalog) -> BTreeMap<Arc<str>, TopicShape> {
         // First, so that what changes from here on leads to another look.
         self.schedule.version = Some(catalog.version());
-        let subscriptions = self.facts.roster.subscriptions.iter();
-        let names: BTreeSet<&Arc<str>> = subscriptions.flat_map(|(names, _)| names.iter()).collect();
+        let names: BTreeSet<&Arc<str>> = self.facts.roster.subscriptions.names().collect();
         let found = |name: &Arc<str>| Some((name.clone(), catalog.topic(name)?));
         names.into_iter().filter_map(found).collect()
     }
@@ -83,6 +87,7 @@ impl ShareGroup {
         let mut lacking = wanted
             .filter(|(_, partition)| !known.knows(*partition))
             .peekable();
+        self.schedule.lacks_state = false;
         if lacking.peek().is_none() {
             return;
         }
@@ -91,6 +96,7 @@ impl ShareGroup {
             add(&mut next.initializing, name, partition);
         }
         if lacking.peek().is_some() {
+            self.schedule.lacks_state = true;
             context.tell(&self.id, self.epoch(), Happening::NotAssigned);
         }
         self.set_partitions(next);
@@ -149,33 +155,19 @@ impl ShareGroup {
 
     /// The partitions that have state, by who subscribes to them. A thousand members with the same topics cost no more than one.
     fn pools(&self, catalog: &dyn Catalog) -> Vec<Pool> {
-        let mut by_names: BTreeMap<&TopicNames, Vec<usize>> = BTreeMap::new();
-        for (place, (_, member)) in self.facts.roster.members.iter().enumerate() {
-            by_names.entry(&member.topics).or_default().push(place);
-        }
-        let mut circles: Vec<Arc<[usize]>> = Vec::new();
-        let mut readers: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (names, members) in by_names {
-            for name in names {
-                readers.entry(name).or_default().push(circles.len());
-            }
-            circles.push(members.into());
-        }
         let partitions = self.facts.partitions();
-        let mut pools: BTreeMap<Vec<usize>, Partitions> = BTreeMap::new();
-        for (name, readers) in readers {
-            if let Some(topic) = catalog.topic(name)
-                && let Some(ready) = partitions.initialized.get(&topic.id)
-            {
-                let ready = ready.partitions.iter().map(|index| (topic.id, *index));
-                pools.entry(readers).or_default().extend(ready);
-            }
-        }
-        let pool = |(readers, partitions): (Vec<usize>, Partitions)| Pool {
-            circles: readers.iter().map(|circle| circles[*circle].clone()).collect(),
-            partitions: partitions.into_iter().collect(),
+        let ready = |name: &str| {
+            let topic = catalog.topic(name)?.id;
+            let indexes = partitions.initialized.get(&topic)?.partitions.iter();
+            Some(indexes.map(move |index| (topic, *index)))
         };
-        pools.into_iter().map(pool).collect()
+        let pools = by_readers(self.facts.roster.circles(), ready).into_iter();
+        let pools = pools.map(|(circles, topics)| {
+            let mut partitions: Vec<_> = topics.into_iter().flatten().collect();
+            partitions.sort_unstable();
+            Pool { circles, partitions }
+        });
+        pools.collect()
     }
 }
 

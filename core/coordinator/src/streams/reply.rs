@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::facts::{Endpoint, Role, Tasks, Workload};
+use model::SharedMap;
+
+use super::facts::{Endpoint, Role, Tasks, Worker, Workload};
 use super::heartbeat::StreamsHeartbeat;
 use super::layout::Layout;
 use super::status::Status;
 use super::topology::Topology;
 use super::{StreamsGroup, StreamsSettings};
+use crate::config::GroupConfig;
 use crate::consumer::{MemberState, impatient_ms};
 use crate::shard::Context;
 
@@ -40,7 +43,8 @@ pub struct StreamsMembership {
 /// Members that answer interactive queries, as they were at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoints {
-    members: Vec<(Endpoint, Arc<Workload>)>,
+    members: SharedMap<Arc<str>, Arc<Worker>>,
+    workloads: SharedMap<Arc<str>, Arc<Workload>>,
     topology: Arc<Topology>,
     layout: Arc<Layout>,
 }
@@ -49,9 +53,13 @@ impl Endpoints {
     /// For each endpoint, by topic, the partitions that its tasks in one role read. It is as large as the application.
     pub fn partitions(&self, role: Role) -> BTreeMap<&Endpoint, BTreeMap<&Arc<str>, Vec<i32>>> {
         let mut all: BTreeMap<_, BTreeMap<_, Vec<i32>>> = BTreeMap::new();
-        for (endpoint, held) in &self.members {
+        for (id, member) in self.members.iter() {
+            let Some(endpoint) = &member.endpoint else {
+                continue;
+            };
             let topics = all.entry(endpoint).or_default();
-            for ((id, partition), _) in held.tasks().filter(|(_, it)| **it == role) {
+            let tasks = self.workloads.get(id).into_iter().flat_map(|held| held.tasks());
+            for ((id, partition), _) in tasks.filter(|(_, it)| **it == role) {
                 let inputs = self
                     .topology
                     .subtopologies
@@ -84,7 +92,12 @@ impl StreamsGroup {
             .as_ref()
             .is_some_and(|owned| owned.iter().ne(held.tasks()));
         let tells = is_news || differs || request.epoch != before.epoch || request.topology.is_some();
-        let endpoints_epoch = self.endpoints_epoch();
+        // Each step of each member changes the endpoints, and they are as large as the group.
+        let waits = self.members() > GroupConfig::MAX_MEMBERS_TOLD_EACH_STEP && self.state() != "Stable";
+        let endpoints_epoch = match waits {
+            true => request.endpoints_epoch,
+            false => self.endpoints_epoch(),
+        };
         StreamsMembership {
             epoch: held.epoch,
             heartbeat_interval_ms: self.interval_ms(context.now.steady_ms, &held, settings),
@@ -145,10 +158,9 @@ impl StreamsGroup {
     }
 
     fn endpoints(&self) -> Endpoints {
-        let members = self.facts.members.iter();
-        let members = members.filter_map(|(id, it)| Some((it.endpoint.clone()?, self.facts.workload(id))));
         Endpoints {
-            members: members.collect(),
+            members: self.facts.members.clone(),
+            workloads: self.facts.workloads.clone(),
             topology: self.facts.topology.clone().unwrap_or_default(),
             layout: self.layout.clone(),
         }

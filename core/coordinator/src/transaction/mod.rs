@@ -263,6 +263,11 @@ pub struct TransactionConfig {
     pub max_node_bytes: usize,
 }
 
+impl TransactionConfig {
+    /// The longest id that a record can hold.
+    pub const MAX_ID_BYTES: usize = i16::MAX as usize;
+}
+
 impl Default for TransactionConfig {
     fn default() -> TransactionConfig {
         TransactionConfig {

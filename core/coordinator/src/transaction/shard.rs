@@ -20,9 +20,6 @@ use crate::time::Now;
 
 type Outcome<T> = Step<T, TransactionAnswer, TransactionRecord, TransactionEvent>;
 
-/// The longest id that a record can hold.
-const ID_MAX: usize = i16::MAX as usize;
-
 /// About what an id takes in memory, with its place in a map.
 fn weight(id: &str, transaction: &Transaction) -> usize {
     let partitions = transaction.partitions.iter().map(|(topic, _)| 64 + topic.len());
@@ -65,7 +62,7 @@ impl<T> TransactionShard<T> {
     /// Decides who may write under a transactional id from now on. Whoever could until now is shut out.
     pub fn init(&mut self, now: Now, request: &InitProducer, token: T) -> Outcome<T> {
         let allowed = 1..=self.config.max_timeout_ms;
-        let verdict = if request.id.is_empty() || request.id.len() > ID_MAX {
+        let verdict = if request.id.is_empty() || request.id.len() > TransactionConfig::MAX_ID_BYTES {
             Err(TransactionError::InvalidId)
         } else if !allowed.contains(&request.timeout_ms) {
             Err(TransactionError::InvalidTimeout)

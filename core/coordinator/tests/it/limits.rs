@@ -90,6 +90,26 @@ a: join a1 offers=range:12345
 }
 
 #[test]
+fn nobody_waits_for_who_was_given_an_id_and_then_found_no_room() {
+    let config = GroupConfig {
+        max_group_bytes: 45,
+        ..small()
+    };
+    check_with(
+        config,
+        "
+given a
+b: join
+    b: MemberIdRequired b1
+a: join a1 offers=range:1234567890123456789
+b: join b1 offers=range:12345
+    b: GroupFull b1
+    a: joined 2 range leader=a1 [a1=1234567890123456789]
+",
+    );
+}
+
+#[test]
 fn an_assignment_that_no_record_could_hold_is_refused_as_the_log_would() {
     let config = GroupConfig {
         max_group_bytes: 20,

@@ -10,6 +10,7 @@ mod golden;
 mod hosted;
 mod invariants;
 mod join;
+mod large;
 mod leave;
 mod limits;
 mod listing;

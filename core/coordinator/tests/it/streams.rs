@@ -378,6 +378,33 @@ fn endpoints_are_told_when_they_change_and_not_because_of_a_failover() {
 }
 
 #[test]
+fn a_large_group_is_told_its_endpoints_when_it_is_stable_and_not_at_each_step() {
+    let mut host = host(1);
+    host.set(|it| it.initial_delay_ms = 1_000);
+    let members: Vec<String> = (0..=GroupConfig::MAX_MEMBERS_TOLD_EACH_STEP)
+        .map(|it| it.to_string())
+        .collect();
+    for member in &members {
+        let endpoint = Some(Endpoint {
+            host: member.as_str().into(),
+            port: 1,
+        });
+        host.ask(StreamsHeartbeat {
+            endpoint,
+            ..join(member)
+        })
+        .unwrap();
+    }
+    host.pass(1_000);
+    let told = members
+        .iter()
+        .map(|member| host.ask(beat(member, 1)).unwrap().endpoints);
+    let told: Vec<bool> = told.map(|it| it.is_some()).collect();
+    assert_eq!(told.iter().position(|it| *it), Some(members.len() - 1));
+    assert_eq!(host.streams_state(), "Stable");
+}
+
+#[test]
 fn a_shutdown_is_told_to_all_until_the_group_is_empty() {
     let mut host = host(2);
     host.tells(join("a"), "2 [A0 A1]");

@@ -37,6 +37,21 @@ heartbeat a1 1
 }
 
 #[test]
+fn members_of_a_large_group_that_fall_silent_one_after_the_other_go_together() {
+    let mut stage = Stage::new(GroupConfig::default());
+    for member in 0..1_000 {
+        stage.run(&format!("m{member}: join session={}", 10_000 + member));
+    }
+    let ticks = std::iter::from_fn(|| {
+        let at = stage.shard.next_deadline().filter(|at| *at < 20_000)?;
+        stage.advance(at);
+        Some(at)
+    });
+    let ticks = ticks.count();
+    assert!(ticks < 500, "{ticks}");
+}
+
+#[test]
 fn a_commit_is_a_sign_of_life() {
     check(
         "

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use coordinator::{Catalog, StreamsSettings, Timing, TopicShape};
+use coordinator::{Catalog, Matches, StreamsSettings, Timing, TopicShape};
 use metadata::image::ConfigKind;
 use model::Uuid;
 
@@ -10,6 +10,9 @@ use crate::dispatch::Node;
 use crate::metadata::MetadataCache;
 use crate::pattern;
 use crate::running::Running;
+
+/// The costliest pattern takes a millisecond for the longest name.
+const NAMES_A_PART: usize = 16;
 
 /// Reads what is published: a topic that a client was told of is there for its group, too.
 #[derive(Debug)]
@@ -60,15 +63,20 @@ impl Catalog for NodeCatalog {
     }
 
     fn matching(&self, pattern: &str) -> Vec<Arc<str>> {
+        self.matching_in_parts(pattern).flatten().collect()
+    }
+
+    fn matching_in_parts(&self, pattern: &str) -> Matches {
         let Some(pattern) = pattern::whole(pattern) else {
-            return Vec::new();
+            return Box::new(std::iter::empty());
         };
         let image = self.metadata.image();
-        let names = image.topics.iter().map(|topic| &topic.name);
-        names
-            .filter(|name| pattern.is_match(name.as_bytes()))
-            .cloned()
-            .collect()
+        let mut left: Vec<_> = image.topics.iter().map(|topic| topic.name.clone()).collect();
+        Box::new(std::iter::from_fn(move || {
+            let part = Some(left.split_off(left.len().saturating_sub(NAMES_A_PART)));
+            let part = part.filter(|part| !part.is_empty())?.into_iter();
+            Some(part.filter(|name| pattern.is_match(name.as_bytes())).collect())
+        }))
     }
 
     fn streams(&self, group: &str) -> StreamsSettings {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use coordinator::{Catalog, GroupConfig, GroupEvent, Happening};
 use model::CONSUMER_OFFSETS;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::all::{Coordinators, FindLog};
 use super::kind::OfGroups;
@@ -56,25 +56,6 @@ impl Groups {
             runtime.block_on(own.plan_all(due))
         })?;
         Ok(groups)
-    }
-
-    /// Assigns the groups for which that takes too long to hold their shard, until the node stops.
-    async fn plan_all(&self, mut due: UnboundedReceiver<Arc<str>>) {
-        loop {
-            let group = tokio::select! {
-                Some(group) = due.recv() => group,
-                () = self.stopped.notified() => return,
-            };
-            if let Ok(Some(planning)) = self.look(&group, |shard, _| shard.planning(&group)) {
-                let plan = planning.run();
-                // A shard that has moved is planned for where it is now.
-                let _ = self.decide(&group, |shard, now| shard.planned(now, plan));
-            }
-            if let Ok(Some(planning)) = self.look(&group, |shard, _| shard.streams_planning(&group)) {
-                let plan = planning.run();
-                let _ = self.decide(&group, |shard, now| shard.streams_planned(now, plan));
-            }
-        }
     }
 }
 

@@ -5,6 +5,7 @@
 //! partition's log, other brokers.
 
 mod all;
+mod assigning;
 mod catalog;
 mod clock;
 mod endings;

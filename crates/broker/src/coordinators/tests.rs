@@ -1,5 +1,7 @@
 //! The host on a log of its own, which commits when a test says so.
 
+mod assigning;
+
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -152,6 +154,10 @@ impl Stage {
 
     /// Takes over with what the logs hold.
     fn on(logs: Vec<Arc<MemoryLog>>) -> Stage {
+        Stage::with(logs, coordinator::GroupConfig::default().catalog)
+    }
+
+    fn with(logs: Vec<Arc<MemoryLog>>, catalog: Arc<dyn coordinator::Catalog>) -> Stage {
         let quick = [
             ("group.initial.rebalance.delay.ms", "0"),
             ("group.min.session.timeout.ms", "100"),
@@ -165,7 +171,7 @@ impl Stage {
         let groups = Groups::on_logs(
             &config,
             Box::new(find),
-            coordinator::GroupConfig::default().catalog,
+            catalog,
             tokio::sync::mpsc::unbounded_channel().0,
             &Arc::default(),
         )

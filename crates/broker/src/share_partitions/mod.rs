@@ -34,9 +34,9 @@ use crate::replicas::{Hosted, HostedPartition};
 use led::LedShare;
 
 /// The most partitions in all share sessions, made-up ones included: some 40 bytes each.
-const SESSION_PARTITIONS_MAX: usize = 1_000_000;
+pub(crate) const SESSION_PARTITIONS_MAX: usize = 1_000_000;
 /// The most share partitions of a broker: some two kilobytes each while nothing is in flight.
-const SHARE_PARTITIONS_MAX: usize = 200_000;
+pub(crate) const SHARE_PARTITIONS_MAX: usize = 200_000;
 
 /// Why a partition gives no records, or takes no acknowledgements.
 #[derive(Clone, Debug, PartialEq, Eq)]

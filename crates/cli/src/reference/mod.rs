@@ -2,6 +2,7 @@
 //!
 //! `cargo xtask docs` keeps the pages in `docs/generated`, and `verify` checks that they are current.
 
+mod bounds;
 mod command_line;
 mod configuration;
 mod protocol;
@@ -13,6 +14,8 @@ pub(crate) enum Page {
     Protocol,
     /// The keys of server.properties, topics and groups.
     Configuration,
+    /// The bounds on groups, share sessions and transactions.
+    Bounds,
     /// Every command with its options.
     CommandLine,
 }
@@ -22,6 +25,7 @@ pub(crate) fn text(page: Page, command: clap::Command) -> String {
     match page {
         Page::Protocol => protocol::page(),
         Page::Configuration => configuration::page(),
+        Page::Bounds => bounds::page(),
         Page::CommandLine => command_line::page(command),
     }
 }

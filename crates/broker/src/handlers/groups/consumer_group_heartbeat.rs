@@ -12,7 +12,9 @@ use wire::messages::consumer_group_heartbeat::{
     TopicPartitions,
 };
 
-use super::{MISMATCH, ask, code, message, own, own_some, serves_consumer_groups};
+use super::{
+    MISMATCH, ask, code, first_made, is_blank, message, own, own_names, own_some, serves_consumer_groups,
+};
 use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::pattern;
 use crate::storage_dirs::random_uuid;
@@ -77,7 +79,6 @@ fn refusal(node: &Node, version: i16, request: &Request) -> Option<Response> {
 }
 
 fn mistake(version: i16, request: &Request) -> Option<&'static str> {
-    let is_blank = |text: &Str| text.trim().is_empty();
     let epoch = request.member_epoch;
     let joins = epoch == ConsumerHeartbeat::JOINS;
     let owns_nothing = request.topic_partitions.as_ref().is_some_and(Vec::is_empty);
@@ -114,9 +115,7 @@ fn mistake(version: i16, request: &Request) -> Option<&'static str> {
         ),
         (epoch < ConsumerHeartbeat::PAUSES, "MemberEpoch is invalid."),
     ];
-    mistakes
-        .into_iter()
-        .find_map(|(is_made, mistake)| is_made.then_some(mistake))
+    first_made(&mistakes)
 }
 
 fn to_domain(context: &RequestContext, request: &Request) -> ConsumerHeartbeat {
@@ -126,7 +125,6 @@ fn to_domain(context: &RequestContext, request: &Request) -> ConsumerHeartbeat {
             .flat_map(|it| it.partitions.iter().map(|index| (it.topic_id, *index)))
             .collect()
     };
-    let names = request.subscribed_topic_names.as_ref();
     ConsumerHeartbeat {
         group: own(&request.group_id),
         member: own(&request.member_id),
@@ -136,7 +134,7 @@ fn to_domain(context: &RequestContext, request: &Request) -> ConsumerHeartbeat {
         client_id: context.client_id().into(),
         client_host: context.client_host().into(),
         rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout| *timeout != -1),
-        topics: names.map(|names| Arc::new(names.iter().map(own).collect())),
+        topics: own_names(&request.subscribed_topic_names),
         pattern: own_some(&request.subscribed_topic_regex),
         assignor: own_some(&request.server_assignor),
         owned: request.topic_partitions.as_ref().map(owned),

@@ -20,7 +20,7 @@ pub mod sync_group;
 
 use std::sync::Arc;
 
-use coordinator::{Answer, GroupError, GroupShard, Now, Step, WriteError};
+use coordinator::{Answer, GroupError, GroupShard, Now, Step, TopicNames, WriteError};
 use model::ErrorCode;
 use tokio::sync::oneshot;
 use wire::Str;
@@ -127,6 +127,22 @@ pub(in crate::handlers) fn own(text: &Str) -> Arc<str> {
 
 pub(in crate::handlers) fn own_some(text: &Option<Str>) -> Option<Arc<str>> {
     text.as_ref().map(own)
+}
+
+/// The topics that a heartbeat subscribes to, if it says so.
+pub(in crate::handlers) fn own_names(names: &Option<Vec<Str>>) -> Option<Arc<TopicNames>> {
+    Some(Arc::new(names.as_ref()?.iter().map(own).collect()))
+}
+
+pub(in crate::handlers) fn is_blank(text: &Str) -> bool {
+    text.trim().is_empty()
+}
+
+/// The words of the first mistake that is made.
+pub(in crate::handlers) fn first_made(mistakes: &[(bool, &'static str)]) -> Option<&'static str> {
+    mistakes
+        .iter()
+        .find_map(|(is_made, words)| is_made.then_some(*words))
 }
 
 pub(in crate::handlers) fn text(text: &Arc<str>) -> Str {

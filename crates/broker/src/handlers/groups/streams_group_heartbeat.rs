@@ -13,16 +13,17 @@ use coordinator::{
     Subtopology, TaskOffsets, Tasks, Topology,
 };
 use model::ErrorCode;
-use wire::Str;
 use wire::messages::streams_group_heartbeat::{
     self as said, StreamsGroupHeartbeatRequest as Request, StreamsGroupHeartbeatResponse as Response,
 };
 
-use super::{MISMATCH, ask_and_go_on, code, message, own, own_some, serves_streams_groups};
+use super::{
+    MISMATCH, ask_and_go_on, code, first_made, is_blank, message, own, own_some, serves_streams_groups,
+};
 use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// More tasks than a whole group has room for.
-const MAX_TASKS: usize = 200_000;
+pub(crate) const MAX_TASKS: usize = 200_000;
 
 /// The handler.
 pub struct StreamsGroupHeartbeat;
@@ -62,7 +63,6 @@ impl Handler for StreamsGroupHeartbeat {
 
 /// Apache Kafka's tests know these words.
 fn mistake(request: &Request) -> Option<&'static str> {
-    let is_blank = |text: &Str| text.trim().is_empty();
     let epoch = request.member_epoch;
     let joins = epoch == ConsumerHeartbeat::JOINS;
     let owned = [
@@ -124,9 +124,7 @@ fn mistake(request: &Request) -> Option<&'static str> {
             "No topology has such tasks.",
         ),
     ];
-    mistakes
-        .into_iter()
-        .find_map(|(is_made, mistake)| is_made.then_some(mistake))
+    first_made(&mistakes)
 }
 
 /// A topology that could run, or why this one cannot.

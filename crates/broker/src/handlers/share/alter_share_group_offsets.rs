@@ -14,9 +14,9 @@ use wire::messages::alter_share_group_offsets::{
 };
 
 use super::states::to_fields;
-use super::{errand_of, judge, see_through};
-use crate::coordinators::{StateRefused, ask_group};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use super::{change_offsets, errand_of, see_through};
+use crate::coordinators::StateRefused;
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::handlers::groups::own;
 
 /// The handler.
@@ -27,23 +27,21 @@ impl Handler for AlterShareGroupOffsets {
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let own = node.clone();
-        let answer = node.share_errands().run(async move {
-            let (error_code, error_message, responses) = to_fields(alter(&own, &request).await);
-            Response {
+        change_offsets(
+            node,
+            alter(node.clone(), request),
+            |error_code, error_message, responses| Response {
                 error_code,
                 error_message,
                 responses,
                 ..Response::default()
-            }
-        });
-        Reply::after(answer, Keeps::Request, Reply::Now)
+            },
+        )
     }
 }
 
-async fn alter(node: &Arc<Node>, request: &Request) -> Result<Vec<Topic>, StateRefused> {
+async fn alter(node: Arc<Node>, request: Request) -> Result<Vec<Topic>, StateRefused> {
     let group = own(&request.group_id);
-    judge(node, &group)?;
     let image = node.metadata.image();
     let mut offsets = BTreeMap::new();
     for topic in &request.topics {
@@ -52,11 +50,11 @@ async fn alter(node: &Arc<Node>, request: &Request) -> Result<Vec<Topic>, StateR
                 .extend(find(&image, topic, asked.partition_index).map(|found| (found, asked.start_offset)));
         }
     }
-    let decided = ask_group(node, &group, |shard, now, waiter| {
+    let errand = errand_of(&node, &group, |shard, now, waiter| {
         shard.alter_share_offsets(now, &group, offsets, waiter)
-    });
-    let errand = errand_of(&group, decided.await?)?;
-    let refused = see_through(node, errand).await?;
+    })
+    .await?;
+    let refused = see_through(&node, errand).await?;
     Ok(request
         .topics
         .iter()

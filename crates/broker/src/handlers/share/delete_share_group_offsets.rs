@@ -12,9 +12,9 @@ use wire::messages::delete_share_group_offsets::{
 };
 
 use super::states::to_fields;
-use super::{errand_of, judge, see_through};
-use crate::coordinators::{StateRefused, ask_group};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use super::{change_offsets, errand_of, see_through};
+use crate::coordinators::StateRefused;
+use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::handlers::distinct;
 use crate::handlers::groups::own;
 
@@ -26,33 +26,31 @@ impl Handler for DeleteShareGroupOffsets {
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let own = node.clone();
-        let answer = node.share_errands().run(async move {
-            let (error_code, error_message, responses) = to_fields(delete(&own, &request).await);
-            Response {
+        change_offsets(
+            node,
+            delete(node.clone(), request),
+            |error_code, error_message, responses| Response {
                 error_code,
                 error_message,
                 responses,
                 ..Response::default()
-            }
-        });
-        Reply::after(answer, Keeps::Request, Reply::Now)
+            },
+        )
     }
 }
 
-async fn delete(node: &Arc<Node>, request: &Request) -> Result<Vec<Topic>, StateRefused> {
+async fn delete(node: Arc<Node>, request: Request) -> Result<Vec<Topic>, StateRefused> {
     let group = own(&request.group_id);
-    judge(node, &group)?;
-    let named = named(node, request);
+    let named = named(&node, &request);
     let topics: BTreeSet<Uuid> = named.iter().filter_map(|(_, id)| *id).collect();
-    let decided = ask_group(node, &group, |shard, now, waiter| {
+    let errand = errand_of(&node, &group, |shard, now, waiter| {
         shard.delete_share_offsets(now, &group, &topics, waiter)
-    });
-    let errand = errand_of(&group, decided.await?)?;
+    })
+    .await?;
     let meant = errand.iter().flat_map(|errand| &errand.delete);
     let mut outcomes: BTreeMap<Uuid, Result<(), StateRefused>> =
         meant.map(|(topic, _)| (*topic, Ok(()))).collect();
-    for ((topic, _), refused) in see_through(node, errand).await? {
+    for ((topic, _), refused) in see_through(&node, errand).await? {
         outcomes.insert(topic, Err(refused));
     }
     let answer = |(topic_name, id): (Str, Option<Uuid>)| {

@@ -16,12 +16,13 @@ pub mod write_share_group_state;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use coordinator::{Answer, Errand, GroupError, PartitionId};
+use coordinator::{Answer, Errand, GroupError, GroupShard, Now, PartitionId, Step};
 use model::ErrorCode;
+use wire::Str;
 
 use super::groups::{MISMATCH, code, message};
-use crate::coordinators::{StateRefused, carry_out};
-use crate::dispatch::Node;
+use crate::coordinators::{StateRefused, Waiter, ask_group, carry_out};
+use crate::dispatch::{Keeps, Node, Reply};
 
 /// The cluster's `share.version`: 1 is share groups, 2 their dead-letter topics.
 pub(crate) fn level(node: &Node) -> i16 {
@@ -50,9 +51,26 @@ fn judge(node: &Node, group: &str) -> Result<(), StateRefused> {
     }
 }
 
-/// The errand that a group has answered with, if any.
-fn errand_of(group: &str, answer: Answer) -> Result<Option<Errand>, StateRefused> {
-    match answer {
+/// Has the offsets of a group changed on the thread of the errands. `respond` is given a code, a text, and what was done.
+fn change_offsets<T: Default + Send + 'static, R: Send + 'static>(
+    node: &Node,
+    change: impl Future<Output = Result<T, StateRefused>> + Send + 'static,
+    respond: fn(i16, Option<Str>, T) -> R,
+) -> Reply<R> {
+    Reply::after(node.share_errands().run(change), Keeps::Request, move |changed| {
+        let (code, message, done) = states::to_fields(changed);
+        Reply::Now(respond(code, message, done))
+    })
+}
+
+/// The errand that a group answers an administrator with, if any.
+async fn errand_of(
+    node: &Node,
+    group: &str,
+    decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
+) -> Result<Option<Errand>, StateRefused> {
+    judge(node, group)?;
+    match ask_group(node, group, decide).await? {
         Answer::Errand(errand) => errand.map_err(|error| refusal(group, error)),
         _ => Err(MISMATCH.into()),
     }

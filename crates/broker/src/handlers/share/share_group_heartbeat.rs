@@ -13,10 +13,10 @@ use wire::messages::share_group_heartbeat::{
 use super::{is_enabled, refusal};
 use crate::coordinators::StateRefused;
 use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
-use crate::handlers::groups::{MISMATCH, ask, own, own_some};
+use crate::handlers::groups::{MISMATCH, ask, first_made, is_blank, own, own_names, own_some};
 
 /// The longest member id: a UUID with its dashes.
-const MEMBER_ID_MAX: usize = 36;
+pub(crate) const MEMBER_ID_MAX: usize = 36;
 
 /// The handler.
 pub struct ShareGroupHeartbeat;
@@ -36,7 +36,6 @@ impl Handler for ShareGroupHeartbeat {
                 message: Some(mistake.into()),
             }));
         }
-        let names = request.subscribed_topic_names.as_ref();
         let heartbeat = ShareHeartbeat {
             group: own(&request.group_id),
             member: own(&request.member_id),
@@ -44,7 +43,7 @@ impl Handler for ShareGroupHeartbeat {
             rack: own_some(&request.rack_id),
             client_id: context.client_id().into(),
             client_host: context.client_host().into(),
-            topics: names.map(|names| Arc::new(names.iter().map(own).collect())),
+            topics: own_names(&request.subscribed_topic_names),
         };
         let (group, member) = (request.group_id, request.member_id);
         ask(
@@ -62,7 +61,6 @@ impl Handler for ShareGroupHeartbeat {
 }
 
 fn mistake(request: &Request) -> Option<&'static str> {
-    let is_blank = |text: &Str| text.trim().is_empty();
     let subscribes = request
         .subscribed_topic_names
         .as_ref()
@@ -86,9 +84,7 @@ fn mistake(request: &Request) -> Option<&'static str> {
             "MemberEpoch is invalid.",
         ),
     ];
-    mistakes
-        .into_iter()
-        .find_map(|(is_made, mistake)| is_made.then_some(mistake))
+    first_made(&mistakes)
 }
 
 fn accepted(member: Str, membership: &Membership) -> Response {

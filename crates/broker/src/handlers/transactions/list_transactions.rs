@@ -17,7 +17,7 @@ use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, Reques
 use crate::pattern::whole;
 
 /// For how long one client's pattern may keep a request handler.
-const MATCHING_MAX: Duration = Duration::from_secs(2);
+pub(crate) const MATCHING_MAX: Duration = Duration::from_secs(2);
 
 /// The handler.
 pub struct ListTransactions;
