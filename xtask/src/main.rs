@@ -30,6 +30,7 @@ const HELP: &str = "cargo xtask CHORE
   crash [ARGS..]          kill -9 and power cuts under load; ARGS go to its `crash`
   chaos [ARGS..]          nodes, disks and links of a cluster fail under load; ARGS go to its `chaos`
   scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
+  crowds [ARGS..]         groups of every kind with 10,000 members and 5,000 topics; ARGS go to its `crowds`
   differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
   rolling [ARGS..]        nodes are restarted one after the other under foreign clients; ARGS go to its `rolling`
   interop [--only LIST]   one data directory, Apache Kafka and us in turns; its tools over our files; one cluster of both
@@ -42,7 +43,7 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, scrub, differ, rolling, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+Campaigns (crash, chaos, scrub, crowds, differ, rolling, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";
@@ -85,6 +86,7 @@ fn chore() -> Result<()> {
         ("crash", rest) => campaign::conformance("crash", rest),
         ("chaos", rest) => campaign::conformance("chaos", rest),
         ("scrub", rest) => campaign::conformance("scrub", rest),
+        ("crowds", rest) => campaign::conformance("crowds", rest),
         ("differ", rest) => campaign::conformance("differ", rest),
         ("rolling", rest) => campaign::conformance("rolling", rest),
         ("interop", rest) => campaign::conformance("interop", rest),

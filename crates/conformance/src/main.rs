@@ -8,10 +8,12 @@ mod bench;
 mod chaos;
 mod counts;
 mod crash;
+mod crowds;
 mod dashboard;
 mod differ;
 mod interop;
 mod node;
+mod raw;
 mod rolling;
 mod script;
 mod scrub;
@@ -52,6 +54,8 @@ enum Command {
     Chaos(chaos::Options),
     /// Damage sealed segments of running nodes, and check that they are repaired from a peer, or reported.
     Scrub(scrub::Options),
+    /// Fill groups of every kind with 10,000 members and 5,000 topics, and check that they settle or are refused by a bound.
+    Crowds(crowds::Options),
     /// Send the same requests to Apache Kafka and to us, and compare the answers.
     Differ(differ::Options),
     /// Look at a broker through Prometheus with the dashboard of `deploy/grafana`.
@@ -73,6 +77,7 @@ fn main() -> ExitCode {
         Command::Crash(options) => crash::run(&arguments.binary, &arguments.work, options),
         Command::Chaos(options) => chaos::run(&arguments.binary, &arguments.work, options),
         Command::Scrub(options) => scrub::run(&arguments.binary, &arguments.work, options),
+        Command::Crowds(options) => crowds::run(&arguments.binary, &arguments.work, options),
         Command::Dashboard => dashboard::run(&arguments.binary, &arguments.work),
         Command::Differ(options) => differ::run(&arguments.binary, &arguments.work, options),
         Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),

@@ -11,7 +11,7 @@ mod large;
 mod ledger;
 mod mixed;
 mod plot;
-mod process;
+pub(crate) mod process;
 mod report;
 mod results;
 mod rows;

@@ -26,14 +26,14 @@ pub(super) fn tree_cpu(pid: u32) -> Result<f64> {
 }
 
 /// Resident memory of a process and all below it, in megabytes of 2^20 bytes.
-pub(super) fn tree_resident_mb(pid: u32) -> Result<f64> {
+pub(crate) fn tree_resident_mb(pid: u32) -> Result<f64> {
     let all = all_stats();
     let kilobytes: f64 = tree(pid, &all).map(|pid| status_kb(pid, "VmRSS:")).sum();
     Ok(kilobytes / 1024.0)
 }
 
 /// The most that a process has had resident, in the same unit.
-pub(super) fn peak_resident_mb(pid: u32) -> f64 {
+pub(crate) fn peak_resident_mb(pid: u32) -> f64 {
     status_kb(pid, "VmHWM:") / 1024.0
 }
 

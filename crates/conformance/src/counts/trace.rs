@@ -1,16 +1,17 @@
 //! The trace: which requests are sent, in what order, over which connection.
 
-use std::io::{Read, Write};
+use std::io::Write;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Result, bail};
 
 use super::Cost;
-use super::messages::{self, Answer, Fetch};
+use super::messages::{self, Fetch};
 use crate::node::Node;
+use crate::raw::{Answer, receive};
 
 /// The longest that an answer takes, under callgrind on a busy machine.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
@@ -416,14 +417,6 @@ fn connect(bootstrap: &str) -> Result<TcpStream> {
     stream.set_nodelay(true)?;
     stream.set_read_timeout(Some(ANSWER_MAX))?;
     Ok(stream)
-}
-
-fn receive(connection: &mut TcpStream) -> Result<Vec<u8>> {
-    let mut length = [0; 4];
-    connection.read_exact(&mut length).context("no answer")?;
-    let mut answer = vec![0; usize::try_from(u32::from_be_bytes(length))?];
-    connection.read_exact(&mut answer)?;
-    Ok(answer)
 }
 
 /// Fails unless every partition of one topic took its batch.

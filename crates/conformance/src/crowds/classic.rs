@@ -1,0 +1,168 @@
+//! A crowd of the classic protocol. The first member leads, and has the generation to itself until all others wait.
+
+use std::net::Shutdown;
+
+use anyhow::{Result, bail, ensure};
+
+use super::{Crowd, FULL, Line};
+use crate::raw::{Answer, Frame};
+
+const MEMBER_ID_REQUIRED: i16 = 79;
+/// So many wait on a connection of their own; a node takes no more than half its limit of open files. The others hang up
+/// once they have joined, and ask again for their answer.
+const WAITING_MAX: usize = 8_000;
+const TIMEOUT_MS: i32 = 1_800_000;
+
+struct Member {
+    number: usize,
+    id: String,
+    line: Option<Line>,
+}
+
+/// What a JoinGroup is answered with.
+struct Joined {
+    code: i16,
+    generation: i32,
+    id: String,
+    /// How many members the leader is told of.
+    members: usize,
+}
+
+/// As Kafka's consumers write it, in its first version.
+pub(super) fn subscription(crowd: &Crowd<'_>, member: usize) -> Vec<u8> {
+    let (mut bytes, names) = (Frame(Vec::new()), crowd.named_by(member));
+    bytes.i16(0);
+    bytes.i32(names.len() as i32);
+    for name in names {
+        bytes.i16(name.len() as i16);
+        bytes.0.extend_from_slice(name.as_bytes());
+    }
+    bytes.i32(-1);
+    bytes.0
+}
+
+/// JoinGroup 6.
+fn join(crowd: &Crowd<'_>, member: usize, id: &str) -> Frame {
+    let mut frame = Frame::new(11, 6);
+    frame.bytes(crowd.group.as_bytes());
+    frame.i32(TIMEOUT_MS);
+    frame.i32(TIMEOUT_MS);
+    frame.bytes(id.as_bytes());
+    frame.null();
+    frame.bytes(b"consumer");
+    frame.array(1);
+    frame.bytes(b"range");
+    frame.bytes(&subscription(crowd, member));
+    frame.end();
+    frame.end();
+    frame
+}
+
+fn joined(answer: &[u8]) -> Result<Joined> {
+    let mut answer = Answer::new(answer);
+    let (_throttle, code, generation) = (answer.i32()?, answer.i16()?, answer.i32()?);
+    let (_protocol, _leader, id) = (answer.bytes()?, answer.bytes()?, answer.string()?);
+    Ok(Joined {
+        code,
+        generation,
+        id,
+        members: answer.length()?.unwrap_or(0),
+    })
+}
+
+/// SyncGroup 4. Each is assigned its own id: the coordinator does not read that.
+fn sync(crowd: &Crowd<'_>, generation: i32, id: &str, assigned: &[Member]) -> Frame {
+    let mut frame = Frame::new(14, 4);
+    frame.bytes(crowd.group.as_bytes());
+    frame.i32(generation);
+    frame.bytes(id.as_bytes());
+    frame.null();
+    frame.array(assigned.len());
+    for Member { id, .. } in assigned {
+        frame.bytes(id.as_bytes());
+        frame.bytes(id.as_bytes());
+        frame.end();
+    }
+    frame.end();
+    frame
+}
+
+/// LeaveGroup 4.
+fn leave(crowd: &Crowd<'_>, members: &[Member]) -> Frame {
+    let mut frame = Frame::new(13, 4);
+    frame.bytes(crowd.group.as_bytes());
+    frame.array(members.len());
+    for Member { id, .. } in members {
+        frame.bytes(id.as_bytes());
+        frame.null();
+        frame.end();
+    }
+    frame.end();
+    frame
+}
+
+/// Has all ask for an id, and then join with it. Yields those who got one.
+fn knock(crowd: &Crowd<'_>, line: &mut Line) -> Result<Vec<Member>> {
+    let mut members = Vec::new();
+    for number in 0..crowd.members {
+        let Joined { code, id, .. } = joined(&line.call(join(crowd, number, ""))?)?;
+        match code {
+            FULL => continue,
+            MEMBER_ID_REQUIRED => {}
+            code => bail!("who asks for an id is told error {code}"),
+        }
+        if number == 0 {
+            let code = joined(&line.call(join(crowd, 0, &id))?)?.code;
+            ensure!(code == 0, "the first member is told error {code}");
+        }
+        members.push(Member {
+            number,
+            id,
+            line: None,
+        });
+    }
+    // The leader last. While an id is out that nobody has joined with, the rebalance goes on.
+    for member in members.iter_mut().rev() {
+        let mut own = crowd.connect()?;
+        own.send(join(crowd, member.number, &member.id))?;
+        match member.number < WAITING_MAX {
+            true => member.line = Some(own),
+            false => own.0.shutdown(Shutdown::Write)?,
+        }
+    }
+    Ok(members)
+}
+
+/// Yields how many were let in. They have left by then.
+pub(super) fn gather(crowd: &Crowd<'_>, settled: &mut dyn FnMut()) -> Result<usize> {
+    let mut line = crowd.connect()?;
+    let (mut members, mut views) = (Vec::new(), Vec::new());
+    for mut member in knock(crowd, &mut line)? {
+        let view = joined(&match member.line.take() {
+            Some(mut own) => own.receive()?,
+            None => line.call(join(crowd, member.number, &member.id))?,
+        })?;
+        if view.code != FULL {
+            ensure!(view.code == 0, "a member is told error {}", view.code);
+            members.push(member);
+            views.push(view);
+        }
+    }
+    let Some(leader) = views.first().filter(|view| view.members == members.len()) else {
+        bail!("the leader does not know all {} members", members.len());
+    };
+    for Member { id, .. } in &members {
+        let assigned = if *id == leader.id { &members[..] } else { &[] };
+        let answer = line.call(sync(crowd, leader.generation, id, assigned))?;
+        let mut answer = Answer::new(&answer);
+        answer.i32()?;
+        answer.no_error()?;
+        ensure!(
+            answer.bytes()? == id.as_bytes(),
+            "a member has another's assignment"
+        );
+    }
+    settled();
+    line.call(leave(crowd, &members))?;
+    Ok(members.len())
+}
