@@ -1,6 +1,6 @@
 //! Members that fetch, acknowledge, dawdle and vanish; writes that fail, with or without having arrived; leaders that
 //! change; a log that grows, is compacted and loses its beginning. What members are told is held against what they were
-//! told before: the checks never look into the partition.
+//! told before: the checks never look into the partition. `GROUP_SEEDS=100000` runs more than the gate does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -344,21 +344,12 @@ fn run(seed: u64, is_planted: bool) -> Result<(), String> {
     world.settle()
 }
 
-fn hold_for(seeds: Range<u64>) {
-    for seed in seeds {
-        assert_eq!(run(seed, false), Ok(()), "seed {seed}");
-    }
-}
-
 #[test]
 fn no_record_is_held_by_two_or_delivered_after_its_acknowledgement_or_lost() {
-    hold_for(0..500);
-}
-
-#[test]
-#[ignore = "takes minutes"]
-fn the_same_holds_for_a_hundred_thousand_seeds() {
-    hold_for(0..100_000);
+    let seeds = std::env::var_os("GROUP_SEEDS").map_or(500, |it| it.to_string_lossy().parse().unwrap());
+    for seed in 0..seeds {
+        assert_eq!(run(seed, false), Ok(()), "seed {seed}");
+    }
 }
 
 #[test]
