@@ -364,7 +364,7 @@ impl Half {
     fn create(disk: &dyn Disk, path: &Path, mark: &Mark) -> io::Result<Half> {
         let file = disk.open_or_create(path)?;
         file.set_len(0)?;
-        let zeros = vec![0; CHUNK];
+        let zeros = vec![0; usize::try_from(mark.bytes).map_or(CHUNK, |all| all.min(CHUNK))];
         let mut position = 0;
         while position < mark.bytes {
             let length = usize::try_from(mark.bytes - position).map_or(CHUNK, |left| left.min(CHUNK));

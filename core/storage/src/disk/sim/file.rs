@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use super::super::Random;
 
@@ -10,6 +10,9 @@ pub(super) const PAGE: u64 = 4096;
 const SECTOR: usize = 512;
 
 type Page = [u8; PAGE as usize];
+
+/// What files are filled with to take their room: one page serves for all of that.
+static ZEROS: LazyLock<Arc<Page>> = LazyLock::new(|| Arc::new([0; PAGE as usize]));
 
 /// A file: a page that is not there is full of zeros and takes no space.
 #[derive(Clone, Debug, Default)]
@@ -55,11 +58,10 @@ impl FileData {
         while !rest.is_empty() {
             let (number, within, count) = place(at, rest.len());
             let (part, others) = rest.split_at(count);
-            let page = self
-                .pages
-                .entry(number)
-                .or_insert_with(|| Arc::new([0; PAGE as usize]));
-            if let Some(target) = Arc::make_mut(page).get_mut(within..within + count) {
+            let page = self.pages.entry(number).or_insert_with(|| ZEROS.clone());
+            if page.get(within..within + count) != Some(part)
+                && let Some(target) = Arc::make_mut(page).get_mut(within..within + count)
+            {
                 target.copy_from_slice(part);
             }
             self.unsynced.insert(number);

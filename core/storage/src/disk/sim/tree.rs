@@ -21,6 +21,8 @@ pub(super) struct Dir {
     entries: BTreeMap<String, u64>,
     durable: BTreeMap<String, u64>,
     changes: Vec<Change>,
+    /// A sync that failed has forgotten some of them.
+    has_forgotten: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -54,10 +56,16 @@ impl Dir {
     }
 
     fn sync(&mut self, succeeds: bool) {
-        self.changes.clear();
-        if succeeds {
+        if !succeeds {
+            self.has_forgotten = true;
+        } else if std::mem::take(&mut self.has_forgotten) {
             self.durable = self.entries.clone();
+        } else {
+            for change in &self.changes {
+                change.apply(&mut self.durable);
+            }
         }
+        self.changes.clear();
     }
 
     /// Keeps the first of the changes that were not synced, or any of them: file systems with an ordered journal do
