@@ -69,7 +69,7 @@ pub use streams::{
 };
 pub use time::Now;
 pub use transaction::{
-    AddPartitions, EndTransaction, Ending, InitProducer, ProducerIdentity, Transaction, TransactionAnswer,
-    TransactionConfig, TransactionError, TransactionEvent, TransactionPartition, TransactionRecord,
-    TransactionShard, TransactionState, TransactionVersion,
+    AddPartitions, Admissions, EndTransaction, Ending, InitProducer, Inquiry, ProducerIdentity, Transaction,
+    TransactionAnswer, TransactionConfig, TransactionError, TransactionEvent, TransactionPartition,
+    TransactionRecord, TransactionShard, TransactionState, TransactionVersion,
 };

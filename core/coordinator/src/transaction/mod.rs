@@ -5,6 +5,7 @@
 //! again (rules 125 and 126). Once a decision to commit or to abort is durable, [`TransactionEvent::Ended`] asks the host
 //! to write markers to all partitions, for as long as it takes; [`TransactionShard::marked`] says that they are written.
 
+mod admission;
 mod record;
 mod rules;
 mod shard;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use model::{ProducerEpoch, ProducerId};
 
 use crate::error::WriteError;
+pub use admission::{Admissions, Inquiry};
 pub use record::TransactionRecord;
 pub use shard::TransactionShard;
 

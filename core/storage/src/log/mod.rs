@@ -277,6 +277,11 @@ impl Log {
         self.producers.epoch(producer_id)
     }
 
+    /// The epoch of the coordinator that wrote a producer's last marker; `None` where none is known.
+    pub fn coordinator_epoch(&self, producer_id: ProducerId) -> Option<i32> {
+        self.producers.coordinator_epoch(producer_id)
+    }
+
     /// Forgets producers that were idle too long (rule 31).
     pub fn expire_producers(&mut self, now_ms: i64) {
         self.producers

@@ -93,6 +93,11 @@ impl Producers {
         self.entries.get(&producer_id).map(|entry| entry.epoch)
     }
 
+    pub(crate) fn coordinator_epoch(&self, producer_id: ProducerId) -> Option<i32> {
+        let entry = self.entries.get(&producer_id)?;
+        Some(entry.coordinator_epoch).filter(|epoch| *epoch >= 0)
+    }
+
     pub(crate) fn is_in_transaction(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
         let entry = self.entries.get(&producer_id);
         entry.is_some_and(|entry| entry.epoch == epoch && entry.transaction_start.is_some())

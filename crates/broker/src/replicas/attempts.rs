@@ -1,13 +1,9 @@
 //! What keeps late records out of transactions that have ended (rule 27, KIP-890), and late markers out of those that
-//! have begun since (KIP-1228).
-//!
-//! The first records of a transaction come before the partition knows of it: its coordinator is asked then. If the
-//! transaction ends meanwhile, the answer is worth nothing: the records would open one that nobody ever ends.
+//! have begun since (KIP-1228): the [`Admissions`] of a hosted partition, behind their lock.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use coordinator::{ProducerIdentity, TransactionVersion};
+use coordinator::{Admissions, Inquiry, ProducerIdentity, TransactionVersion};
 use model::{BrokerId, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 use parking_lot::{Mutex, MutexGuard};
 use storage::ActiveProducer;
@@ -16,28 +12,21 @@ use super::partition::HostedPartition;
 
 /// The producers of one partition whose coordinator is being asked.
 #[derive(Debug, Default)]
-pub(super) struct Attempts(Mutex<Asking>);
-
-#[derive(Debug, Default)]
-pub(crate) struct Asking {
-    last: u64,
-    /// Those whose answer still counts.
-    open: BTreeSet<Question>,
-}
-
-type Question = (ProducerId, ProducerEpoch, u64);
+pub(super) struct Attempts(Mutex<Admissions>);
 
 /// One question, which no other is mistaken for. It is forgotten with its request.
 pub(crate) struct Attempt {
     partition: Arc<HostedPartition>,
-    question: Question,
+    question: Inquiry,
     /// Markers that another leader wrote meanwhile have not passed here.
     leader: Option<(BrokerId, LeaderEpoch)>,
+    /// The epoch of the coordinator that wrote the producer's last marker here.
+    pub(crate) marked_in: Option<i32>,
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        self.partition.attempts.0.lock().open.remove(&self.question);
+        self.partition.attempts.0.lock().forget(self.question);
     }
 }
 
@@ -77,14 +66,14 @@ impl HostedPartition {
             return None;
         }
         let leader = self.leader();
-        let mut asking = self.attempts.0.lock();
-        asking.last += 1;
-        let question = (producer.id, producer.epoch, asking.last);
-        asking.open.insert(question);
+        let question = self.attempts.0.lock().inquire(producer);
+        // After that: a marker that is not seen here makes the answer void.
+        let marked_in = self.with(|replica, _| replica.log().coordinator_epoch(producer.id));
         Some(Attempt {
             partition: self.clone(),
             question,
             leader,
+            marked_in: marked_in.flatten(),
         })
     }
 
@@ -94,13 +83,13 @@ impl HostedPartition {
         &self,
         producer: ProducerIdentity,
         verification: Verification<'_>,
-    ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+    ) -> Result<MutexGuard<'_, Admissions>, ErrorCode> {
         let asking = self.attempts.0.lock();
         let counts = match verification {
             Verification::Confirmed(attempt) if attempt.leader != self.leader() => {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
-            Verification::Confirmed(attempt) => asking.open.contains(&attempt.question),
+            Verification::Confirmed(attempt) => asking.counts(attempt.question),
             Verification::Unasked => false,
             Verification::Waived => true,
         };
@@ -118,17 +107,9 @@ impl HostedPartition {
         &self,
         producer: ProducerIdentity,
         version: TransactionVersion,
-    ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+    ) -> Result<MutexGuard<'_, Admissions>, ErrorCode> {
         let mut asking = self.attempts.0.lock();
-        // With V2 a marker bears the epoch of the next transaction, unless none was left.
-        let begins_epoch = version == TransactionVersion::V2 && producer.epoch.0 < i16::MAX;
-        if begins_epoch && self.is_in_transaction(producer) {
-            return Err(ErrorCode::InvalidProducerEpoch);
-        }
-        let ends = |epoch| epoch < producer.epoch || (epoch == producer.epoch && !begins_epoch);
-        asking
-            .open
-            .retain(|(id, epoch, _)| *id != producer.id || !ends(*epoch));
+        asking.admit_marker(producer, version, || self.is_in_transaction(producer))?;
         Ok(asking)
     }
 }
@@ -180,6 +161,6 @@ mod tests {
         fixture.lead(topic, 0, 1);
         assert_eq!(refusal(&attempt), Some(ErrorCode::NotLeaderOrFollower));
         drop(attempt);
-        assert!(partition.attempts.0.lock().open.is_empty());
+        assert!(partition.attempts.0.lock().is_empty());
     }
 }

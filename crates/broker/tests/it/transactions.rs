@@ -416,6 +416,17 @@ fn offsets_tell_who_is_fenced_as_any_partition_does() {
 }
 
 #[test]
+fn a_coordinator_whose_successor_has_written_a_marker_vouches_for_nothing() {
+    let (node, _client, topic) = start();
+    let mut writer = Writer::new(&node, topic, "old");
+    writer.add_partition();
+    // As on a broker that has not heard yet that another one coordinates, and has ended the transaction.
+    assert_eq!(writer.mark(0, 1), [0, 0]);
+    assert_eq!(writer.send(11, "late"), ErrorCode::NotEnoughReplicas.code());
+    assert_eq!(writer.commit_offset(3), ErrorCode::CoordinatorNotAvailable.code());
+}
+
+#[test]
 fn without_verification_older_producers_are_believed() {
     let (node, mut client, topic) = start_verifying("false");
     let mut writer = Writer::new(&node, topic, "old");

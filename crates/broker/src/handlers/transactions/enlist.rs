@@ -28,13 +28,15 @@ pub(in crate::handlers) enum Enlisted {
 }
 
 /// Asks the coordinator of a transactional id. Yields a code for each partition, in their order; those of the coordinator are
-/// left for the caller to put in words that its client knows.
+/// left for the caller to put in words that its client knows. `marked_in` is the newest coordinator that has ended a
+/// transaction of the producer in one of them.
 pub(in crate::handlers) async fn enlist(
     node: &Arc<Node>,
     id: Str,
     producer: ProducerIdentity,
     partitions: &[TransactionPartition],
     enlisted: Enlisted,
+    marked_in: Option<i32>,
 ) -> Vec<ErrorCode> {
     let all = |code| vec![code; partitions.len()];
     let coordinator = {
@@ -42,7 +44,12 @@ pub(in crate::handlers) async fn enlist(
         image.topics.by_name(TRANSACTION_STATE).and_then(|topic| {
             let count = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
             let index = partition_for_id(&id, count);
-            Some((topic.partition(index)?.leader?, Lane::enlistments(index)))
+            let partition = topic.partition(index)?;
+            // One that was replaced, and has not heard of it, would vouch for a transaction that its successor has ended: the
+            // records would open one that nobody ever ends. Where each end begins an epoch, the log refuses them.
+            let is_replaced = enlisted == Enlisted::Before && Some(partition.leader_epoch.0) < marked_in;
+            let leader = partition.leader.filter(|_| !is_replaced)?;
+            Some((leader, Lane::enlistments(index)))
         })
     };
     let Some((coordinator, lane)) = coordinator else {

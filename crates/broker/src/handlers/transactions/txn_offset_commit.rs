@@ -88,9 +88,9 @@ async fn carry_out(
     let hosted = hosted.ok_or(ErrorCode::NotCoordinator)?;
     let is_verified = node.running.verifies_transactions() || enlisted == Enlisted::Now;
     let attempt = is_verified.then(|| hosted.must_ask(producer)).flatten();
-    if attempt.is_some() {
+    if let Some(attempt) = &attempt {
         let id = request.transactional_id.clone();
-        let codes = enlist(node, id, producer, &[partition], enlisted).await;
+        let codes = enlist(node, id, producer, &[partition], enlisted, attempt.marked_in).await;
         match codes.first() {
             Some(ErrorCode::None) => {}
             Some(ErrorCode::ProducerFenced) => return Err(ErrorCode::InvalidProducerEpoch),

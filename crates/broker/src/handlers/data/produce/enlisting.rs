@@ -115,7 +115,16 @@ impl Questions {
             true => Enlisted::Now,
             false => Enlisted::Before,
         };
-        let codes = enlist(node, self.id, self.producer, &self.partitions, enlisted).await;
+        let marked_in = self.places.iter().filter_map(|(_, it)| it.marked_in).max();
+        let codes = enlist(
+            node,
+            self.id,
+            self.producer,
+            &self.partitions,
+            enlisted,
+            marked_in,
+        )
+        .await;
         let answers = self
             .places
             .into_iter()
