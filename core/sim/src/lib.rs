@@ -1,5 +1,5 @@
 //! One node on a simulated disk and clock, with its clients, by seed: the same log, replica, quorum, controller and
-//! coordinator code as in the broker, in one thread. Several of them, without groups, are a [`cluster`].
+//! coordinator code as in the broker, in one thread. Several of them, with transactions and groups of every kind, are a [`cluster`].
 //!
 //! A seed chooses everything: what clients do, when syncs begin and end, when the power is cut, which calls of the disk
 //! fail. What clients were told is written down, and compared with what the node says later (`history`). Two runs of

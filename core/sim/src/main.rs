@@ -13,6 +13,10 @@ use std::time::Instant;
 
 use sim::{Options, Place, Plant, Report, Violation, cluster, run};
 
+/// A fifth of a seed's time is spent in the allocator of the system.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const HELP: &str = "gracchus-sim [OPTIONS]
 
   --seeds N          how many (default 1000)
@@ -134,14 +138,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
             return ExitCode::FAILURE;
         }
         match outcome {
-            Ok(report) => {
-                sum.acknowledged += report.acknowledged;
-                sum.power_cuts += report.power_cuts;
-                sum.kills += report.kills;
-                sum.stops += report.stops;
-                sum.elections += report.elections;
-                sum.cuts += report.cuts;
-            }
+            Ok(report) => sum.add(&report),
             Err(violation) => {
                 println!(
                     "again: cargo xtask sim --from {seed} --seeds 1 {}",
@@ -157,7 +154,10 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         }
     }
     let of_cluster = match arguments.cluster {
-        Some(_) => format!(", {} leaders, {} logs cut", sum.elections, sum.cuts),
+        Some(_) => format!(
+            ", {} leaders, {} logs cut, {} transactions committed, {} aborted, {} rebalances, {} share acknowledgements",
+            sum.elections, sum.cuts, sum.commits, sum.aborts, sum.rebalances, sum.shared
+        ),
         None => String::new(),
     };
     println!(

@@ -62,6 +62,20 @@ pub enum Plant {
     ServeToLogEnd,
     /// After an unclean end a broker stays eligible though its page cache was all that had some records (KIP-966).
     ElectAfterCrash,
+    /// Records of the first protocol of transactions are appended without asking their coordinator (KIP-890).
+    NoVerification,
+    /// That is asked though the partition has a marker of its successor.
+    AskOldCoordinator,
+    /// With the second protocol the end of a transaction begins no new epoch (KIP-890).
+    NoEpochBump,
+    /// A partition goes to its next member before the last one has given it up (KIP-848).
+    AssignBeforeRevoked,
+    /// Acknowledgements of a share group are answered before its coordinator has them (KIP-932).
+    AcknowledgeBeforeDurable,
+    /// Coordinators answer when their records are appended, not when they are committed.
+    AnswerBeforeCommit,
+    /// A client takes an error that may come after the append for "not written" (KAFKA-13574).
+    ErrorMeansUnwritten,
 }
 
 /// Where a fault can show.
@@ -104,6 +118,13 @@ impl Plant {
         ("compare-once", Plant::CompareOnce),
         ("serve-to-log-end", Plant::ServeToLogEnd),
         ("elect-after-crash", Plant::ElectAfterCrash),
+        ("no-verification", Plant::NoVerification),
+        ("ask-old-coordinator", Plant::AskOldCoordinator),
+        ("no-epoch-bump", Plant::NoEpochBump),
+        ("assign-before-revoked", Plant::AssignBeforeRevoked),
+        ("acknowledge-before-durable", Plant::AcknowledgeBeforeDurable),
+        ("answer-before-commit", Plant::AnswerBeforeCommit),
+        ("error-means-unwritten", Plant::ErrorMeansUnwritten),
     ];
 
     /// Where it can show.

@@ -52,6 +52,31 @@ pub struct Report {
     pub elections: usize,
     /// See above.
     pub cuts: u32,
+    /// Transactions that were committed.
+    pub commits: usize,
+    /// Those that were aborted after they had written.
+    pub aborts: usize,
+    /// Times the partitions of a group in a cluster were dealt out.
+    pub rebalances: usize,
+    /// Records that a share group has acknowledged, and was answered for.
+    pub shared: usize,
+}
+
+impl Report {
+    /// Counts what another seed did, too.
+    pub fn add(&mut self, other: &Report) {
+        self.acknowledged += other.acknowledged;
+        self.committed += other.committed;
+        self.power_cuts += other.power_cuts;
+        self.kills += other.kills;
+        self.stops += other.stops;
+        self.elections += other.elections;
+        self.cuts += other.cuts;
+        self.commits += other.commits;
+        self.aborts += other.aborts;
+        self.rebalances += other.rebalances;
+        self.shared += other.shared;
+    }
 }
 
 /// Runs a seed to its end.

@@ -34,6 +34,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "quorum",
             "quorum-controller",
             "coordinator",
+            "share",
         ],
     ),
     ("transport", &["model", "wire"]),

@@ -6,7 +6,7 @@ mod records;
 
 pub(crate) use member::{GROUP, Member};
 pub(crate) use producer::{Fault, Producer};
-pub(crate) use records::{Numbered, number_of, numbered};
+pub(crate) use records::{Numbered, number_of, numbered, read_committed};
 
 /// The topic that producers write to and members share.
 pub(crate) const DATA: &str = "data";

@@ -1,9 +1,14 @@
 //! Records that say who wrote them, and which of that producer's they are.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
-use model::{ProducerEpoch, ProducerId};
-use storage::Random;
-use wire::records::{BatchBuilder, DecompressionLimit, Producer as ProducerFields, batches};
+use coordinator::ProducerIdentity;
+use model::{Offset, ProducerEpoch, ProducerId};
+use storage::{AbortedTransaction, Random};
+use wire::records::{
+    BatchBuilder, ControlRecordType, DecompressionLimit, Producer as ProducerFields, batches,
+};
 
 use crate::history::RecordNumber;
 
@@ -46,12 +51,35 @@ impl Numbered {
         random: &mut Random,
         now_ms: i64,
     ) -> (Bytes, Vec<RecordNumber>) {
+        self.fill(BatchBuilder::new(), id, random, now_ms)
+    }
+
+    /// The same in a transaction. Sequences begin anew with each epoch.
+    pub(crate) fn next_in_transaction(
+        &mut self,
+        producer: ProducerIdentity,
+        random: &mut Random,
+        now_ms: i64,
+    ) -> (Bytes, Vec<RecordNumber>) {
+        if producer.epoch != self.epoch {
+            (self.epoch, self.sequence) = (producer.epoch, 0);
+        }
+        self.fill(BatchBuilder::new().transactional(), producer.id, random, now_ms)
+    }
+
+    fn fill(
+        &mut self,
+        builder: BatchBuilder,
+        id: ProducerId,
+        random: &mut Random,
+        now_ms: i64,
+    ) -> (Bytes, Vec<RecordNumber>) {
         let fields = ProducerFields {
             id,
             epoch: self.epoch,
             base_sequence: self.sequence,
         };
-        let mut builder = BatchBuilder::new().with_producer(fields);
+        let mut builder = builder.with_producer(fields);
         let mut numbers = Vec::new();
         for _ in 0..random.between(1, 4) {
             let number = self.next();
@@ -92,6 +120,33 @@ pub(crate) fn numbered(bytes: &Bytes) -> Vec<(i64, RecordNumber)> {
         for record in records.into_iter().flatten().map_while(Result::ok) {
             let number = record.value.as_deref().and_then(number_of);
             all.extend(number.map(|number| (record.offset.0, number)));
+        }
+    }
+    all
+}
+
+/// What a consumer of committed records makes of an answer: each offset, with its record unless that is left out. It knows of
+/// an aborted transaction where it begins, and leaves out what its producer wrote from there to the next marker that aborts.
+pub(crate) fn read_committed(
+    bytes: &Bytes,
+    mut aborted: Vec<AbortedTransaction>,
+) -> Vec<(Offset, Option<RecordNumber>)> {
+    let (mut all, mut left_out) = (Vec::new(), BTreeSet::new());
+    for batch in batches(bytes).map_while(Result::ok) {
+        let header = batch.header();
+        let begun = aborted.extract_if(.., |it| it.first_offset < header.next_offset());
+        left_out.extend(begun.map(|it| it.producer_id));
+        let (is_marker, producer) = (header.attributes.is_control(), header.producer_id);
+        let records = batch.records(DecompressionLimit::default());
+        for record in records.into_iter().flatten().map_while(Result::ok) {
+            if is_marker && ControlRecordType::of(&record) == Some(ControlRecordType::Abort) {
+                left_out.remove(&producer);
+            }
+            let value = record
+                .value
+                .as_deref()
+                .filter(|_| !is_marker && !left_out.contains(&producer));
+            all.push((record.offset, value.and_then(number_of)));
         }
     }
     all

@@ -1,13 +1,22 @@
 //! What nodes and clients say to one another.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use controller::{
     AlterPartitionReply, BrokerError, BrokerHeartbeat, BrokerRegistration, CreateTopic, HeartbeatReply,
     PlacedReplica, ProposedPartition,
 };
-use model::{BrokerEpoch, BrokerId, ErrorCode, Offset, TopicPartition};
+use coordinator::{
+    AddPartitions, CommitOffsets, ConsumerHeartbeat, EndTransaction, Ending, GroupError, Heartbeat,
+    InitProducer, Inquiry, JoinGroup, LeaveGroup, PartitionId, ProducerIdentity, ShareAnswer, ShareHeartbeat,
+    ShareKey, StateRequest, StreamsHeartbeat, SyncGroup, TransactionAnswer, TransactionPartition,
+    TransactionVersion,
+};
+use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition, Uuid};
 use quorum::raft;
 use replication::{Acks, FollowerFetch, FollowerPosition, InSyncProposal, LeadersMarks};
+use share::{Acknowledgement, Acquired, WriteId};
 use storage::{EpochEnd, JournalKey};
 
 /// A question to a node.
@@ -44,12 +53,88 @@ pub(crate) enum Question {
         batch: Bytes,
         acks: Acks,
     },
+    /// To the coordinator of transactions.
+    Transaction(OfTransaction),
+    /// To a leader, by a producer with a transaction.
+    Transact(Box<Transactional>),
+    /// To a leader, by that coordinator: WriteTxnMarkers.
+    Mark(Arc<Ending>, TopicPartition),
+    /// To the coordinator of groups, by a member.
+    Group(Box<OfGroup>),
+    /// To the share coordinator.
+    State(ShareKey, StateRequest),
+    /// To a leader, by a member of the share group: ShareFetch.
+    Acquire(JournalKey, Arc<str>),
+    /// The same: ShareAcknowledge.
+    Acknowledge(JournalKey, Arc<str>, Vec<Acknowledgement>),
+}
+
+impl Question {
+    /// Whether it may still arrive when who asked has given up and gone on. Nothing in the protocol tells a member's late
+    /// request from its next one, nor a late marker of the first protocol from that of the next transaction (KIP-1228).
+    pub(crate) fn may_be_late(&self) -> bool {
+        match self {
+            Question::Group(_) => false,
+            Question::Mark(ending, _) => ending.version == TransactionVersion::V2,
+            _ => true,
+        }
+    }
+}
+
+/// What the coordinator of transactions is asked.
+#[derive(Clone, Debug)]
+pub(crate) enum OfTransaction {
+    Init(InitProducer),
+    Add(AddPartitions),
+    /// Whether they were added.
+    Verify(AddPartitions),
+    End(EndTransaction),
+}
+
+/// Something for a partition that belongs to a transaction.
+#[derive(Clone, Debug)]
+pub(crate) struct Transactional {
+    pub(crate) id: Arc<str>,
+    pub(crate) producer: ProducerIdentity,
+    pub(crate) version: TransactionVersion,
+    pub(crate) tp: TopicPartition,
+    pub(crate) written: Written,
+}
+
+/// What that is.
+#[derive(Clone, Debug)]
+pub(crate) enum Written {
+    /// A batch for the topic of this id.
+    Records(Uuid, Bytes),
+    Offsets(CommitOffsets),
+}
+
+/// It waits at the leader while the coordinator is asked.
+#[derive(Clone, Debug)]
+pub(crate) struct Enlisting {
+    pub(crate) ticket: Ticket,
+    pub(crate) inquiry: Inquiry,
+    pub(crate) led_in: LeaderEpoch,
+    pub(crate) asked: Transactional,
+}
+
+/// What the coordinator of groups is asked.
+#[derive(Clone, Debug)]
+pub(crate) enum OfGroup {
+    Join(JoinGroup),
+    Sync(SyncGroup),
+    Heartbeat(Heartbeat),
+    Leave(LeaveGroup),
+    Consumer(ConsumerHeartbeat),
+    Share(ShareHeartbeat),
+    Streams(StreamsHeartbeat),
+    Commit(CommitOffsets),
 }
 
 /// What an administrator wants.
 #[derive(Clone, Debug)]
 pub(crate) enum Change {
-    CreateTopic(Box<CreateTopic>),
+    CreateTopics(Vec<CreateTopic>),
     DeleteTopic(&'static str),
     /// `min.insync.replicas` of the cluster.
     Minimum(usize),
@@ -73,6 +158,16 @@ pub(crate) enum Answer {
     Fetched(Vec<(JournalKey, Result<FetchedPartition, Refused>)>),
     /// Where the first record of the batch is; with acks=all once all are committed.
     Produced(Result<Offset, ErrorCode>),
+    /// It cannot be done here, or not now. No coordinator has decided anything for it.
+    Elsewhere,
+    /// This and the next ones with the epoch in which who answers leads its partition.
+    Transaction(LeaderEpoch, TransactionAnswer),
+    Group(LeaderEpoch, Box<coordinator::Answer>),
+    /// To a heartbeat of the classic protocol.
+    Alive(LeaderEpoch, Result<(), GroupError>),
+    Acquired(LeaderEpoch, Vec<Acquired>),
+    Acknowledged(LeaderEpoch),
+    State(ShareAnswer),
 }
 
 /// What a leader says of one partition.
@@ -100,6 +195,12 @@ pub(crate) enum Flight {
     Alter(Vec<(TopicPartition, InSyncProposal)>),
     Fetch(BrokerId),
     Report(BrokerId, Vec<(JournalKey, FollowerPosition)>),
+    Enlist(Box<Enlisting>),
+    /// This and the next one for a part of the chore of a number.
+    Marker(u64, TransactionPartition),
+    Initialize(u64, PartitionId),
+    /// A write of a share partition, or else the read with which its leader begins.
+    State(JournalKey, LeaderEpoch, Option<WriteId>),
     /// Nobody waits for the answer, or a client does.
     Client,
 }

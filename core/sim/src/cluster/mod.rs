@@ -2,8 +2,10 @@
 //!
 //! First nodes are killed, lose power, stand still and are cut off while clients write; then nothing fails any more, and
 //! everything has to come to rest: every replica in sync, every log the same, every record that was acknowledged in its
-//! place. What must hold meanwhile is `witness.rs`.
+//! place. What must hold meanwhile is `witness.rs`. Every seed has transactions and a group too, with their coordinators on
+//! replicated partitions: what must hold of those is `clients/ledger.rs`.
 
+mod clients;
 mod messages;
 mod network;
 mod node;
@@ -63,10 +65,11 @@ mod tests {
         for seed in seeds {
             match run(seed, options) {
                 Ok(report) => {
-                    sum.acknowledged += report.acknowledged;
-                    sum.power_cuts += report.power_cuts;
-                    sum.elections += report.elections;
-                    sum.cuts += report.cuts;
+                    assert!(
+                        report.commits >= 2 && report.rebalances > 0,
+                        "seed {seed}: {report:?}"
+                    );
+                    sum.add(&report);
                 }
                 Err(violation) => panic!("seed {seed} of {nodes} nodes: {violation}"),
             }
@@ -79,7 +82,8 @@ mod tests {
         let sum = some_seeds(3, 0..40);
         let happened =
             sum.acknowledged > 1_000 && sum.power_cuts > 50 && sum.elections > 100 && sum.cuts > 10;
-        assert!(happened, "{sum:?}");
+        let coordinated = sum.commits > 80 && sum.aborts > 20 && sum.rebalances > 80 && sum.shared > 100;
+        assert!(happened && coordinated, "{sum:?}");
     }
 
     #[test]
@@ -108,6 +112,25 @@ mod tests {
             Plant::CommitAlone,
             Plant::ActOnOldMetadata,
             Plant::CutAtWatermark,
+        ];
+        for plant in plants {
+            let options = Options {
+                planted: Some(plant),
+                ..Options::default()
+            };
+            assert!((0..150).any(|seed| run(seed, options).is_err()), "{plant:?}");
+        }
+    }
+
+    #[test]
+    fn what_coordinators_and_their_clients_must_not_do_is_found_when_planted() {
+        let plants = [
+            Plant::NoVerification,
+            Plant::NoEpochBump,
+            Plant::AssignBeforeRevoked,
+            Plant::AcknowledgeBeforeDurable,
+            Plant::AnswerBeforeCommit,
+            Plant::ErrorMeansUnwritten,
         ];
         for plant in plants {
             let options = Options {

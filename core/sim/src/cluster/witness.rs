@@ -14,9 +14,9 @@ use std::sync::Arc;
 
 use metadata::Image;
 use metadata::image::{LeaderRecovery, Partition};
-use model::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use model::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition, Uuid, is_internal};
 use storage::{FirstBatch, JournalKey, Log};
-use wire::records::{DecompressionLimit, batches};
+use wire::records::{Batch, ControlRecordType, DecompressionLimit, batches};
 
 use super::node::Node;
 use super::setup::Setup;
@@ -28,7 +28,26 @@ use crate::logs::Hosted;
 type Process = (BrokerId, u64);
 
 /// A record, as it stands in a log.
-type Stored = (LeaderEpoch, RecordNumber);
+type Stored = (LeaderEpoch, Content);
+
+/// What a record says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Content {
+    /// With its producer, where it belongs to a transaction.
+    Numbered(RecordNumber, Option<ProducerId>),
+    Marker(ProducerId, Option<ControlRecordType>),
+    /// Something of a coordinator's, known by the checksum of its batch.
+    Internal(u32),
+}
+
+impl Content {
+    fn number(self) -> Option<RecordNumber> {
+        match self {
+            Content::Numbered(number, _) => Some(number),
+            Content::Marker(..) | Content::Internal(_) => None,
+        }
+    }
+}
 
 /// A record that was committed, and the epoch of the leader who first said so.
 #[derive(Clone, Copy, Debug)]
@@ -47,6 +66,8 @@ struct Seen {
     high_watermark: Offset,
     /// So many committed records were compared with its log.
     compared: usize,
+    /// It led, and had all that was committed after so many changes of that.
+    had_all_after: Option<u64>,
 }
 
 /// What was agreed to be lost of a partition.
@@ -62,6 +83,8 @@ struct Consent {
 #[derive(Debug, Default)]
 pub(super) struct Witness {
     committed: BTreeMap<JournalKey, Vec<Committed>>,
+    /// How often that has changed.
+    changes: u64,
     /// What unclean elections have cost; `None` where there must be none.
     consents: Option<BTreeMap<JournalKey, Consent>>,
     /// The newest metadata that was seen, and what it says of partitions.
@@ -69,7 +92,7 @@ pub(super) struct Witness {
     states: BTreeMap<JournalKey, Arc<Partition>>,
     leaders: BTreeMap<(JournalKey, LeaderEpoch), Process>,
     controllers: BTreeMap<LeaderEpoch, Process>,
-    seen: BTreeMap<Process, BTreeMap<JournalKey, Seen>>,
+    seen: BTreeMap<Process, Vec<((Uuid, i32), Seen)>>,
     /// Whether changes are told on standard error.
     is_told: bool,
 }
@@ -162,6 +185,7 @@ impl Witness {
             let known = committed.iter().skip(start).map(|it| it.stored);
             let kept = known.zip(there).take_while(|(known, there)| known == there);
             committed.truncate(start + kept.count());
+            self.changes += 1;
         }
         true
     }
@@ -169,52 +193,73 @@ impl Witness {
     /// Looks at what changed in the replicas of a node.
     pub(super) fn look(&mut self, process: Process, node: &Node) -> Result<(), Violation> {
         self.learn(&node.image);
-        let mut seen = self.seen.remove(&process).unwrap_or_default();
-        for (tp, hosted) in &node.logs.partitions {
-            let key = &JournalKey {
-                topic_id: hosted.topic_id,
-                topic_partition: tp.clone(),
+        let mut seen = std::mem::take(self.seen.entry(process).or_default());
+        for (place, (tp, hosted)) in node.logs.partitions.iter().enumerate() {
+            // They are kept in the order of the node's, which seldom changes.
+            let id = (hosted.topic_id, tp.partition);
+            if seen.get(place).is_none_or(|(there, _)| *there != id) {
+                let known = seen.iter().position(|(there, _)| *there == id);
+                let entry = known.map_or((id, Seen::default()), |known| seen.remove(known));
+                seen.insert(place, entry);
+            }
+            let Some((_, before)) = seen.get_mut(place) else {
+                continue;
             };
-            let before = seen.get(key).copied().unwrap_or_default();
-            let mut now = Seen {
-                leads: hosted.replica.leader_epoch(),
-                high_watermark: hosted.replica.high_watermark(),
-                compared: before.compared,
-            };
-            let is_new_leader = now.leads != before.leads;
-            if self.is_told && (is_new_leader || now.high_watermark != before.high_watermark) {
-                let log = hosted.replica.log();
-                let (start, durable) = (log.log_start_offset(), log.synced_offset());
-                let (end, epoch) = (log.log_end_offset(), log.latest_epoch());
-                eprintln!("        {process:?} {tp}: {now:?}, {start}..{durable}..{end}, newest {epoch:?}");
-            }
-            if let Some(epoch) = now.leads.filter(|_| is_new_leader) {
-                now.compared = 0;
-                let other = self.leaders.insert((key.clone(), epoch), process);
-                must!(
-                    other.is_none_or(|other| other == process),
-                    "{other:?} and {process:?} both lead {tp} in epoch {epoch}"
-                );
-            }
-            must!(
-                is_new_leader || now.leads.is_none() || now.high_watermark >= before.high_watermark,
-                "the watermark of {tp} went back from {} to {} at {process:?}",
-                before.high_watermark,
-                now.high_watermark
-            );
-            let known = self.committed.get(key).map_or(0, Vec::len);
-            let has_moved = now.high_watermark > before.high_watermark;
-            let is_to_compare = has_moved || (now.leads.is_some() && now.compared < known);
-            if is_to_compare && self.is_judged(key, hosted) {
-                now.compared = self.compare(process, (key, hosted), now)?;
-            }
-            match seen.get_mut(key) {
-                Some(seen) => *seen = now,
-                None => drop(seen.insert(key.clone(), now)),
+            let is_same = before.leads == hosted.replica.leader_epoch()
+                && before.high_watermark == hosted.replica.high_watermark()
+                && (before.leads.is_none() || before.had_all_after == Some(self.changes));
+            if !is_same {
+                *before = self.look_at(process, (tp, hosted), *before)?;
             }
         }
         self.seen.insert(process, seen);
         Ok(())
+    }
+
+    fn look_at(
+        &mut self,
+        process: Process,
+        (tp, hosted): (&TopicPartition, &Hosted),
+        before: Seen,
+    ) -> Result<Seen, Violation> {
+        let key = &JournalKey {
+            topic_id: hosted.topic_id,
+            topic_partition: tp.clone(),
+        };
+        let mut now = Seen {
+            leads: hosted.replica.leader_epoch(),
+            high_watermark: hosted.replica.high_watermark(),
+            ..before
+        };
+        let is_new_leader = now.leads != before.leads;
+        if self.is_told && (is_new_leader || now.high_watermark != before.high_watermark) {
+            let log = hosted.replica.log();
+            let (start, durable) = (log.log_start_offset(), log.synced_offset());
+            let (end, epoch) = (log.log_end_offset(), log.latest_epoch());
+            eprintln!("        {process:?} {tp}: {now:?}, {start}..{durable}..{end}, newest {epoch:?}");
+        }
+        if let Some(epoch) = now.leads.filter(|_| is_new_leader) {
+            now.compared = 0;
+            let other = self.leaders.insert((key.clone(), epoch), process);
+            must!(
+                other.is_none_or(|other| other == process),
+                "{other:?} and {process:?} both lead {tp} in epoch {epoch}"
+            );
+        }
+        must!(
+            is_new_leader || now.leads.is_none() || now.high_watermark >= before.high_watermark,
+            "the watermark of {tp} went back from {} to {} at {process:?}",
+            before.high_watermark,
+            now.high_watermark
+        );
+        let known = self.count(key);
+        let has_moved = now.high_watermark > before.high_watermark;
+        let is_to_compare = has_moved || (now.leads.is_some() && now.compared < known);
+        if is_to_compare && self.is_judged(key, hosted) {
+            now.compared = self.compare(process, (key, hosted), now)?;
+        }
+        now.had_all_after = (now.compared >= known).then_some(self.changes);
+        Ok(now)
     }
 
     /// Compares a log with what was committed, from where that was done before; what is committed anew is noted. Yields how
@@ -249,11 +294,14 @@ impl Witness {
                     known.stored == stored,
                     "{process:?} has {stored:?} at offset {at} of {tp} in epoch {epoch}, where {known:?} was committed"
                 ),
-                None => committed.push(Committed {
-                    stored,
-                    said_in: epoch,
-                    log_start: start,
-                }),
+                None => {
+                    committed.push(Committed {
+                        stored,
+                        said_in: epoch,
+                        log_start: start,
+                    });
+                    self.changes += 1;
+                }
             }
             at += 1;
         }
@@ -264,9 +312,9 @@ impl Witness {
         Ok(at)
     }
 
-    /// How many records were committed, of all partitions.
-    pub(super) fn all_committed(&self) -> usize {
-        self.committed.values().map(Vec::len).sum()
+    /// A number that changes with what is committed.
+    pub(super) fn changes(&self) -> u64 {
+        self.changes
     }
 
     /// Where the newest metadata lets a process be elected, it has all that was committed: a loss shows here when it becomes
@@ -330,7 +378,7 @@ impl Witness {
         }
         let found = self.records(key).skip(index(first));
         must!(
-            found.take(numbers.len()).eq(numbers.iter().copied()),
+            found.take(numbers.len()).eq(numbers.iter().copied().map(Some)),
             "{numbers:?} was acknowledged at offset {first} of {}, and is not committed there",
             key.topic_partition
         );
@@ -344,7 +392,7 @@ impl Witness {
         }
         for (offset, number) in records {
             must!(
-                self.records(key).nth(index(Offset(*offset))) == Some(*number),
+                self.records(key).nth(index(Offset(*offset))) == Some(Some(*number)),
                 "{} shows {number:?} at offset {offset}, which is not committed",
                 key.topic_partition
             );
@@ -358,7 +406,9 @@ impl Witness {
         for (key, committed) in &self.committed {
             let mut last: BTreeMap<u64, (u64, usize)> = BTreeMap::new();
             for (at, it) in committed.iter().enumerate() {
-                let (number, log_start) = (it.stored.1, it.log_start);
+                let (Some(number), log_start) = (it.stored.1.number(), it.log_start) else {
+                    continue;
+                };
                 let before = last.insert(number.producer, (number.index, at));
                 must!(
                     before.is_none_or(|(before, at)| before < number.index || at < log_start),
@@ -370,10 +420,35 @@ impl Witness {
         Ok(())
     }
 
+    fn of(&self, key: &JournalKey) -> &[Committed] {
+        self.committed.get(key).map_or(&[][..], Vec::as_slice)
+    }
+
     /// Everything committed of a partition, by offset.
-    pub(super) fn records(&self, key: &JournalKey) -> impl Iterator<Item = RecordNumber> {
-        let committed = self.committed.get(key).map_or(&[][..], Vec::as_slice);
-        committed.iter().map(|it| it.stored.1)
+    fn records(&self, key: &JournalKey) -> impl Iterator<Item = Option<RecordNumber>> {
+        self.of(key).iter().map(|it| it.stored.1.number())
+    }
+
+    /// How much that is.
+    pub(super) fn count(&self, key: &JournalKey) -> usize {
+        self.of(key).len()
+    }
+
+    /// The client's record at an offset, if one is committed there, and whether it counts: by the next marker of its
+    /// transaction, so that nobody knows while that is open.
+    pub(super) fn fate(&self, key: &JournalKey, at: Offset) -> Option<(RecordNumber, Option<bool>)> {
+        let mut from_there = self.of(key).iter().skip(index(at)).map(|it| it.stored.1);
+        let Content::Numbered(number, transaction) = from_there.next()? else {
+            return None;
+        };
+        let Some(producer) = transaction else {
+            return Some((number, Some(true)));
+        };
+        let counts = from_there.find_map(|content| match content {
+            Content::Marker(of, kind) if of == producer => Some(kind == Some(ControlRecordType::Commit)),
+            _ => None,
+        });
+        Some((number, counts))
     }
 
     /// How many leaders there were, of all partitions.
@@ -395,6 +470,7 @@ fn offset(index: usize) -> Offset {
 fn stored(hosted: &Hosted, from: usize, upto: usize) -> Vec<Stored> {
     let log = hosted.replica.log();
     let (mut next, upto) = (offset(from), offset(upto).min(log.log_end_offset()));
+    let is_internal = is_internal(&log.topic_partition().topic);
     let mut all = Vec::new();
     while next < upto {
         let read = log.read(next, 1 << 16, log.log_end_offset(), FirstBatch::Whole);
@@ -410,11 +486,14 @@ fn stored(hosted: &Hosted, from: usize, upto: usize) -> Vec<Stored> {
                 .map_while(Result::ok)
                 .filter(|record| record.offset >= next)
             {
-                let number = record.value.as_deref().and_then(number_of);
-                let (Some(number), true) = (number, record.offset < upto) else {
+                let content = match is_internal {
+                    true => Some(Content::Internal(batch.header().crc)),
+                    false => content_of(&batch, &record),
+                };
+                let (Some(content), true) = (content, record.offset < upto) else {
                     return all;
                 };
-                all.push((batch.header().leader_epoch, number));
+                all.push((batch.header().leader_epoch, content));
             }
             next = batch.header().next_offset();
         }
@@ -423,4 +502,16 @@ fn stored(hosted: &Hosted, from: usize, upto: usize) -> Vec<Stored> {
         }
     }
     all
+}
+
+fn content_of(batch: &Batch, record: &wire::records::Record) -> Option<Content> {
+    let (attributes, producer) = (batch.header().attributes, batch.header().producer_id);
+    if attributes.is_control() {
+        return Some(Content::Marker(producer, ControlRecordType::of(record)));
+    }
+    let number = number_of(record.value.as_deref()?)?;
+    Some(Content::Numbered(
+        number,
+        attributes.is_transactional().then_some(producer),
+    ))
 }

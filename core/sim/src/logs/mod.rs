@@ -12,7 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use metadata::Image;
-use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, CONSUMER_OFFSETS, Offset, TopicPartition, Uuid};
+use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid, is_internal};
 use replication::{Durability, Replica, Woken};
 use storage::{
     Checkpoints, Cleaning, CleanupPolicy, Disk, FolderKind, Journal, JournalContent, JournalKey, JournalRows,
@@ -50,8 +50,8 @@ pub(crate) struct Logs {
     pub(crate) entropy: Random,
     disk: Arc<dyn Disk>,
     log_config: Arc<LogConfig>,
-    /// That of the logs with committed offsets.
-    compacted_config: Arc<LogConfig>,
+    /// That of the logs of coordinators.
+    internal_config: Arc<LogConfig>,
     /// The cleaning that is under way.
     cleaning: Option<(TopicPartition, Cleaning)>,
     syncing: Dirty,
@@ -80,7 +80,7 @@ impl Logs {
             dir,
             partitions: BTreeMap::new(),
             entropy,
-            compacted_config: Arc::new(compaction::compacted(&log_config)),
+            internal_config: Arc::new(compaction::compacted(&log_config)),
             log_config: Arc::new(log_config),
             cleaning: None,
             syncing: Vec::new(),
@@ -93,6 +93,11 @@ impl Logs {
             woken: Vec::new(),
             cuts: 0,
         }
+    }
+
+    /// Has the logs of coordinators keep every record, for who compares them offset by offset.
+    pub(crate) fn keep_internal_logs_whole(&mut self) {
+        self.internal_config = Arc::new(log_config(4 * self.log_config.segment_bytes, self.planted));
     }
 
     /// Opens what the metadata says is here; sets aside what it does not know.
@@ -197,9 +202,8 @@ impl Logs {
     }
 
     fn config_of(&self, tp: &TopicPartition) -> Arc<LogConfig> {
-        let is_compacted = &*tp.topic == CONSUMER_OFFSETS;
-        let config = if is_compacted {
-            &self.compacted_config
+        let config = if is_internal(&tp.topic) {
+            &self.internal_config
         } else {
             &self.log_config
         };

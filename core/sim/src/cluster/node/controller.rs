@@ -155,8 +155,8 @@ impl Node {
                         Answer::Placed
                     })
                 }
-                Question::Administer(Change::CreateTopic(wanted)) => {
-                    let made = create_topics(&context, &[*wanted], Mode::Commit, &mut || random.bits());
+                Question::Administer(Change::CreateTopics(wanted)) => {
+                    let made = create_topics(&context, &wanted, Mode::Commit, &mut || random.bits());
                     answer_with(made, |reply| {
                         let is_there =
                             |made: &Result<_, TopicError>| matches!(made, Ok(_) | Err(TopicError::Exists(_)));

@@ -69,8 +69,10 @@ impl Node {
 
     /// Begins the rounds that can begin.
     pub(super) fn fetch_on(&mut self, now_ms: i64) -> Result<(), Halt> {
-        let leaders: Vec<BrokerId> = self.followed.keys().copied().collect();
-        for leader in leaders {
+        let is_free = |it: &Followed| !(it.is_asking || it.is_waiting || it.keys.is_empty());
+        let has_news = |it: &Followed| !(it.is_reporting || it.durable.is_empty());
+        let due = self.followed.iter().filter(|(_, it)| is_free(it) || has_news(it));
+        for leader in due.map(|(leader, _)| *leader).collect::<Vec<_>>() {
             self.report(leader);
             let Some(followed) = self.followed.get_mut(&leader) else {
                 continue;

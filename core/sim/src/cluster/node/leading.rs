@@ -8,7 +8,7 @@ use replication::{
     Acks, AskAgain, Fetch, FetchRefused, Fetched, FollowerFetch, InSyncProposal, Isolation, LeadersMarks,
     ProduceOutcome, ProposalAnswer, Replica, Source, ToldEnd,
 };
-use storage::{FirstBatch, JournalKey, Origin};
+use storage::{AbortedTransaction, FirstBatch, JournalKey, Origin};
 
 use super::super::messages::{FetchedPartition, Refused};
 use super::{ANY_PROCESS, Alarm, Answer, Flight, Make, Moment, Node, Order, Question, Stage, Ticket};
@@ -32,19 +32,18 @@ impl Node {
     pub(super) fn produce(
         &mut self,
         ticket: Ticket,
-        (key, acks): (&JournalKey, Acks),
+        (key, origin, acks): (&JournalKey, Origin, Acks),
         batch: &Bytes,
         now_ms: i64,
-    ) -> Result<(), Halt> {
+    ) {
         let Logs {
             partitions, woken, ..
         } = &mut self.logs;
         let hosted = partitions.get_mut(&key.topic_partition);
         let Some(hosted) = hosted.filter(|hosted| hosted.topic_id == key.topic_id) else {
-            self.answer(ticket, Answer::Produced(Err(ErrorCode::UnknownTopicId)));
-            return Ok(());
+            return self.answer(ticket, Answer::Produced(Err(ErrorCode::UnknownTopicId)));
         };
-        match hosted.replica.append(batch, Origin::Client, acks, now_ms, woken) {
+        match hosted.replica.append(batch, origin, acks, now_ms, woken) {
             Ok(accepted) if accepted.committed || acks != Acks::All => {
                 self.answer(ticket, Answer::Produced(Ok(accepted.appended.first_offset)));
             }
@@ -54,7 +53,6 @@ impl Node {
             }
             Err(refused) => self.answer(ticket, Answer::Produced(Err(refused.code()))),
         }
-        Ok(())
     }
 
     /// A produce that waited has ended.
@@ -75,21 +73,29 @@ impl Node {
     }
 
     /// Reads as a consumer, which may ask any replica; `None` where it is refused.
-    pub(crate) fn read(&self, tp: &TopicPartition, offset: Offset) -> Option<Bytes> {
+    pub(crate) fn read(
+        &self,
+        tp: &TopicPartition,
+        offset: Offset,
+        isolation: Isolation,
+    ) -> Option<(Bytes, Vec<AbortedTransaction>)> {
         let fetch = Fetch {
             offset,
             max_bytes: READ_BYTES,
             first_batch: FirstBatch::Whole,
             isolation: match self.has(Plant::ServeToLogEnd) {
                 true => Isolation::LogEnd,
-                false => Isolation::ReadUncommitted,
+                false => isolation,
             },
             source: Source::AnyReplica,
             current_leader_epoch: None,
             last_fetched_epoch: None,
         };
         let fetched = self.logs.partitions.get(tp)?.replica.fetch(&fetch).ok()?;
-        fetched.records.to_bytes().ok()
+        Some((
+            fetched.records.to_bytes().ok()?,
+            fetched.aborted.unwrap_or_default(),
+        ))
     }
 
     /// A follower fetches, or tells what of its log is durable.

@@ -5,6 +5,7 @@
 //! or the loader's work, begins with one call and ends with another.
 
 mod controller;
+mod coordinating;
 mod following;
 mod leading;
 mod registration;
@@ -17,9 +18,10 @@ use metadata::{Delta, Image, TopicChange, TopicFate};
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid};
 use quorum_controller::{Committed, QuorumController};
 use replication::{Replica, RoleByImage, Woken};
-use storage::{Disk, JournalKey, LastShutdown, LogConfig, LogDir, Random, SimDisk};
+use storage::{Disk, JournalKey, LastShutdown, LogConfig, LogDir, Origin, Random, SimDisk};
 
 use self::controller::Held;
+use self::coordinating::Coordinators;
 use self::following::Followed;
 use self::leading::Parked;
 use super::messages::{Answer, Flight, Question, Ticket};
@@ -51,6 +53,8 @@ pub(crate) enum Alarm {
     Upkeep,
     /// Old segments leave the logs.
     Retention,
+    /// A coordinator or a share partition has something to do.
+    Coordinate,
 }
 
 /// When.
@@ -93,6 +97,12 @@ pub(crate) enum Moment {
     Altered,
     /// It has told a client that records are committed.
     Acknowledged,
+    /// It began to serve as a coordinator.
+    Coordinates,
+    /// It has said how a transaction ends, or that a share group is done with records.
+    Decided,
+    /// It has dealt out the partitions of a group.
+    Rebalanced,
 }
 
 /// How far this process has come.
@@ -166,6 +176,7 @@ pub(crate) struct Node {
     parked: BTreeMap<Ticket, Parked>,
     /// The first offsets of the produces that wait.
     produces: BTreeMap<Ticket, Offset>,
+    coordinators: Coordinators,
     orders: Vec<Order>,
 }
 
@@ -198,9 +209,11 @@ impl Node {
         let mut logs = Logs::new(dir, config.log.clone(), start.entropy, config.planted);
         logs.counts_cache = start.make == Make::Kafka;
         logs.may_lose = config.setup == Setup::Unclean;
+        logs.keep_internal_logs_whole();
         let mut node = Node {
             id: start.id,
             make: start.make,
+            coordinators: Coordinators::new(config.planted),
             config,
             directory_id,
             misplaced: BTreeSet::new(),
@@ -251,7 +264,18 @@ impl Node {
                 partitions,
                 max_wait_ms,
             } => self.fetched_by_follower(ticket, partitions, max_wait_ms)?,
-            Question::Produce { key, batch, acks } => self.produce(ticket, (&key, acks), &batch, now_ms)?,
+            Question::Produce { key, batch, acks } => {
+                self.produce(ticket, (&key, Origin::Client, acks), &batch, now_ms)
+            }
+            Question::Transaction(asked) => self.asked_of_transaction(ticket, asked, now_ms),
+            Question::Transact(asked) => self.transact(ticket, *asked, now_ms),
+            Question::Mark(ending, tp) => self.mark(ticket, &ending, tp, now_ms)?,
+            Question::Group(asked) => self.asked_of_group(ticket, *asked, now_ms),
+            Question::State(key, request) => self.asked_of_state(ticket, &key, &request, now_ms),
+            Question::Acquire(key, member) => self.acquire(ticket, key, member, now_ms),
+            Question::Acknowledge(key, member, said) => {
+                self.acknowledge(ticket, (&key, &member), &said, now_ms)
+            }
         }
         self.settle(now_ms)
     }
@@ -273,6 +297,12 @@ impl Node {
             (Flight::Alter(proposals), answer) => self.altered(proposals, answer),
             (Flight::Fetch(leader), answer) => self.take_fetched(leader, answer, now_ms)?,
             (Flight::Report(leader, told), answer) => self.reported(leader, &told, answer),
+            (Flight::Enlist(enlisting), answer) => self.enlisted(*enlisting, answer, now_ms),
+            (Flight::Marker(chore, place), answer) => self.marked(chore, &place, answer, now_ms),
+            (Flight::Initialize(chore, id), answer) => self.initialized(chore, id, answer, now_ms),
+            (Flight::State(key, led_in, write), answer) => {
+                self.kept_state((&key, led_in), write, answer, now_ms)
+            }
             (Flight::Client, _) => {}
         }
         self.settle(now_ms)
@@ -319,6 +349,7 @@ impl Node {
                 self.upkeep(now_ms)?;
                 self.wake_after(alarm, UPKEEP_MS);
             }
+            Alarm::Coordinate => {}
             Alarm::Retention => {
                 self.logs.delete_old_segments(now_ms)?;
                 self.wake_after(alarm, UPKEEP_MS);
@@ -333,6 +364,8 @@ impl Node {
         if matches!(self.stage, Stage::Joins) {
             self.go_on(now_ms)?;
         }
+        self.wake_waiting()?;
+        self.coordinate(now_ms)?;
         self.wake_waiting()?;
         for (tp, hosted) in &mut self.logs.partitions {
             if let Some(breach) = hosted.replica.take_breach() {
@@ -466,6 +499,7 @@ impl Node {
         self.logs.make(&tp, id, image, now_ms)?;
         let own_minimum = usize::try_from(self.config.min_insync_replicas).unwrap_or(1);
         let mut role = RoleByImage::of(image, &topic.name, partition, self.id, own_minimum);
+        self.coordinators.has_new_roles = true;
         self.plant_in(&tp, &mut role, now_ms)?;
         let Logs {
             partitions, woken, ..

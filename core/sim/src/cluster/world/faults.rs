@@ -1,7 +1,8 @@
 //! What fails, and when: now and then; and in half of the seeds, again and again, right after something of one kind has
 //! happened, when a fault does the most harm.
 
-use model::{BrokerId, Offset};
+use model::{BrokerId, Offset, is_internal};
+use replication::Isolation;
 use storage::{JournalKey, Random, SimDisk, SimFaults};
 
 use super::super::node::Moment;
@@ -54,12 +55,15 @@ pub(super) struct Ambush {
 impl Ambush {
     /// In half of the seeds there is one.
     pub(super) fn draw(random: &mut Random) -> Option<Ambush> {
-        const MOMENTS: [Moment; 5] = [
+        const MOMENTS: [Moment; 8] = [
             Moment::Joined,
             Moment::Led,
             Moment::Cut,
             Moment::Altered,
             Moment::Acknowledged,
+            Moment::Coordinates,
+            Moment::Decided,
+            Moment::Rebalanced,
         ];
         const STRIKES: [Strike; 8] = [
             Strike::Kill,
@@ -268,10 +272,15 @@ impl World {
         let Some(node) = self.hosts.get(&id).and_then(|host| host.node.as_ref()) else {
             return Ok(());
         };
-        for (tp, hosted) in &node.logs.partitions {
+        for (tp, hosted) in node
+            .logs
+            .partitions
+            .iter()
+            .filter(|(tp, _)| !is_internal(&tp.topic))
+        {
             let end = hosted.replica.high_watermark().0.unsigned_abs();
             let from = Offset(i64::try_from(self.random.below(end + 1)).unwrap_or(0));
-            if let Some(records) = node.read(tp, from) {
+            if let Some((records, _)) = node.read(tp, from, Isolation::ReadUncommitted) {
                 let key = JournalKey {
                     topic_id: hosted.topic_id,
                     topic_partition: tp.clone(),

@@ -1,17 +1,19 @@
 //! A seed's life: events in the order of their time, faults among them, and then rest.
 
+mod crowd;
 mod faults;
 mod rest;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use controller::CreateTopic;
 use metadata::Image;
-use model::BrokerId;
+use model::{BrokerId, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use replication::Acks;
 use storage::{Random, SimDisk, SimFaults};
 
 use super::Options;
+use super::clients::GroupKind;
 use super::messages::{Answer, Change, Flight, Question, Ticket};
 use super::network::{Network, Place};
 use super::node::{Alarm, Config, Make, Moment, Node, Order, Pause, Start};
@@ -23,6 +25,7 @@ use crate::halt::Halt;
 use crate::history::Violation;
 use crate::logs::log_config;
 use crate::world::Report;
+use crowd::Crowd;
 use faults::{Ambush, End};
 
 /// When every seed begins.
@@ -67,8 +70,13 @@ impl Host {
 /// Who asks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Asker {
-    Node { id: BrokerId, life: u64 },
+    Node {
+        id: BrokerId,
+        life: u64,
+    },
     Producer(usize),
+    /// One of the crowd.
+    Client(usize),
     Administrator,
 }
 
@@ -76,7 +84,7 @@ impl Asker {
     fn place(self) -> Place {
         match self {
             Asker::Node { id, .. } => id.0,
-            Asker::Producer(_) | Asker::Administrator => CLIENTS,
+            Asker::Producer(_) | Asker::Client(_) | Asker::Administrator => CLIENTS,
         }
     }
 }
@@ -94,6 +102,8 @@ enum Event {
     Alarm(BrokerId, u64, Alarm),
     Start(BrokerId),
     Produce(usize),
+    Act(usize),
+    Look,
     Administer,
     Disturb,
     Strike(BrokerId),
@@ -104,6 +114,8 @@ pub(super) struct World {
     random: Random,
     now_ms: i64,
     events: BTreeMap<(i64, u64), Event>,
+    /// When the patience with each question ends, in that order. Most are answered before: those are no events.
+    deadlines: VecDeque<(i64, Ticket)>,
     number: u64,
     hosts: BTreeMap<BrokerId, Host>,
     network: Network,
@@ -112,6 +124,7 @@ pub(super) struct World {
     /// The newest metadata that any node ever had.
     metadata: Image,
     producers: Vec<Producer>,
+    crowd: Crowd,
     witness: Witness,
     config: Config,
     /// The node that is one of Apache Kafka's.
@@ -145,6 +158,7 @@ impl World {
             options,
             now_ms: BEGINNING_MS,
             events: BTreeMap::new(),
+            deadlines: VecDeque::new(),
             number: 0,
             hosts,
             network: Network::new(pace.network_ms),
@@ -152,6 +166,7 @@ impl World {
             asked: BTreeMap::new(),
             metadata: Image::default(),
             producers: (1..).zip(places).map(producer).collect(),
+            crowd: Crowd::new(setup, options.planted, &mut random),
             witness: Witness::new(setup, options.is_told),
             config: config(setup, pace, options, &mut random),
             kafkas: any_node.ok().filter(|_| setup == Setup::WithKafka).map(BrokerId),
@@ -172,6 +187,7 @@ impl World {
         for producer in 0..self.producers.len() {
             self.post(2_000, Event::Produce(producer));
         }
+        self.gather(2_000, 1_000 + u64::from(self.options.seconds) * 1_000);
         self.post(3_000, Event::Disturb);
         let until = self.now_ms + 3_000 + i64::from(self.options.seconds) * 1_000;
         while self.now_ms < until {
@@ -205,8 +221,19 @@ impl World {
         self.events.insert((self.now_ms + after_ms, self.number), event);
     }
 
+    /// What happens next, and when.
+    fn pop(&mut self) -> Option<(i64, Event)> {
+        let ((next_ms, _), _) = self.events.first_key_value()?;
+        while let Some((at, ticket)) = self.deadlines.pop_front_if(|(at, _)| *at <= *next_ms) {
+            if self.asked.contains_key(&ticket) {
+                return Some((at, Event::Answer(ticket, None)));
+            }
+        }
+        self.events.pop_first().map(|((at, _), event)| (at, event))
+    }
+
     fn next(&mut self) -> Result<(), Violation> {
-        let Some(((at, _), event)) = self.events.pop_first() else {
+        let Some((at, event)) = self.pop() else {
             return Err(Violation("nothing happens any more".to_owned()));
         };
         self.now_ms = at.max(self.now_ms);
@@ -226,6 +253,11 @@ impl World {
             return Ok(());
         }
         match event {
+            Event::Question(.., ticket, question)
+                if !question.may_be_late() && !self.asked.contains_key(&ticket) =>
+            {
+                Ok(())
+            }
             Event::Question(id, life, ticket, question) => {
                 self.with_node(id, life, |node, now_ms| node.asked(ticket, *question, now_ms))
             }
@@ -238,6 +270,8 @@ impl World {
                 self.produce(producer);
                 Ok(())
             }
+            Event::Act(client) => self.act(client),
+            Event::Look => self.look(),
             Event::Administer => {
                 self.administer();
                 Ok(())
@@ -271,20 +305,24 @@ impl World {
                 "node {id} stopped although nothing of its own failed: {reason}"
             )));
         }
-        let before = (self.metadata.position.offset, self.witness.all_committed());
+        let before = (self.metadata.position.offset, self.witness.changes());
         let image = node.quorum.image();
         if image.position.offset > self.metadata.position.offset {
             self.metadata = image.clone();
         }
         // Who only looks is spared.
-        host.disk.set_faults(SimFaults::default());
+        if host.faults.is_some() {
+            host.disk.set_faults(SimFaults::default());
+        }
         self.witness.look((id, life), node)?;
-        host.disk.set_faults(host.faults.unwrap_or_default());
+        if let Some(faults) = host.faults {
+            host.disk.set_faults(faults);
+        }
         let orders = node.take_orders();
         let has_cut = orders
             .iter()
             .any(|order| matches!(order, Order::Happened(Moment::Cut)));
-        if has_cut || before != (self.metadata.position.offset, self.witness.all_committed()) {
+        if has_cut || before != (self.metadata.position.offset, self.witness.changes()) {
             for node in self.hosts.values().filter_map(|host| host.node.as_ref()) {
                 self.witness.check_candidate(node, &self.metadata)?;
             }
@@ -327,7 +365,14 @@ impl World {
             Order::Leads(epoch) => self.witness.decides((id, life), epoch)?,
             Order::Stop => self.stop(id)?,
             Order::Exit => self.lose(id, End::Kill),
-            Order::Happened(moment) => self.lie_in_wait(id, moment),
+            Order::Happened(moment) => {
+                self.report.rebalances += usize::from(moment == Moment::Rebalanced);
+                if moment == Moment::Coordinates {
+                    // What a new coordinator lacks would soon be written over.
+                    self.check_offsets()?;
+                }
+                self.lie_in_wait(id, moment);
+            }
         }
         Ok(())
     }
@@ -347,10 +392,11 @@ impl World {
             Question::Alter { proposals, .. } => {
                 self.tell(|| format!("{asker:?} proposes at node {to}, {ticket}: {proposals:?}"));
             }
-            _ => {}
+            Question::Quorum(_) | Question::Fetch { .. } | Question::Beat(_) => {}
+            _ => self.tell(|| format!("{asker:?} asks node {to}, {ticket}: {question:?}")),
         }
         self.asked.insert(ticket, Asked { asker, to, flight });
-        self.post(PATIENCE_MS, Event::Answer(ticket, None));
+        self.deadlines.push_back((self.now_ms + PATIENCE_MS, ticket));
         let Some(host) = self.hosts.get(&to) else { return };
         let (life, runs) = (host.life, host.node.is_some());
         if let Some(delay_ms) = self.network.delay_ms(asker.place(), to.0, &mut self.random) {
@@ -384,6 +430,7 @@ impl World {
                 }
                 Ok(())
             }
+            Asker::Client(index) => self.hear(index, answer),
             Asker::Administrator => {
                 let is_done = matches!(answer, Some(Answer::Administered(true)));
                 self.has_topic |= is_done;
@@ -422,7 +469,15 @@ impl World {
         }
     }
 
-    /// The topic is made, once there are brokers for it; later the minimum is changed.
+    /// The topics that stay, with their partitions.
+    fn first_topics(&self) -> BTreeMap<&'static str, i32> {
+        let states = (self.crowd.kind == GroupKind::Share).then_some(SHARE_GROUP_STATE);
+        let internal = [CONSUMER_OFFSETS, TRANSACTION_STATE].into_iter().chain(states);
+        let others = [(DATA, PARTITIONS), (self.crowd.topic, PARTITIONS)];
+        internal.map(|name| (name, 1)).chain(others).collect()
+    }
+
+    /// The topics are made, once there are brokers for them; later the minimum is changed.
     fn administer(&mut self) {
         if self.rests && self.has_topic {
             return;
@@ -437,19 +492,28 @@ impl World {
         let create = |name: &str, num_partitions| {
             let configs = match setup {
                 Setup::PageCache if name == DATA => vec![("durability".into(), Some("pagecache".into()))],
-                Setup::Unclean => vec![("unclean.leader.election.enable".into(), Some("true".into()))],
+                Setup::Unclean if [DATA, FLEETING].contains(&name) => {
+                    vec![("unclean.leader.election.enable".into(), Some("true".into()))]
+                }
                 _ => Vec::new(),
             };
-            Change::CreateTopic(Box::new(CreateTopic {
+            CreateTopic {
                 name: name.into(),
                 num_partitions,
                 replication_factor: i16::try_from(replicas).unwrap_or(1),
                 configs,
                 ..CreateTopic::default()
-            }))
+            }
         };
         let change = match self.random.below(4) {
-            _ if !self.has_topic => create(DATA, PARTITIONS),
+            _ if !self.has_topic => {
+                let topics = self.first_topics().into_iter();
+                Change::CreateTopics(
+                    topics
+                        .map(|(name, partitions)| create(name, partitions))
+                        .collect(),
+                )
+            }
             0 if !setup.needs_two() => {
                 Change::Minimum(1 + self.random.below(replicas.unsigned_abs().into()) as usize)
             }
@@ -462,7 +526,7 @@ impl World {
                 Change::Durability(DATA, value)
             }
             1 => Change::DeleteTopic(FLEETING),
-            _ => create(FLEETING, 1),
+            _ => Change::CreateTopics(vec![create(FLEETING, 1)]),
         };
         self.tell(|| format!("an administrator wants {change:?}"));
         self.ask(

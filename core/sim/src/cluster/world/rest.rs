@@ -32,7 +32,8 @@ impl World {
                 self.next()?;
             }
         }
-        self.check_everything()
+        self.check_everything()?;
+        self.check_crowd()
     }
 
     /// What is not as it should be when nothing fails.
@@ -64,7 +65,10 @@ impl World {
             }
         }
         let all_are_served = self.producers.iter().all(Producer::is_idle);
-        (!all_are_served).then(|| "a producer waits".to_owned())
+        match all_are_served {
+            true => self.crowd_unrest(),
+            false => Some("a producer waits".to_owned()),
+        }
     }
 
     /// Every log has what was committed and nothing else, and every node the same metadata.
@@ -87,10 +91,7 @@ impl World {
                     topic_id: hosted.topic_id,
                     topic_partition: tp.clone(),
                 };
-                let (end, committed) = (
-                    hosted.replica.log().log_end_offset(),
-                    self.witness.records(&key).count(),
-                );
+                let (end, committed) = (hosted.replica.log().log_end_offset(), self.witness.count(&key));
                 must!(
                     usize::try_from(end.0) == Ok(committed),
                     "{tp} ends at {end} at node {}, where {committed} records are committed",

@@ -1,0 +1,305 @@
+//! Transactions: their coordinator, the way of their records into a partition, and their markers. What
+//! `crates/broker/src/handlers/data/produce/enlisting.rs`, `replicas/attempts.rs` and `coordinators/endings.rs` do.
+
+use std::sync::Arc;
+
+use coordinator::{
+    AddPartitions, Ending, GroupError, TransactionConfig, TransactionError, TransactionEvent,
+    TransactionPartition, TransactionState, TransactionVersion, WriteError,
+};
+use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE, TopicPartition};
+use replication::Acks;
+use storage::{JournalKey, Origin};
+use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
+
+use super::super::{Answer, Flight, Moment, Node, Order, Question, Ticket};
+use super::{Chore, PAUSE_MS, Token, WRITE_TIMEOUT_MS};
+use crate::cluster::messages::{Enlisting, OfTransaction, Transactional, Written};
+use crate::halt::{Halt, halt};
+use crate::plant::Plant;
+
+pub(super) fn config() -> TransactionConfig {
+    TransactionConfig {
+        check_interval_ms: 400,
+        write_timeout_ms: WRITE_TIMEOUT_MS,
+        ..TransactionConfig::default()
+    }
+}
+
+impl Node {
+    /// Somebody asks the coordinator.
+    pub(in super::super) fn asked_of_transaction(
+        &mut self,
+        ticket: Ticket,
+        mut asked: OfTransaction,
+        now_ms: i64,
+    ) {
+        if self.has(Plant::NoEpochBump)
+            && let OfTransaction::End(request) = &mut asked
+        {
+            request.version = TransactionVersion::V1;
+        }
+        let (seat, logs) = (&mut self.coordinators.transactions, &mut self.logs);
+        let Some((shard, epoch)) = seat.serving() else {
+            return self.answer(ticket, Answer::Elsewhere);
+        };
+        let token = Token::Ticket(ticket);
+        match asked {
+            OfTransaction::Init(request) => {
+                seat.decide(logs, now_ms, |it, now| it.init(now, &request, token))
+            }
+            OfTransaction::Add(request) => seat.decide(logs, now_ms, |it, now| it.add(now, &request, token)),
+            OfTransaction::End(request) => seat.decide(logs, now_ms, |it, now| it.end(now, &request, token)),
+            OfTransaction::Verify(request) => {
+                let answer = shard.verify(&request).and_then(|are_in| {
+                    let is_in = are_in.iter().all(|is_in| *is_in);
+                    is_in
+                        .then_some(request.producer)
+                        .ok_or(TransactionError::InvalidState)
+                });
+                return self.answer(ticket, Answer::Transaction(epoch, answer));
+            }
+        };
+    }
+
+    pub(super) fn tell_of_transactions(&mut self, now_ms: i64) {
+        for (token, epoch, answer) in std::mem::take(&mut self.coordinators.transactions.answers) {
+            match token {
+                Token::Ticket(ticket) => self.answer(ticket, Answer::Transaction(epoch, answer)),
+                Token::Completion(number) => {
+                    // Once it is complete, the coordinator awaits it no more.
+                    if let Some(chore) = self.ending(number) {
+                        chore.heard(None, now_ms);
+                    }
+                }
+                Token::Errand | Token::Look | Token::Nobody => {}
+            }
+        }
+        let own = &mut self.coordinators;
+        for event in std::mem::take(&mut own.transactions.events) {
+            if let TransactionEvent::Ended(ending) = event {
+                let chore = Chore::new(&mut own.last_chore, ending.partitions.clone());
+                own.endings.insert(ending.id.clone(), (Arc::new(ending), chore));
+                self.orders.push(Order::Happened(Moment::Decided));
+            }
+        }
+    }
+
+    fn ending(&mut self, number: u64) -> Option<&mut Chore<TransactionPartition>> {
+        let mut chores = self.coordinators.endings.values_mut().map(|(_, chore)| chore);
+        chores.find(|chore| chore.number == number)
+    }
+
+    /// Has markers written where they lack, and tells the coordinator once none does.
+    pub(super) fn carry_out_endings(&mut self, now_ms: i64) {
+        let is_due = |chore: &Chore<_>| chore.due_ms().is_some_and(|due| due <= now_ms);
+        if !self.coordinators.endings.values().any(|(_, chore)| is_due(chore)) {
+            return;
+        }
+        let mut endings = std::mem::take(&mut self.coordinators.endings);
+        let shard = self.coordinators.transactions.serving();
+        endings.retain(|_, (ending, _)| shard.is_some_and(|(shard, _)| shard.awaits(ending)));
+        for (ending, chore) in endings.values_mut().filter(|(_, chore)| is_due(chore)) {
+            if chore.left.is_empty() {
+                let (seat, token) = (
+                    &mut self.coordinators.transactions,
+                    Token::Completion(chore.number),
+                );
+                seat.decide(&mut self.logs, now_ms, |shard, now| {
+                    shard.marked(now, ending, token)
+                });
+                chore.asking += 1;
+            }
+            for place in &chore.left {
+                let Some((leader, _)) = self.leader_of(&place.0, place.1) else {
+                    chore.not_before_ms = now_ms + PAUSE_MS;
+                    continue;
+                };
+                let question = Question::Mark(ending.clone(), TopicPartition::new(place.0.clone(), place.1));
+                let flight = Flight::Marker(chore.number, place.clone());
+                self.orders.push(Order::Ask(leader, flight, question));
+                chore.asking += 1;
+            }
+        }
+        self.coordinators.endings = endings;
+    }
+
+    /// A leader has answered about a marker. None lacks where the producer has gone on.
+    pub(in super::super) fn marked(
+        &mut self,
+        number: u64,
+        place: &TransactionPartition,
+        answer: Option<Answer>,
+        now_ms: i64,
+    ) {
+        let is_done = match answer {
+            Some(Answer::Produced(Ok(_))) => true,
+            Some(Answer::Produced(Err(code))) => matches!(
+                code,
+                ErrorCode::NotEnoughReplicasAfterAppend | ErrorCode::InvalidProducerEpoch
+            ),
+            Some(Answer::Group(_, answer)) => matches!(
+                *answer,
+                coordinator::Answer::Marked(Ok(()) | Err(GroupError::Write(WriteError::ProducerFenced)))
+            ),
+            _ => false,
+        };
+        if let Some(chore) = self.ending(number) {
+            chore.heard(is_done.then_some(place), now_ms);
+        }
+    }
+
+    /// A coordinator has a transaction ended in a partition.
+    pub(in super::super) fn mark(
+        &mut self,
+        ticket: Ticket,
+        ending: &Ending,
+        tp: TopicPartition,
+        now_ms: i64,
+    ) -> Result<(), Halt> {
+        let Some(hosted) = self.logs.partitions.get(&tp) else {
+            self.answer(ticket, Answer::Elsewhere);
+            return Ok(());
+        };
+        let (producer, topic_id) = (ending.producer, hosted.topic_id);
+        let is_open = || {
+            hosted
+                .replica
+                .log()
+                .is_in_transaction(producer.id, producer.epoch)
+        };
+        let admissions = self.coordinators.admissions.entry(tp.clone()).or_default();
+        if let Err(code) = admissions.admit_marker(producer, ending.version, is_open) {
+            self.answer(ticket, Answer::Produced(Err(code)));
+            return Ok(());
+        }
+        let marker = EndTransactionMarker {
+            kind: match ending.commit {
+                true => ControlRecordType::Commit,
+                false => ControlRecordType::Abort,
+            },
+            coordinator_epoch: ending.coordinator_epoch,
+        };
+        if &*tp.topic == CONSUMER_OFFSETS {
+            self.decide_for_group(ticket, now_ms, |shard, now, token| {
+                shard.mark(now, producer, marker, token)
+            });
+            return Ok(());
+        }
+        let batch = BatchBuilder::end_transaction(marker, producer.id, producer.epoch, now_ms);
+        let batch = batch.and_then(BatchBuilder::build).map_err(halt)?;
+        let key = JournalKey {
+            topic_id,
+            topic_partition: tp,
+        };
+        self.produce(ticket, (&key, Origin::Coordinator, Acks::All), &batch, now_ms);
+        Ok(())
+    }
+
+    /// A producer brings records or offsets of its transaction. Unless that is open here, its coordinator is asked first.
+    pub(in super::super) fn transact(&mut self, ticket: Ticket, asked: Transactional, now_ms: i64) {
+        let replica = self.logs.partitions.get(&asked.tp).map(|hosted| &hosted.replica);
+        let Some((log, led_in)) = replica.and_then(|it| Some((it.log(), it.leader_epoch()?))) else {
+            return self.answer(ticket, Answer::Elsewhere);
+        };
+        let (producer, joins) = (asked.producer, asked.version == TransactionVersion::V2);
+        if log.is_in_transaction(producer.id, producer.epoch) || (!joins && self.has(Plant::NoVerification)) {
+            return self.admit(ticket, asked, now_ms);
+        }
+        // One that was replaced, and has not heard of it, would vouch for a transaction that its successor has ended here.
+        let marked_in = log
+            .coordinator_epoch(producer.id)
+            .filter(|_| !joins && !self.has(Plant::AskOldCoordinator));
+        let coordinator = self.leader_of(TRANSACTION_STATE, 0);
+        let Some((coordinator, _)) = coordinator.filter(|(_, epoch)| Some(epoch.0) >= marked_in) else {
+            return self.answer(ticket, Answer::Elsewhere);
+        };
+        let request = AddPartitions {
+            id: asked.id.clone(),
+            producer,
+            partitions: vec![(asked.tp.topic.clone(), asked.tp.partition)],
+            version: asked.version,
+        };
+        let question = Question::Transaction(match joins {
+            true => OfTransaction::Add(request),
+            false => OfTransaction::Verify(request),
+        });
+        let admissions = self.coordinators.admissions.entry(asked.tp.clone()).or_default();
+        let flight = Flight::Enlist(Box::new(Enlisting {
+            ticket,
+            inquiry: admissions.inquire(producer),
+            led_in,
+            asked,
+        }));
+        self.orders.push(Order::Ask(coordinator, flight, question));
+    }
+
+    /// The coordinator has answered.
+    pub(in super::super) fn enlisted(&mut self, enlisting: Enlisting, answer: Option<Answer>, now_ms: i64) {
+        let Enlisting {
+            ticket,
+            inquiry,
+            led_in,
+            asked,
+        } = enlisting;
+        let admissions = self.coordinators.admissions.entry(asked.tp.clone()).or_default();
+        let counts = admissions.counts(inquiry);
+        admissions.forget(inquiry);
+        let replica = self.logs.partitions.get(&asked.tp).map(|hosted| &hosted.replica);
+        // Markers that another leader wrote meanwhile have not passed here.
+        let Some(replica) = replica.filter(|it| it.leader_epoch() == Some(led_in)) else {
+            return self.answer(ticket, Answer::Elsewhere);
+        };
+        let is_open = replica
+            .log()
+            .is_in_transaction(asked.producer.id, asked.producer.epoch);
+        let refusal = match answer {
+            Some(Answer::Transaction(_, Ok(_))) if counts || is_open => {
+                return self.admit(ticket, asked, now_ms);
+            }
+            Some(Answer::Transaction(_, Err(TransactionError::Fenced))) => ErrorCode::InvalidProducerEpoch,
+            Some(Answer::Transaction(
+                _,
+                Ok(_) | Err(TransactionError::InvalidState | TransactionError::InvalidMapping),
+            )) => ErrorCode::InvalidTxnState,
+            _ => ErrorCode::NotEnoughReplicas,
+        };
+        self.answer(ticket, Answer::Produced(Err(refusal)));
+    }
+
+    fn admit(&mut self, ticket: Ticket, asked: Transactional, now_ms: i64) {
+        match asked.written {
+            Written::Records(topic_id, batch) => {
+                let key = JournalKey {
+                    topic_id,
+                    topic_partition: asked.tp,
+                };
+                self.produce(ticket, (&key, Origin::Client, Acks::All), &batch, now_ms);
+            }
+            Written::Offsets(offsets) => self.decide_for_group(ticket, now_ms, |shard, now, token| {
+                shard.commit_in_transaction(now, offsets, asked.producer, token)
+            }),
+        }
+    }
+
+    /// A transaction that has not come to its end, at its coordinator or in a log.
+    pub(super) fn open_transaction(&self) -> Option<String> {
+        use TransactionState::{Ongoing, PrepareAbort, PrepareCommit};
+        let shard = self.coordinators.transactions.serving();
+        let mut known = shard.into_iter().flat_map(|(shard, _)| shard.list());
+        if let Some((id, open)) =
+            known.find(|(_, it)| matches!(it.state, Ongoing | PrepareAbort | PrepareCommit))
+        {
+            return Some(format!("the transaction of {id} is {}", open.state.name()));
+        }
+        self.logs.partitions.iter().find_map(|(tp, hosted)| {
+            let stable = hosted.replica.last_stable_offset();
+            (stable < hosted.replica.high_watermark()).then(|| {
+                format!(
+                    "a transaction hangs at offset {stable} of {tp} at node {}",
+                    self.id
+                )
+            })
+        })
+    }
+}
