@@ -371,6 +371,7 @@ fn record(key: &str, offset: &str, value: &str) -> Result<Record> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::chaos::faults::Random;
 
     fn told(lines: &str) -> Told {
         let mut told = Told::new(1);
@@ -476,6 +477,83 @@ mod tests {
             [Anomaly::Refused]
         );
         assert_eq!(judged("error 1 FENCED_INSTANCE_ID", LOG), [Anomaly::Error]);
+    }
+
+    /// What was told and what is held: two producers write, a group reads and commits, and its members take turns.
+    fn clean_history(random: &mut Random) -> (Vec<String>, Vec<String>) {
+        let (mut lines, mut held) = (vec!["assigned 0 m0 0".to_owned()], Vec::new());
+        let (mut member, records) = (0, 10 + random.below(30));
+        for offset in 0..records {
+            let value = format!("{}.{offset}", random.of(&["a", "b"]));
+            held.push(format!("record 0 {offset} {value}"));
+            lines.push(format!("acked 1 0 {offset} {value}"));
+            lines.push(format!("polled 1 m{member} 0 {offset} {value}"));
+            if random.below(4) == 0 {
+                member += 1;
+                lines.push(format!("committed 1 0 {}", offset + 1));
+                lines.push(format!("assigned 1 m{member} 0"));
+            }
+        }
+        lines.push(format!("committed 1 0 {records}"));
+        held.push(format!("committed 0 {records}"));
+        (lines, held)
+    }
+
+    /// Puts an anomaly into a clean history, at a record that is neither the first nor the last where it needs one.
+    fn plant(anomaly: Anomaly, lines: &mut Vec<String>, held: &mut Vec<String>, random: &mut Random) {
+        let end = held.len() - 1;
+        let at = 1 + random.below(end - 2);
+        let value = held[at].rsplit(' ').next().unwrap().to_owned();
+        let polled = |line: &String| line.starts_with("polled") && line.ends_with(&format!(" {value}"));
+        let poll = lines.iter().position(polled).unwrap();
+        match anomaly {
+            Anomaly::LostWrite => held[at] = format!("record 0 {at} c.0"),
+            Anomaly::Duplicate => held.push(format!("record 0 {end} {value}")),
+            Anomaly::Order => held.push(format!("record 0 {end} {}.0", &value[..1])),
+            Anomaly::Gap => drop(held.remove(at)),
+            Anomaly::PhantomRead => lines[poll] = lines[poll].replace(&value, "c.0"),
+            Anomaly::PollOrder => lines.insert(poll, lines[poll].clone()),
+            Anomaly::PollSkip => lines.insert(poll, format!("polled 1 late 0 {} c.0", at + 1)),
+            Anomaly::CommitBack if at.is_multiple_of(2) => held[end] = format!("committed 0 {at}"),
+            Anomaly::CommitBack => lines.push(format!("polled 1 late 0 {at} {value}")),
+            Anomaly::Unseen => held.push(format!("record 0 {end} c.0")),
+            Anomaly::Refused => lines.insert(poll, "failed 1 0 c.0 INVALID_RECORD".to_owned()),
+            Anomaly::Error => lines.insert(poll, "error 1 FENCED_INSTANCE_ID".to_owned()),
+            Anomaly::NotInSync => held.push("behind t-0:1,2".to_owned()),
+            other => panic!("{other:?} is found by the campaign, not in a history"),
+        }
+    }
+
+    #[test]
+    fn each_anomaly_that_is_put_into_a_clean_history_is_reported() {
+        use Anomaly::*;
+        let all = |lines: &[String], held: &[String]| {
+            let (told, held) = (told(&lines.join("\n")), Held::parse(&held.join("\n")).unwrap());
+            kinds(&[told.judge(&held), told.judge_rest(&held)].concat())
+        };
+        for seed in 0..200 {
+            let mut random = Random(seed);
+            let (lines, held) = clean_history(&mut random);
+            assert_eq!(all(&lines, &held), [], "seed {seed}");
+            for anomaly in [
+                LostWrite,
+                Duplicate,
+                Order,
+                Gap,
+                PhantomRead,
+                PollOrder,
+                PollSkip,
+                CommitBack,
+                Unseen,
+                Refused,
+                Error,
+                NotInSync,
+            ] {
+                let (mut lines, mut held) = (lines.clone(), held.clone());
+                plant(anomaly, &mut lines, &mut held, &mut random);
+                assert!(all(&lines, &held).contains(&anomaly), "seed {seed}: {anomaly:?}");
+            }
+        }
     }
 
     #[test]
