@@ -92,6 +92,7 @@ fn goals() -> Vec<Goal> {
     standing_still(&mut list);
     large_logs(&mut list);
     three_nodes(&mut list);
+    transactions_and_groups(&mut list);
     list.0
 }
 
@@ -305,6 +306,32 @@ fn three_nodes(list: &mut List) {
         list.add("G7", &BOTH, (row, MB_S), Against::Ceiling, at_least(0.65, 0.65));
         list.add("G7", &BOTH, (row, MB_S), kafka, at_least(3.0, goal));
         list.add("G7", &BOTH, (row, CPU), kafka, at_most(0.333, 0.333));
+    }
+}
+
+/// Twice Kafka's throughput, and half its time to settle.
+fn transactions_and_groups(list: &mut List) {
+    for (id, what) in [
+        ("transactions", ("transactions-10ms", "transactions/s")),
+        ("transactions", ("transactions-100ms", "transactions/s")),
+        ("transactions", ("transactions-java-10ms", MB_S)),
+        ("transactions", ("transactions-java-100ms", MB_S)),
+        ("share groups", ("share", "records/s")),
+    ] {
+        for peer in [Kafka, KafkaFlush] {
+            list.add(id, &[Durable], what, Against::Peer(peer), at_least(2.0, 2.0));
+        }
+    }
+    for row in ["group-classic", "group-consumer"] {
+        for figure in ["stable after joining ms", "stable after a loss ms"] {
+            list.add(
+                "groups",
+                &[Durable],
+                (row, figure),
+                Against::Peer(Kafka),
+                at_most(0.5, 0.5),
+            );
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 //! anywhere and goes on where it stopped. Load and ceiling come from the workspace `bench/`.
 
 mod cluster;
+mod coordinated;
 mod goals;
 mod java;
 mod large;
@@ -74,6 +75,9 @@ pub(crate) struct Options {
     /// The page; results and plots are in the folder of its name beside it.
     #[arg(long, default_value = "docs/performance.md", value_name = "FILE")]
     page: PathBuf,
+    /// Write the rows that `--only` names, and their goals, to a page of their own in that folder; also with `--quick`.
+    #[arg(long, value_name = "FILE")]
+    excerpt: Option<PathBuf>,
 }
 
 /// What a run needs to start brokers and loads.
@@ -110,6 +114,12 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     if !options.publish {
         let finished = measure(&bench, options, &mut ledger)?;
         print!("{}", report::text(&results::collect(ledger.samples())));
+        if let Some(page) = &options.excerpt {
+            let mut samples = ledger.samples().to_vec();
+            samples.retain(|sample| options.only.is_match(&sample.row));
+            let results = results::with_machine(&bench, &samples)?;
+            std::fs::write(page, report::excerpt(&results, page, options.only.as_str()))?;
+        }
         return Ok(finished);
     }
     results::publish(&bench, ledger.samples(), &options.page)?;
@@ -212,7 +222,7 @@ fn turn(
 
 fn start_warm(bench: &Bench, subject: Subject) -> Result<Session<'_>> {
     let running = subject
-        .start(bench, &[])
+        .start(bench, coordinated::SETTINGS)
         .with_context(|| format!("starting {subject}"))?;
     session::warm_up(bench, running, subject.warm_up_records())
 }

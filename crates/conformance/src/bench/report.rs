@@ -61,11 +61,7 @@ pub(super) fn write(page: &Path) -> Result<()> {
 /// The page.
 fn markdown(results: &Results, shortfalls: &str) -> String {
     let mut page = OPENING.replace("{repetitions}", &repetitions(results));
-    page.push_str("\n## What was measured on\n\n| | |\n| --- | --- |\n");
-    for (name, value) in &results.machine {
-        // Writing to a string cannot fail, here and below.
-        let _ = writeln!(page, "| {name} | {value} |");
-    }
+    machine(&mut page, results);
     page.push_str(
         "\n## What an acknowledgement of acks=all promises\n\n| broker | the record is |\n| --- | --- |\n",
     );
@@ -86,6 +82,43 @@ fn markdown(results: &Results, shortfalls: &str) -> String {
     }
     page.push_str(AGAIN);
     page
+}
+
+/// Some rows with their goals, as a page beside the plots. It is named after its file; `only` is what chose the rows.
+pub(super) fn excerpt(results: &Results, file: &Path, only: &str) -> String {
+    let name = file
+        .file_stem()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .replace('-', " ");
+    let mut page = format!(
+        "# Performance: {name}\n\nWritten by `cargo xtask bench --only '{only}' --excerpt {}`; do not edit.\n\n\
+         The method is that of [the other rows](../performance.md). {} `gracchus-durable` answers when what it wrote is on \
+         stable storage, `kafka` when it is in the page cache; `kafka-flush` syncs each append.\n",
+        file.display(),
+        repetitions(results)
+    );
+    machine(&mut page, results);
+    page.push('\n');
+    let verdicts = results.verdicts.iter();
+    goals(
+        &mut page,
+        verdicts.filter(|verdict| results.rows.contains_key(&verdict.row)),
+    );
+    page.push_str("## Row by row\n\n");
+    for row in ROWS {
+        table(&mut page, results, row);
+    }
+    page.truncate(page.trim_end().len());
+    page + "\n"
+}
+
+fn machine(page: &mut String, results: &Results) {
+    page.push_str("\n## What was measured on\n\n| | |\n| --- | --- |\n");
+    for (name, value) in &results.machine {
+        // Writing to a string cannot fail, here and elsewhere in this file.
+        let _ = writeln!(page, "| {name} | {value} |");
+    }
 }
 
 /// What a cell is, by how often the rows were measured.
@@ -135,7 +168,7 @@ fn strangers(cells: &BTreeMap<Subject, Cell>) -> Option<String> {
     })
 }
 
-fn goals(page: &mut String, verdicts: &[Verdict]) {
+fn goals<'v>(page: &mut String, verdicts: impl IntoIterator<Item = &'v Verdict>) {
     page.push_str("## Goals\n\nA ratio where something is named in the fourth column.\n\n");
     page.push_str("| | broker | row: figure | against | value | must | goal | |\n");
     page.push_str("| --- | --- | --- | --- | --- | --- | --- | --- |\n");
@@ -347,6 +380,24 @@ mod tests {
         fs::write(dir.path().join("performance").join(SHORTFALLS), "Much.").unwrap();
         write(&page).unwrap();
         assert!(fs::read_to_string(&page).unwrap().contains("\nMuch.\n"));
+    }
+
+    #[test]
+    fn an_excerpt_has_the_goals_of_its_rows_and_no_others() {
+        let page = excerpt(
+            &some_results(),
+            Path::new("docs/performance/small-records.md"),
+            "200-all",
+        );
+        assert!(page.starts_with("# Performance: small records\n"), "{page}");
+        assert!(
+            page.contains("| produce-200-all: MB/s | kafka | 2.00 |"),
+            "{page}"
+        );
+        assert!(
+            page.contains("### produce-200-all") && !page.contains("latency-1000"),
+            "{page}"
+        );
     }
 
     #[test]

@@ -127,15 +127,22 @@ pub(super) fn read(page: &Path) -> Result<Results> {
 
 /// Writes the result file of a page.
 pub(super) fn publish(bench: &Bench, samples: &[Sample], page: &Path) -> Result<()> {
-    if samples.is_empty() {
-        bail!("the ledger has no sample of this build");
-    }
-    let mut results = collect(samples);
-    results.machine = machine(bench, samples)?;
+    let results = with_machine(bench, samples)?;
     let path = path(page);
     fs::create_dir_all(path.parent().context("a page has a folder")?)?;
     fs::write(&path, serde_json::to_string_pretty(&results)? + "\n")?;
     Ok(())
+}
+
+/// Sums samples up, with where they were taken.
+pub(super) fn with_machine(bench: &Bench, samples: &[Sample]) -> Result<Results> {
+    if samples.is_empty() {
+        bail!("the ledger has no sample of this build");
+    }
+    Ok(Results {
+        machine: machine(bench, samples)?,
+        ..collect(samples)
+    })
 }
 
 /// Machine and settings, in words.

@@ -3,6 +3,7 @@
 use anyhow::Result;
 
 use super::Bench;
+use super::coordinated::{self, Coordinated};
 use super::java::{Throughput, Tool};
 use super::ledger::Figures;
 use super::session::Session;
@@ -25,6 +26,7 @@ pub(super) enum Work {
     Produce(Produce),
     Latency(Latency),
     Java(Tool),
+    Coordinated(Coordinated),
     /// Something of several loads, on a broker that other rows use too.
     Mixed(fn(&Session<'_>) -> Result<Figures>),
     /// Something that starts brokers of its own.
@@ -114,6 +116,8 @@ const OURS_AND_KAFKA: &[Subject] = &[
     Subject::GracchusPagecache,
     Subject::Kafka,
 ];
+const DURABLE_AND_KAFKA: &[Subject] = &[Subject::GracchusDurable, Subject::Kafka];
+const DURABLE_AND_BOTH_KAFKAS: &[Subject] = &[Subject::GracchusDurable, Subject::Kafka, Subject::KafkaFlush];
 const OURS: &[Subject] = &[Subject::GracchusDurable, Subject::GracchusPagecache];
 const THOSE_WITH_FILES: &[Subject] = &[
     Subject::GracchusDurable,
@@ -304,6 +308,72 @@ pub(super) const ROWS: &[Row] = &[
         title: "50 consumers that ask for 600 MB again and again and never drain their socket: the most memory within 5 s, and how much of it is beyond 64 KiB for each",
         work: Work::Mixed(mixed::slow_consumers),
         who: EVERYONE,
+    },
+    Row {
+        name: "transactions-10ms",
+        title: "100 producers on 4 partitions, each of which writes 10 records of 200 B, commits 10 ms after it began, and begins again: 10,000 transactions a second at most. They are light ones, a connection each that sends what Java's producer sends; a commit is timed from when it was due. 6 s after 6 s of warm-up",
+        work: Work::Coordinated(Coordinated {
+            work: "transactions",
+            partitions: 4,
+            numbers: &["100", "10", "12"],
+        }),
+        who: DURABLE_AND_BOTH_KAFKAS,
+    },
+    Row {
+        name: "transactions-100ms",
+        title: "the same with 1,000 producers that commit after 100 ms; 4 s after 4 s",
+        work: Work::Coordinated(Coordinated {
+            work: "transactions",
+            partitions: 4,
+            numbers: &["1000", "100", "8"],
+        }),
+        who: DURABLE_AND_BOTH_KAFKAS,
+    },
+    Row {
+        name: "transactions-java-10ms",
+        title: "one of Java's producers writes records of 1,000 B to 4 partitions as fast as it can, in batches of 64 KiB, and commits 10 ms after it began: 100 transactions a second at most. 4 s after 4 s of warm-up",
+        work: Work::Coordinated(Coordinated {
+            work: "producer",
+            partitions: 4,
+            numbers: &["10", "8"],
+        }),
+        who: DURABLE_AND_BOTH_KAFKAS,
+    },
+    Row {
+        name: "transactions-java-100ms",
+        title: "the same with commits after 100 ms: 10 a second at most",
+        work: Work::Coordinated(Coordinated {
+            work: "producer",
+            partitions: 4,
+            numbers: &["100", "8"],
+        }),
+        who: DURABLE_AND_BOTH_KAFKAS,
+    },
+    Row {
+        name: "group-classic",
+        title: "500 members of a classic group on 500 partitions join one every 2 ms; then one falls silent. They are light ones, a connection each that asks what Java's consumer asks and fetches nothing: heartbeats every 3 s, sessions of 10 s, no initial delay. Stable is one generation, and one owner for each partition; counted from when the last member asked to join, and from when the silent one's session ran out. Members hear of a rebalance at their next heartbeat: what comes after the last rejoin is the broker's part",
+        work: Work::Coordinated(Coordinated {
+            work: "classic",
+            partitions: 500,
+            numbers: &["500"],
+        }),
+        who: DURABLE_AND_KAFKA,
+    },
+    Row {
+        name: "group-consumer",
+        title: "the same with the consumer protocol, heartbeats when the broker says (5 s by default) and assignments at most once a second. Assigned is when each partition is with the owner that keeps it, stable when all members have heard of the newest epoch as well",
+        work: Work::Coordinated(Coordinated {
+            work: "consumer",
+            partitions: 500,
+            numbers: &["500"],
+        }),
+        who: DURABLE_AND_KAFKA,
+    },
+    Row {
+        name: "share",
+        title: "four of Java's share consumers, with their defaults, work off 4 partitions of 200 B records from the page cache; a record counts when the broker has confirmed its acceptance. Up to 6 s after as much warm-up",
+        work: Work::Mixed(coordinated::share),
+        who: DURABLE_AND_BOTH_KAFKAS,
     },
     Row {
         name: "cluster-64k",

@@ -63,6 +63,7 @@ impl Session<'_> {
             }
             Work::Latency(work) => self.on_topic(1, &[], |topic| self.latency(&work, topic)),
             Work::Java(tool) => self.on_topic(1, &[], |topic| self.java(tool, topic)),
+            Work::Coordinated(load) => self.on_topic(load.partitions, &[], |topic| load.measure(self, topic)),
             Work::Mixed(work) => work(self),
             Work::Solo(_) => bail!("{} starts brokers of its own", row.name),
         }
