@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 use std::fs;
 use std::process::Command;
 
-/// Foreign clients (`suites`, `interop`, `rolling`) or faults (`crash`, `chaos`) for the build that the gate judges.
+/// Foreign clients (`suites`, `interop`, `rolling`) or faults (`crash`, `chaos`, `exactly-once`) for the build that the gate judges.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     let mut command = judge()?;
     if campaign == "rolling" {

@@ -32,9 +32,12 @@ const HELP: &str = "cargo xtask CHORE
   scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
   differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
   rolling [ARGS..]        nodes are restarted one after the other under foreign clients; ARGS go to its `rolling`
+  exactly-once [--minutes N] [--only LIST]
+                          Apache Kafka's transactional copier and Kafka Streams while nodes and instances are killed
   interop [--only LIST]   one data directory, Apache Kafka and us in turns; its tools over our files; one cluster of both
   bench [ARGS..]          every broker under the same workloads, and docs/performance.md; ARGS go to its `bench`:
                           [--only REGEX] [--brokers LIST] [--repetitions N] [--minutes N] [--quick] [--publish] [--report]
+                          [--excerpt FILE]
   counts [--write]        instructions, system calls and allocations a request beside the committed counts; needs valgrind
   sim [--seeds N] [--jobs N] [ARGS..]
                           the deterministic node by seeds, or a cluster with --cluster NODES, up to N seeds of this commit;
@@ -42,7 +45,7 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, scrub, differ, rolling, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+Campaigns (crash, chaos, scrub, differ, rolling, exactly-once, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";
@@ -87,6 +90,7 @@ fn chore() -> Result<()> {
         ("scrub", rest) => campaign::conformance("scrub", rest),
         ("differ", rest) => campaign::conformance("differ", rest),
         ("rolling", rest) => campaign::conformance("rolling", rest),
+        ("exactly-once", rest) => campaign::conformance("exactly-once", rest),
         ("interop", rest) => campaign::conformance("interop", rest),
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),

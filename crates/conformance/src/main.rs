@@ -10,6 +10,7 @@ mod counts;
 mod crash;
 mod dashboard;
 mod differ;
+mod exactly_once;
 mod interop;
 mod node;
 mod rolling;
@@ -58,6 +59,8 @@ enum Command {
     Dashboard,
     /// Restart the nodes of a cluster in order under other people's clients, and check that none of them notices.
     Rolling(rolling::Options),
+    /// Kill nodes and instances under transactional applications of Apache Kafka, and check that output equals input.
+    ExactlyOnce(exactly_once::Options),
     /// Pass a data directory between us and Apache Kafka, let its tools judge ours, and run one cluster with it.
     Interop(interop::Options),
     /// Measure brokers under the same workloads in one run, and render what came of it.
@@ -76,6 +79,7 @@ fn main() -> ExitCode {
         Command::Dashboard => dashboard::run(&arguments.binary, &arguments.work),
         Command::Differ(options) => differ::run(&arguments.binary, &arguments.work, options),
         Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),
+        Command::ExactlyOnce(options) => exactly_once::run(&arguments.binary, &arguments.work, options),
         Command::Interop(options) => interop::run(&arguments.binary, &arguments.work, options),
         Command::Bench(options) => bench::run(&arguments.binary, &arguments.work, options),
         Command::Counts(options) => counts::run(&arguments.binary, &arguments.work, options),

@@ -205,7 +205,7 @@ fn make_topic(binary: &Path, bootstrap: &str, name: &str) -> Result<()> {
 }
 
 /// Waits until every node serves and all copies are in sync: when an operator goes on with the next node.
-fn wait_until_whole(binary: &Path, bootstrap: &str) -> Result<()> {
+pub(crate) fn wait_until_whole(binary: &Path, bootstrap: &str) -> Result<()> {
     let deadline = Instant::now() + WHOLE_MAX;
     loop {
         let output = Command::new(binary)
