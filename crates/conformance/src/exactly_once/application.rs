@@ -80,7 +80,7 @@ impl Application {
         }
         let words = format!(
             "--broker-list {bootstrap} --input-topic {name}-in --input-partition {number} --output-topic {name}-out \
-             --consumer-group {name} --transactional-id {name}-{number} --transaction-size 10 \
+             --consumer-group {name} --transactional-id {name}-{number} --transaction-size 30 \
              --transaction-timeout 10000 --enable-random-aborts"
         );
         let mut command = java("Copier");
