@@ -30,11 +30,15 @@ const HELP: &str = "cargo xtask CHORE
   crash [ARGS..]          kill -9 and power cuts under load; ARGS go to its `crash`
   chaos [ARGS..]          nodes, disks and links of a cluster fail under load; ARGS go to its `chaos`
   scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
+  crowds [ARGS..]         groups of every kind with 10,000 members and 5,000 topics; ARGS go to its `crowds`
   differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
   rolling [ARGS..]        nodes are restarted one after the other under foreign clients; ARGS go to its `rolling`
+  exactly-once [--minutes N] [--only LIST]
+                          Apache Kafka's transactional copier and Kafka Streams while nodes and instances are killed
   interop [--only LIST]   one data directory, Apache Kafka and us in turns; its tools over our files; one cluster of both
   bench [ARGS..]          every broker under the same workloads, and docs/performance.md; ARGS go to its `bench`:
                           [--only REGEX] [--brokers LIST] [--repetitions N] [--minutes N] [--quick] [--publish] [--report]
+                          [--excerpt FILE]
   counts [--write]        instructions, system calls and allocations a request beside the committed counts; needs valgrind
   sim [--seeds N] [--jobs N] [ARGS..]
                           the deterministic node by seeds, or a cluster with --cluster NODES, up to N seeds of this commit;
@@ -42,7 +46,7 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, scrub, differ, rolling, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+Campaigns (crash, chaos, scrub, crowds, differ, rolling, exactly-once, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";
@@ -85,8 +89,10 @@ fn chore() -> Result<()> {
         ("crash", rest) => campaign::conformance("crash", rest),
         ("chaos", rest) => campaign::conformance("chaos", rest),
         ("scrub", rest) => campaign::conformance("scrub", rest),
+        ("crowds", rest) => campaign::conformance("crowds", rest),
         ("differ", rest) => campaign::conformance("differ", rest),
         ("rolling", rest) => campaign::conformance("rolling", rest),
+        ("exactly-once", rest) => campaign::conformance("exactly-once", rest),
         ("interop", rest) => campaign::conformance("interop", rest),
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),

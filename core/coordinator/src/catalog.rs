@@ -1,4 +1,4 @@
-//! What groups may read of the cluster's metadata.
+//! What coordinators may read of the cluster's metadata.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::Uuid;
 
 use crate::streams::StreamsSettings;
+use crate::transaction::TransactionVersion;
 
 /// A topic, as far as assigning goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,6 +38,9 @@ impl Default for Timing {
     }
 }
 
+/// The names that a regular expression matches, found as they are asked for.
+pub type Matches = Box<dyn Iterator<Item = Vec<Arc<str>>> + Send>;
+
 /// Topics and settings as they are now. Read under a shard's lock: nothing here may wait.
 pub trait Catalog: Debug + Send + Sync {
     /// Changes after topics have come, gone or grown.
@@ -51,6 +55,11 @@ pub trait Catalog: Debug + Send + Sync {
     /// The names that a regular expression matches. This alone may take long, and is never called under a lock.
     fn matching(&self, pattern: &str) -> Vec<Arc<str>>;
 
+    /// The same in parts, each of which takes a moment only.
+    fn matching_in_parts(&self, pattern: &str) -> Matches {
+        Box::new(std::iter::once(self.matching(pattern)))
+    }
+
     /// What holds for a streams group.
     fn streams(&self, _group: &str) -> StreamsSettings {
         StreamsSettings::default()
@@ -64,6 +73,11 @@ pub trait Catalog: Debug + Send + Sync {
     /// What holds for a share group.
     fn share_timing(&self, _group: &str) -> Timing {
         Timing::default()
+    }
+
+    /// The cluster's `transaction.version`: how a coordinator speaks when it aborts by itself.
+    fn transaction_version(&self) -> TransactionVersion {
+        TransactionVersion::V2
     }
 }
 

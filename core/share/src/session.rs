@@ -7,7 +7,7 @@ use std::sync::Arc;
 use model::{ErrorCode, Uuid};
 
 /// The most partitions of one session: each of its requests goes through all of them, however small it is.
-const PARTITIONS_OF_ONE_MAX: usize = 100_000;
+pub const PARTITIONS_OF_ONE_MAX: usize = 100_000;
 
 /// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,6 +122,12 @@ impl<T> Sessions<T> {
     /// Whether a member has one.
     pub fn has(&self, member: &Member) -> bool {
         self.by_member.contains_key(member)
+    }
+
+    /// The partitions in a member's.
+    pub fn partitions(&self, member: &Member) -> Result<&BTreeSet<PartitionId>, SessionError> {
+        let session = self.by_member.get(member).ok_or(SessionError::NotFound)?;
+        Ok(&session.partitions)
     }
 
     /// Whether any member of a group has one.

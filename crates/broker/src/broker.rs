@@ -16,7 +16,8 @@ use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 
 use crate::cluster::{
-    CannotJoin, Lifecycle, QUESTION, ask_controller, register, register_controller, wait_for_quorum,
+    CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, register, register_controller,
+    wait_for_quorum,
 };
 use crate::config::{Endpoint, ListenerUse, NodeConfig};
 use crate::controller::{ControllerThread, OpenController, OpenControllerError};
@@ -327,6 +328,7 @@ impl Opened {
             controller: controller.controller.clone(),
             member: controller.member.clone(),
             peers,
+            creations: Creations::default(),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
             metrics,
@@ -386,8 +388,8 @@ impl Opened {
         let (share_errands, errands_thread) = ShareErrands::new()?;
         let due = share_errands.due.clone();
         let groups = Groups::of_replicas(config, replicas.clone(), catalog.clone(), due, halt)?;
-        let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog, halt)?;
-        let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), halt)?;
+        let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog.clone(), halt)?;
+        let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), catalog, halt)?;
         let epoch = self.register_broker(&image, &replicas)?;
         replicas.set_broker_epoch(epoch);
         let followers = Followers::new(replicas.clone(), node.config.node_id, node.halt.clone());

@@ -8,10 +8,13 @@ mod bench;
 mod chaos;
 mod counts;
 mod crash;
+mod crowds;
 mod dashboard;
 mod differ;
+mod exactly_once;
 mod interop;
 mod node;
+mod raw;
 mod rolling;
 mod script;
 mod scrub;
@@ -52,12 +55,16 @@ enum Command {
     Chaos(chaos::Options),
     /// Damage sealed segments of running nodes, and check that they are repaired from a peer, or reported.
     Scrub(scrub::Options),
+    /// Fill groups of every kind with 10,000 members and 5,000 topics, and check that they settle or are refused by a bound.
+    Crowds(crowds::Options),
     /// Send the same requests to Apache Kafka and to us, and compare the answers.
     Differ(differ::Options),
     /// Look at a broker through Prometheus with the dashboard of `deploy/grafana`.
     Dashboard,
     /// Restart the nodes of a cluster in order under other people's clients, and check that none of them notices.
     Rolling(rolling::Options),
+    /// Kill nodes and instances under transactional applications of Apache Kafka, and check that output equals input.
+    ExactlyOnce(exactly_once::Options),
     /// Pass a data directory between us and Apache Kafka, let its tools judge ours, and run one cluster with it.
     Interop(interop::Options),
     /// Measure brokers under the same workloads in one run, and render what came of it.
@@ -73,9 +80,11 @@ fn main() -> ExitCode {
         Command::Crash(options) => crash::run(&arguments.binary, &arguments.work, options),
         Command::Chaos(options) => chaos::run(&arguments.binary, &arguments.work, options),
         Command::Scrub(options) => scrub::run(&arguments.binary, &arguments.work, options),
+        Command::Crowds(options) => crowds::run(&arguments.binary, &arguments.work, options),
         Command::Dashboard => dashboard::run(&arguments.binary, &arguments.work),
         Command::Differ(options) => differ::run(&arguments.binary, &arguments.work, options),
         Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),
+        Command::ExactlyOnce(options) => exactly_once::run(&arguments.binary, &arguments.work, options),
         Command::Interop(options) => interop::run(&arguments.binary, &arguments.work, options),
         Command::Bench(options) => bench::run(&arguments.binary, &arguments.work, options),
         Command::Counts(options) => counts::run(&arguments.binary, &arguments.work, options),

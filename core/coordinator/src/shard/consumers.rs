@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::members::check_name;
-use super::{Completion, Context, Decision, GroupShard, Proposal, Step};
+use super::{Completion, Context, Decision, GroupEvent, GroupShard, Happening, Proposal, Step};
 use crate::consumer::{ConsumerGroup, ConsumerHeartbeat, DescribedConsumerGroup, Membership, Plan, Planning};
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
@@ -14,14 +14,12 @@ use crate::time::Now;
 impl<T> GroupShard<T> {
     /// Decides on a ConsumerGroupHeartbeat.
     pub fn consumer_heartbeat(&mut self, now: Now, request: &ConsumerHeartbeat, token: T) -> Step<T> {
-        let mut decision = Decision::new();
-        let result = self
-            .with_consumers(now, &request.group, &mut decision, |group, context| {
+        self.ask_recorded(now, &request.group, token, |shard, decision| {
+            let result = shard.with_consumers(now, &request.group, decision, |group, context| {
                 group.heartbeat(context, request)
-            })
-            .unwrap_or_else(|| self.found_consumers(now, request, &mut decision));
-        self.tell(&request.group, token, Answer::Membership(result), &mut decision);
-        self.depart(now, decision)
+            });
+            Answer::Membership(result.unwrap_or_else(|| shard.found_consumers(now, request, decision)))
+        })
     }
 
     /// What the host is to run after [`Happening::PlanningDue`](super::Happening::PlanningDue), without holding the shard.
@@ -43,15 +41,11 @@ impl<T> GroupShard<T> {
     /// # Errors
     /// There is no such group, or it is of another kind.
     pub fn describe_consumers(&self, id: &str) -> Result<DescribedConsumerGroup, GroupError> {
-        let group = self.consumers.get(id).ok_or_else(|| self.no_consumers(id))?;
+        let group = self
+            .consumers
+            .get(id)
+            .ok_or_else(|| self.missing(id, GroupError::NoConsumerGroup))?;
         Ok(group.describe(&self.config))
-    }
-
-    fn no_consumers(&self, id: &str) -> GroupError {
-        match self.is_known(id) {
-            true => GroupError::NoConsumerGroup,
-            false => GroupError::GroupNotFound,
-        }
     }
 
     /// Whether there is a group of that name, of any kind.
@@ -71,9 +65,8 @@ impl<T> GroupShard<T> {
         if self.recorded(id).is_some() {
             return Err(GroupError::NoConsumerGroup);
         }
-        let entry = self.ledger.group(id);
         if request.epoch != ConsumerHeartbeat::JOINS {
-            return Err(self.no_consumers(id));
+            return Err(self.missing(id, GroupError::NoConsumerGroup));
         }
         let free_bytes = self.free_bytes();
         let context = &mut Context {
@@ -87,18 +80,10 @@ impl<T> GroupShard<T> {
             None => ConsumerGroup::found(Arc::clone(id), 1),
         };
         let membership = group.heartbeat(context, request)?;
-        let mut records = Vec::new();
-        if self.room.get(id).is_some() || entry.is_some() {
-            records.push(Record::Group {
-                group: Arc::clone(id),
-                metadata: None,
-            });
-        }
         if let Some(mut classic) = self.room.remove(id) {
             classic.dissolve(context, GroupError::RebalanceInProgress);
         }
-        records.extend(group.take_records());
-        context.write(id, records, Completion::Told(Vec::new()));
+        context.write_first(id, group.take_records());
         self.consumers.insert(group);
         Ok(membership)
     }
@@ -138,6 +123,16 @@ impl<T> GroupShard<T> {
 
     /// Answers once all is committed that the group has decided until now.
     pub(super) fn tell(&mut self, id: &str, token: T, answer: Answer, decision: &mut Decision<T>) {
+        if let Answer::Membership(Err(error)) | Answer::Tasks(Err(error)) | Answer::Errand(Err(error)) =
+            &answer
+            && let Some(what) = Happening::of_refusal(*error, self.free_bytes(), &self.config)
+        {
+            decision.events.push(GroupEvent {
+                group: id.into(),
+                generation: 0,
+                what,
+            });
+        }
         let last = match decision.writes.last_mut() {
             Some(Proposal { completion, .. }) => Some(Some(completion)),
             None => self.flights.last_decided_ahead(id),

@@ -91,6 +91,21 @@ pub struct ActiveProducer {
     pub current_transaction_first_offset: Option<Offset>,
 }
 
+/// A transaction that has records in a log, and no marker. Any further batch of its producer makes this another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OpenTransaction {
+    /// The producer.
+    pub producer_id: ProducerId,
+    /// Its newest epoch.
+    pub producer_epoch: ProducerEpoch,
+    /// The epoch of the coordinator of its last marker; -1 without one.
+    pub coordinator_epoch: i32,
+    /// Its first record.
+    pub first_offset: Offset,
+    /// Its last one so far.
+    pub last_offset: Offset,
+}
+
 /// The log of one partition; see the module.
 #[derive(Debug)]
 pub struct Log {
@@ -267,6 +282,16 @@ impl Log {
         self.producers.active()
     }
 
+    /// The transactions that are open here, oldest first.
+    pub fn open_transactions(&self) -> Vec<OpenTransaction> {
+        self.producers.open_transactions()
+    }
+
+    /// That of one producer.
+    pub fn open_transaction(&self, producer_id: ProducerId) -> Option<OpenTransaction> {
+        self.producers.open_transaction(producer_id)
+    }
+
     /// Whether a producer has a transaction open here, in this epoch.
     pub fn is_in_transaction(&self, producer_id: ProducerId, epoch: ProducerEpoch) -> bool {
         self.producers.is_in_transaction(producer_id, epoch)
@@ -275,6 +300,11 @@ impl Log {
     /// The newest epoch of a producer; `None` where nothing is known of it.
     pub fn producer_epoch(&self, producer_id: ProducerId) -> Option<ProducerEpoch> {
         self.producers.epoch(producer_id)
+    }
+
+    /// The epoch of the coordinator that wrote a producer's last marker; `None` where none is known.
+    pub fn coordinator_epoch(&self, producer_id: ProducerId) -> Option<i32> {
+        self.producers.coordinator_epoch(producer_id)
     }
 
     /// Forgets producers that were idle too long (rule 31).

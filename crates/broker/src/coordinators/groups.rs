@@ -4,14 +4,18 @@ use std::sync::Arc;
 
 use coordinator::{Catalog, GroupConfig, GroupEvent, Happening};
 use model::CONSUMER_OFFSETS;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::all::{Coordinators, FindLog};
 use super::kind::OfGroups;
 use super::state_log::StateLog;
 use crate::config::NodeConfig;
 use crate::halt::Halt;
+use crate::network::LogLimit;
 use crate::replicas::Replicas;
+
+/// Who finds no room asks again and again.
+static REFUSALS: LogLimit = LogLimit::new();
 
 /// All groups whose partitions this broker leads.
 pub(crate) type Groups = Coordinators<OfGroups>;
@@ -47,6 +51,11 @@ impl Groups {
             Happening::PlanningDue => drop(to_plan.send(event.group)),
             Happening::ErrandDue => drop(errands_due.send(event.group)),
             Happening::NotAssigned | Happening::OffsetsFull => tracing::warn!("{event}"),
+            Happening::NodeFull => {
+                if let Some(left_out) = REFUSALS.permit() {
+                    tracing::warn!(left_out, "{event}");
+                }
+            }
             _ => tracing::info!("{event}"),
         };
         let runtime = tokio::runtime::Builder::new_current_thread().build()?;
@@ -56,25 +65,6 @@ impl Groups {
             runtime.block_on(own.plan_all(due))
         })?;
         Ok(groups)
-    }
-
-    /// Assigns the groups for which that takes too long to hold their shard, until the node stops.
-    async fn plan_all(&self, mut due: UnboundedReceiver<Arc<str>>) {
-        loop {
-            let group = tokio::select! {
-                Some(group) = due.recv() => group,
-                () = self.stopped.notified() => return,
-            };
-            if let Ok(Some(planning)) = self.look(&group, |shard, _| shard.planning(&group)) {
-                let plan = planning.run();
-                // A shard that has moved is planned for where it is now.
-                let _ = self.decide(&group, |shard, now| shard.planned(now, plan));
-            }
-            if let Ok(Some(planning)) = self.look(&group, |shard, _| shard.streams_planning(&group)) {
-                let plan = planning.run();
-                let _ = self.decide(&group, |shard, now| shard.streams_planned(now, plan));
-            }
-        }
     }
 }
 

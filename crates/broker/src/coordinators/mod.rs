@@ -5,15 +5,18 @@
 //! partition's log, other brokers.
 
 mod all;
+mod assigning;
 mod catalog;
 mod clock;
 mod endings;
 mod group_errands;
 mod groups;
+mod hanging;
 mod held;
 mod host;
 mod kind;
 mod loading;
+mod marking;
 mod share_errands;
 mod share_states;
 mod state_log;

@@ -20,6 +20,8 @@ pub struct ApiSpec {
     pub key: ApiKey,
     /// The lowest version that ApiVersions shows, where it is not the lowest that is served.
     advertised_min: Option<i16>,
+    /// The highest version that its messages have, stable or not.
+    newest: i16,
     /// Whether ApiVersions shows it only on a node that has a collector of metrics.
     pub needs_collector: bool,
     /// Whether controllers' listeners serve it, where Apache Kafka's do.
@@ -34,6 +36,15 @@ pub struct ApiSpec {
     pub order: Order,
     /// Where the handler runs.
     pub place: Place,
+}
+
+/// Which versions a node serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Versions {
+    /// Those that will not change.
+    Stable,
+    /// Also those that may: `unstable.api.versions.enable`.
+    Unstable,
 }
 
 /// When a request may start, seen from the other requests of its connection. Replies always leave in order.
@@ -54,7 +65,7 @@ pub enum Place {
     /// or another thread, nor make an answer whose size the request does not bound.
     Inline,
     /// On the network thread as long as that is fast: it writes to the page cache, which is no wait until the kernel
-    /// throttles writers. Then on a request handler thread.
+    /// throttles writers. Then on a request handler thread. The same holds for each step of a [`Reply::of_future`].
     InlineWhileFast,
     /// On a request handler thread, where it may block, and make large answers.
     RequestHandler,
@@ -67,6 +78,7 @@ impl ApiSpec {
         ApiSpec {
             key: R::API_KEY,
             advertised_min: None,
+            newest: R::MAX_VERSION,
             needs_collector: false,
             on_controller: true,
             on_broker: true,
@@ -147,13 +159,17 @@ impl ApiSpec {
     }
 
     /// Whether a version is served.
-    pub fn serves(&self, version: i16) -> bool {
-        self.key.has_version(version)
+    pub fn serves(&self, version: i16, versions: Versions) -> bool {
+        self.key.has_version(version) || versions == Versions::Unstable && version == self.newest
     }
 
     /// The lowest and the highest version that ApiVersions shows.
-    pub fn advertised(&self) -> (i16, i16) {
-        let (min, max) = self.key.versions();
+    pub fn advertised(&self, versions: Versions) -> (i16, i16) {
+        let (min, stable) = self.key.versions();
+        let max = match versions {
+            Versions::Stable => stable,
+            Versions::Unstable => self.newest,
+        };
         (self.advertised_min.unwrap_or(min), max)
     }
 }
@@ -206,6 +222,12 @@ pub trait Awaited<R>: Send {
     /// again. Called on the thread of the connection: whoever has what is missing only wakes, so that a fault in making
     /// the answer ends this connection and nothing else.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<R>>;
+
+    /// Whether asking it runs more of the handler, rather than only making the answer. That has the handler's [`Place`] too,
+    /// where it is one that writes.
+    fn takes_steps(&self) -> bool {
+        false
+    }
 }
 
 /// What an answer that is not there yet still holds of its request, for the budget of requests' bytes.
@@ -260,7 +282,7 @@ impl<R> Reply<R> {
 }
 
 impl<R: Send + 'static> Reply<R> {
-    /// Waits for a future, on the connection's thread.
+    /// Waits for a future, on the connection's thread. It may append only where its handler is [`Place::InlineWhileFast`].
     pub fn of_future(future: impl Future<Output = Reply<R>> + Send + 'static, keeps: Keeps) -> Reply<R> {
         let answer = Box::new(OfFuture(Box::pin(future)));
         Reply::Later { answer, keeps }
@@ -272,6 +294,10 @@ struct OfFuture<R>(Pin<Box<dyn Future<Output = Reply<R>> + Send>>);
 impl<R> Awaited<R> for OfFuture<R> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<R>> {
         self.0.as_mut().poll(context)
+    }
+
+    fn takes_steps(&self) -> bool {
+        true
     }
 }
 

@@ -13,7 +13,7 @@ use wire::header::{RequestHeader, ResponseHeader};
 use wire::{DecodeError, EncodeError, Message, Reader, Segment, Writer};
 
 use super::answer_budget::ANSWER_BYTES_MAX;
-use super::api::{Awaited, Charge, Handler, Keeps, Order, Place, Reply};
+use super::api::{Awaited, Charge, Handler, Keeps, Order, Place, Reply, Versions};
 use super::context::{ConnectionInfo, RequestContext};
 use super::node::Node;
 use super::registry::{Api, ApiTable, ServeApi};
@@ -65,6 +65,11 @@ pub(crate) trait Pending: Send {
     fn keeps(&self) -> Keeps {
         Keeps::Request
     }
+
+    /// See [`Awaited::takes_steps`].
+    fn takes_steps(&self) -> bool {
+        false
+    }
 }
 
 /// Why the broker closes a connection because of a request.
@@ -103,7 +108,7 @@ pub(crate) struct Request {
 
 /// Reads a frame's header. `Err` is what becomes of a frame that no handler sees: nearly always the end of its
 /// connection.
-pub(crate) fn parse(apis: &ApiTable, frame: Bytes) -> Result<Request, Outcome> {
+pub(crate) fn parse(apis: &ApiTable, versions: Versions, frame: Bytes) -> Result<Request, Outcome> {
     let mut body = Reader::of_request(frame.clone());
     let (key, header) = match RequestHeader::read_any(&mut body) {
         Ok(read) => read,
@@ -113,7 +118,7 @@ pub(crate) fn parse(apis: &ApiTable, frame: Bytes) -> Result<Request, Outcome> {
         return Err(Outcome::Close(CloseReason::UnservedApi(key.name())));
     };
     let version = header.request_api_version;
-    if api.spec.serves(version) {
+    if api.spec.serves(version, versions) {
         let travels = api.spec.by_controller && !api.spec.has_part_of_broker;
         let frame = travels.then_some(frame);
         return Ok(Request {
@@ -155,6 +160,11 @@ impl Request {
             }
             place => place,
         }
+    }
+
+    /// Whether its handler may append to a log on a network thread.
+    pub(crate) fn writes(&self) -> bool {
+        self.api.spec.place == Place::InlineWhileFast
     }
 
     /// Whether only the active controller can do it.
@@ -373,6 +383,10 @@ impl<R: Message + Send + 'static> Pending for Later<R> {
 
     fn keeps(&self) -> Keeps {
         self.keeps
+    }
+
+    fn takes_steps(&self) -> bool {
+        self.answer.takes_steps()
     }
 }
 

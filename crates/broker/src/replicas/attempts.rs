@@ -1,43 +1,40 @@
 //! What keeps late records out of transactions that have ended (rule 27, KIP-890), and late markers out of those that
-//! have begun since (KIP-1228).
-//!
-//! The first records of a transaction come before the partition knows of it: its coordinator is asked then. If the
-//! transaction ends meanwhile, the answer is worth nothing: the records would open one that nobody ever ends.
+//! have begun since (KIP-1228): the [`Admissions`] of a hosted partition, behind their lock.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use coordinator::{ProducerIdentity, TransactionVersion};
+use coordinator::{Admissions, Inquiry, ProducerIdentity, TransactionVersion};
 use model::{BrokerId, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
 use parking_lot::{Mutex, MutexGuard};
 use storage::ActiveProducer;
 
+use super::open_transactions::Origins;
 use super::partition::HostedPartition;
 
 /// The producers of one partition whose coordinator is being asked.
 #[derive(Debug, Default)]
-pub(super) struct Attempts(Mutex<Asking>);
+pub(super) struct Attempts(pub(super) Mutex<Asking>);
 
 #[derive(Debug, Default)]
 pub(crate) struct Asking {
-    last: u64,
-    /// Those whose answer still counts.
-    open: BTreeSet<Question>,
+    admissions: Admissions,
+    /// Under the same lock, which all records and markers of transactions take anyway.
+    pub(super) origins: Origins,
 }
-
-type Question = (ProducerId, ProducerEpoch, u64);
 
 /// One question, which no other is mistaken for. It is forgotten with its request.
 pub(crate) struct Attempt {
     partition: Arc<HostedPartition>,
-    question: Question,
+    question: Inquiry,
     /// Markers that another leader wrote meanwhile have not passed here.
     leader: Option<(BrokerId, LeaderEpoch)>,
+    /// The epoch of the coordinator that wrote the producer's last marker here.
+    pub(crate) marked_in: Option<i32>,
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        self.partition.attempts.0.lock().open.remove(&self.question);
+        self.partition.attempts.0.lock().admissions.forget(self.question);
     }
 }
 
@@ -77,14 +74,14 @@ impl HostedPartition {
             return None;
         }
         let leader = self.leader();
-        let mut asking = self.attempts.0.lock();
-        asking.last += 1;
-        let question = (producer.id, producer.epoch, asking.last);
-        asking.open.insert(question);
+        let question = self.attempts.0.lock().admissions.inquire(producer);
+        // After that: a marker that is not seen here makes the answer void.
+        let marked_in = self.with(|replica, _| replica.log().coordinator_epoch(producer.id));
         Some(Attempt {
             partition: self.clone(),
             question,
             leader,
+            marked_in: marked_in.flatten(),
         })
     }
 
@@ -95,12 +92,16 @@ impl HostedPartition {
         producer: ProducerIdentity,
         verification: Verification<'_>,
     ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+        // No coordinator gives this epoch out, and no marker could shut it out.
+        if producer.epoch.0 == i16::MAX {
+            return Err(ErrorCode::InvalidProducerEpoch);
+        }
         let asking = self.attempts.0.lock();
         let counts = match verification {
             Verification::Confirmed(attempt) if attempt.leader != self.leader() => {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
-            Verification::Confirmed(attempt) => asking.open.contains(&attempt.question),
+            Verification::Confirmed(attempt) => asking.admissions.counts(attempt.question),
             Verification::Unasked => false,
             Verification::Waived => true,
         };
@@ -119,16 +120,19 @@ impl HostedPartition {
         producer: ProducerIdentity,
         version: TransactionVersion,
     ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
-        let mut asking = self.attempts.0.lock();
-        // With V2 a marker bears the epoch of the next transaction, unless none was left.
-        let begins_epoch = version == TransactionVersion::V2 && producer.epoch.0 < i16::MAX;
-        if begins_epoch && self.is_in_transaction(producer) {
-            return Err(ErrorCode::InvalidProducerEpoch);
-        }
-        let ends = |epoch| epoch < producer.epoch || (epoch == producer.epoch && !begins_epoch);
-        asking
-            .open
-            .retain(|(id, epoch, _)| *id != producer.id || !ends(*epoch));
+        self.admit_marker_under(self.attempts.0.lock(), producer, version)
+    }
+
+    /// The same for who has the lock.
+    pub(super) fn admit_marker_under<'a>(
+        &self,
+        mut asking: MutexGuard<'a, Asking>,
+        producer: ProducerIdentity,
+        version: TransactionVersion,
+    ) -> Result<MutexGuard<'a, Asking>, ErrorCode> {
+        let is_open = || self.is_in_transaction(producer);
+        asking.admissions.admit_marker(producer, version, is_open)?;
+        asking.origins.remove(&producer.id);
         Ok(asking)
     }
 }
@@ -168,6 +172,16 @@ mod tests {
     }
 
     #[test]
+    fn no_records_get_in_under_the_epoch_that_is_kept_for_markers() {
+        let mut fixture = Fixture::new();
+        fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let refusal = |epoch| partition.admit(at(epoch), Verification::Waived).err();
+        assert_eq!(refusal(i16::MAX - 1), None);
+        assert_eq!(refusal(i16::MAX), Some(ErrorCode::InvalidProducerEpoch));
+    }
+
+    #[test]
     fn a_question_ends_with_its_own_request_or_with_the_leadership() {
         let mut fixture = Fixture::new();
         let topic = fixture.topic("t", 1, &[]);
@@ -180,6 +194,6 @@ mod tests {
         fixture.lead(topic, 0, 1);
         assert_eq!(refusal(&attempt), Some(ErrorCode::NotLeaderOrFollower));
         drop(attempt);
-        assert!(partition.attempts.0.lock().open.is_empty());
+        assert!(partition.attempts.0.lock().admissions.is_empty());
     }
 }

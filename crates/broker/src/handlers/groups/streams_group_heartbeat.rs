@@ -9,20 +9,24 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use coordinator::{
-    Answer, ConsumerHeartbeat, Copartitioned, Endpoint, InternalTopic, Pairs, Role, StreamsHeartbeat,
-    Subtopology, TaskOffsets, Tasks, Topology,
+    Answer, ConsumerHeartbeat, Copartitioned, Endpoint, GroupError, InternalTopic, Pairs, Role,
+    StreamsHeartbeat, Subtopology, TaskOffsets, Tasks, Topology,
 };
 use model::ErrorCode;
-use wire::Str;
 use wire::messages::streams_group_heartbeat::{
     self as said, StreamsGroupHeartbeatRequest as Request, StreamsGroupHeartbeatResponse as Response,
 };
 
-use super::{MISMATCH, ask_and_go_on, code, message, own, own_some, serves_streams_groups};
+use super::{
+    MISMATCH, ask_and_go_on, code, first_made, is_blank, message, own, own_some, serves_streams_groups,
+};
 use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// More tasks than a whole group has room for.
-const MAX_TASKS: usize = 200_000;
+pub(crate) const MAX_TASKS: usize = 200_000;
+
+/// The longest name that DNS has. Every member is told those of all the others.
+pub(crate) const MAX_HOST_BYTES: usize = 255;
 
 /// The handler.
 pub struct StreamsGroupHeartbeat;
@@ -36,7 +40,7 @@ impl Handler for StreamsGroupHeartbeat {
         if !serves_streams_groups(node) {
             return refused(ErrorCode::UnsupportedVersion, None);
         }
-        if let Some(mistake) = mistake(&request) {
+        if let Some(mistake) = mistake(&request).or_else(|| burden(&request)) {
             return refused(ErrorCode::InvalidRequest, Some(mistake.into()));
         }
         let topology = match request.topology.as_ref().map(checked).transpose() {
@@ -51,7 +55,14 @@ impl Handler for StreamsGroupHeartbeat {
             &heartbeat.group,
             |shard, now, waiter| shard.streams_heartbeat(now, &heartbeat, waiter),
             move |told| match told {
-                Ok(Answer::Tasks(Ok(membership))) => answer::accepted(own_node, version, member, membership),
+                Ok(Answer::Tasks(Ok(membership))) => {
+                    answer::accepted(own_node, version, (group, member), membership)
+                }
+                // Apache Kafka's tests know these words.
+                Ok(Answer::Tasks(Err(GroupError::UnknownMember))) => {
+                    let why = format!("Member {} is not a member of group {}.", &*member, &*group);
+                    refused(ErrorCode::UnknownMemberId, Some(why))
+                }
                 Ok(Answer::Tasks(Err(error))) => refused(code(error), Some(message(&group, error))),
                 Ok(_) => refused(MISMATCH, None),
                 Err(error) => refused(error, None),
@@ -62,7 +73,6 @@ impl Handler for StreamsGroupHeartbeat {
 
 /// Apache Kafka's tests know these words.
 fn mistake(request: &Request) -> Option<&'static str> {
-    let is_blank = |text: &Str| text.trim().is_empty();
     let epoch = request.member_epoch;
     let joins = epoch == ConsumerHeartbeat::JOINS;
     let owned = [
@@ -124,9 +134,7 @@ fn mistake(request: &Request) -> Option<&'static str> {
             "No topology has such tasks.",
         ),
     ];
-    mistakes
-        .into_iter()
-        .find_map(|(is_made, mistake)| is_made.then_some(mistake))
+    first_made(&mistakes)
 }
 
 /// A topology that could run, or why this one cannot.
@@ -157,6 +165,22 @@ fn checked(said: &said::Topology) -> Result<Arc<Topology>, String> {
     }
     topology.check().map_err(|why| why.to_string())?;
     Ok(Arc::new(topology))
+}
+
+/// What a member may not say of itself, because others would bear it.
+fn burden(request: &Request) -> Option<&'static str> {
+    let mut keys = BTreeSet::new();
+    // Apache Kafka could not load the record of such a member, nor any group beside it.
+    if !request
+        .client_tags
+        .iter()
+        .flatten()
+        .all(|it| keys.insert(&*it.key))
+    {
+        return Some("ClientTags can't have a key twice.");
+    }
+    let host = &request.user_endpoint.as_ref()?.host;
+    (host.len() > MAX_HOST_BYTES).then_some("The host of UserEndpoint has 255 bytes at most.")
 }
 
 fn subtopology(said: &said::Subtopology) -> (Arc<str>, Subtopology) {

@@ -3,6 +3,7 @@
 //! - v3 (KIP-447): who commits says which member it is. v5 (KIP-890): the offsets join the transaction by this request.
 //! - v6: topics by id, and errors that tell more.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use coordinator::{Answer, CommitOffsets, GroupError};
@@ -17,7 +18,7 @@ use wire::messages::txn_offset_commit::{
 use super::{Enlisted, enlist, identity, offsets_partition};
 use crate::coordinators::Waiter;
 use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::groups::offset_commit::{Judged, TopicNames, judge_topic};
+use crate::handlers::groups::offset_commit::{Judged, Offered, TopicNames, judge_topic};
 use crate::handlers::groups::{code, own, own_some};
 use crate::replicas::Verification;
 
@@ -34,7 +35,7 @@ impl Handler for TxnOffsetCommit {
         request: TxnOffsetCommitRequest,
     ) -> Reply<TxnOffsetCommitResponse> {
         let version = context.api_version;
-        let mut offsets = Vec::new();
+        let mut offsets = Offered::default();
         let judged: Vec<Judged> = {
             let image = node.metadata.image();
             let names = TopicNames::of(version >= 6);
@@ -53,11 +54,11 @@ impl Handler for TxnOffsetCommit {
             instance: own_some(&request.group_instance_id),
             knows_member_epochs: true,
             retention_ms: None,
-            offsets,
+            offsets: offsets.into(),
         };
-        let node = node.clone();
+        let (node, client) = (node.clone(), context.connection.peer.ip());
         let answer = async move {
-            Reply::Now(match carry_out(&node, version, &request, commit).await {
+            Reply::Now(match carry_out(&node, version, client, &request, commit).await {
                 Ok(results) => respond(judged, |place| match results.get(place) {
                     Some(Ok(())) => ErrorCode::None,
                     Some(Err(coordinator::MetadataTooLarge)) => ErrorCode::OffsetMetadataTooLarge,
@@ -75,6 +76,7 @@ type Committed = Vec<Result<(), coordinator::MetadataTooLarge>>;
 async fn carry_out(
     node: &Arc<Node>,
     version: i16,
+    client: IpAddr,
     request: &TxnOffsetCommitRequest,
     commit: CommitOffsets,
 ) -> Result<Committed, ErrorCode> {
@@ -88,9 +90,9 @@ async fn carry_out(
     let hosted = hosted.ok_or(ErrorCode::NotCoordinator)?;
     let is_verified = node.running.verifies_transactions() || enlisted == Enlisted::Now;
     let attempt = is_verified.then(|| hosted.must_ask(producer)).flatten();
-    if attempt.is_some() {
+    if let Some(attempt) = &attempt {
         let id = request.transactional_id.clone();
-        let codes = enlist(node, id, producer, &[partition], enlisted).await;
+        let codes = enlist(node, id, producer, &[partition], enlisted, attempt.marked_in).await;
         match codes.first() {
             Some(ErrorCode::None) => {}
             Some(ErrorCode::ProducerFenced) => return Err(ErrorCode::InvalidProducerEpoch),
@@ -110,9 +112,13 @@ async fn carry_out(
     };
     let decided = match hosted.admit(producer, verification) {
         // Held until the offsets are appended: no marker comes between (rule 27).
-        Ok(_admitted) => node.groups().decide(&request.group_id, |shard, now| {
-            shard.commit_in_transaction(now, commit, producer, waiter)
-        }),
+        Ok(mut admitted) => {
+            let decided = node.groups().decide(&request.group_id, |shard, now| {
+                shard.commit_in_transaction(now, commit, producer, waiter)
+            });
+            hosted.written_by(&mut admitted, producer.id, client);
+            decided
+        }
         Err(ErrorCode::NotLeaderOrFollower) => return Err(ErrorCode::NotCoordinator),
         Err(code) => return Err(code),
     };
