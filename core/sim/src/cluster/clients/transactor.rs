@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use coordinator::{
     AddPartitions, EndTransaction, GroupError, InitProducer, ProducerIdentity, TransactionAnswer,
-    TransactionError, TransactionVersion, WriteError,
+    TransactionError, TransactionPartition, TransactionVersion, WriteError,
 };
 use model::{CONSUMER_OFFSETS, ErrorCode, LeaderEpoch, ProducerId, TRANSACTION_STATE, TopicPartition};
 
@@ -23,13 +23,13 @@ use crate::plant::{Plant, Planted};
 /// `transaction.timeout.ms`.
 const TIMEOUT_MS: i32 = 2_000;
 /// Before it asks the same again, at most.
-const RETRY_MS: u64 = 200;
+const RETRY_MS: u64 = 150;
 
 /// One request.
 #[derive(Clone, Debug)]
 enum Step {
     Init,
-    Add(TopicPartition),
+    Add(Vec<TransactionPartition>),
     Write(TopicPartition, Written),
     Commit,
     Abort,
@@ -111,12 +111,12 @@ impl Transactor {
             let offsets = Written::Offsets(Committer::Transactions.commit(self.id, offset));
             writes.push((TopicPartition::new(CONSUMER_OFFSETS, 0), offsets));
         }
-        for (tp, written) in writes {
-            if self.version != TransactionVersion::V2 {
-                self.steps.push_back(Step::Add(tp.clone()));
-            }
-            self.steps.push_back(Step::Write(tp, written));
+        if self.version != TransactionVersion::V2 {
+            let places = writes.iter().map(|(tp, _)| (tp.topic.clone(), tp.partition));
+            self.steps.push_back(Step::Add(places.collect()));
         }
+        let writes = writes.into_iter().map(|(tp, written)| Step::Write(tp, written));
+        self.steps.extend(writes);
         self.steps.push_back(if scene.strays(5) {
             Step::Abort
         } else {
@@ -135,10 +135,10 @@ impl Transactor {
                 expected: self.identity,
                 fresh_id: Some(ProducerId(100 + i64::from(self.id))),
             }),
-            Step::Add(tp) => OfTransaction::Add(AddPartitions {
+            Step::Add(places) => OfTransaction::Add(AddPartitions {
                 id,
                 producer: self.identity?,
-                partitions: vec![(tp.topic.clone(), tp.partition)],
+                partitions: places.clone(),
                 version,
             }),
             Step::Commit | Step::Abort => OfTransaction::End(EndTransaction {
@@ -218,7 +218,7 @@ impl Transactor {
         if let (Step::Commit, Some(transaction)) = (step, scene.ledger.transactions.get_mut(self.transaction))
         {
             transaction.commits -= 1;
-            if transaction.commits == 0 && scene.strays(2) {
+            if transaction.commits == 0 && (error != TransactionError::Concurrent || scene.strays(2)) {
                 self.abort();
             }
         }
@@ -249,13 +249,14 @@ impl Transactor {
             }
             _ => {}
         }
+        if self.steps.is_empty() && self.has_doubts && self.version != TransactionVersion::V2 {
+            self.steps.push_back(Step::Init);
+            // What is late has time to come after the marker, in the epoch of its transaction.
+            return scene.within(600);
+        }
         match self.steps.is_empty() {
-            true if self.has_doubts && self.version != TransactionVersion::V2 => {
-                self.steps.push_back(Step::Init);
-                scene.within(600)
-            }
-            true => scene.within(if scene.rests { 1 } else { 600 }),
-            false if scene.strays(50) => i64::from(TIMEOUT_MS),
+            true => scene.within(100),
+            false if scene.strays(60) => i64::from(TIMEOUT_MS),
             false => scene.within(20),
         }
     }
@@ -294,7 +295,7 @@ impl Client for Transactor {
         }
         let one_in = match step {
             Step::Init | Step::Add(_) => 20,
-            Step::Write(..) => 8,
+            Step::Write(..) => 10,
             Step::Commit | Step::Abort => 4,
         };
         Ok(match scene.strays(one_in) {

@@ -19,7 +19,7 @@ use crate::plant::Planted;
 
 const MEMBERS: usize = 3;
 /// How late a question is at most whose connection has broken.
-const LATE_MS: u64 = 1_200;
+const LATE_MS: u64 = 800;
 /// Where transactions write while the records of the others may be given up.
 const KEPT: &str = "kept";
 
@@ -50,21 +50,21 @@ impl Crowd {
 }
 
 impl World {
-    /// Has the clients come, some time from now on; and later, while things fail, producers that take over from them.
-    pub(super) fn gather(&mut self, from_ms: i64, faults_ms: u64) {
+    /// Has the clients come, and later, for so long, producers that take over from them.
+    pub(super) fn gather(&mut self, lasts_ms: i64) {
         for _ in 0..MEMBERS {
-            let after_ms = from_ms + self.within(1_000);
+            let after_ms = self.within(400);
             self.admit(after_ms, Box::new(Member::new(self.crowd.kind)));
         }
         for (id, version) in (0..).zip([TransactionVersion::V1, TransactionVersion::V2]) {
             let mut after_ms = 0;
-            while after_ms < i64::try_from(faults_ms).unwrap_or(0).max(1) {
+            while after_ms < lasts_ms {
                 let producer = Transactor::new(id, version, self.options.planted);
-                self.admit(from_ms + after_ms, Box::new(producer));
+                self.admit(after_ms, Box::new(producer));
                 after_ms += 500 + self.within(6_000);
             }
         }
-        self.post(from_ms, Event::Look);
+        self.post(0, Event::Look);
     }
 
     fn admit(&mut self, after_ms: i64, client: Box<dyn Client>) {

@@ -36,6 +36,9 @@ const CLIENTS: Place = 0;
 /// How long anybody waits for an answer.
 const PATIENCE_MS: i64 = 2_000;
 
+/// For how long clients work before things fail: the first faults meet transactions and groups that are under way.
+const HEAD_START_MS: i64 = 400;
+
 /// A machine.
 struct Host {
     disk: SimDisk,
@@ -183,13 +186,27 @@ impl World {
         for id in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.post(0, Event::Start(id));
         }
-        self.post(1_500, Event::Administer);
+        self.post(1_000, Event::Administer);
+        // With slow nodes and faults from the start there may be no topic until the faults are over: few seeds are spent so.
+        let head_start_ms = if self.random.one_in(10) {
+            2_500
+        } else {
+            self.come_up()?;
+            HEAD_START_MS
+        };
         for producer in 0..self.producers.len() {
-            self.post(2_000, Event::Produce(producer));
+            self.post(0, Event::Produce(producer));
         }
-        self.gather(2_000, 1_000 + u64::from(self.options.seconds) * 1_000);
-        self.post(3_000, Event::Disturb);
-        let until = self.now_ms + 3_000 + i64::from(self.options.seconds) * 1_000;
+        let lasts_ms = head_start_ms + i64::from(self.options.seconds) * 1_000;
+        self.gather(lasts_ms);
+        self.post(head_start_ms, Event::Disturb);
+        let (slow_from, until) = (self.now_ms + head_start_ms, self.now_ms + lasts_ms);
+        while self.now_ms < slow_from {
+            self.next()?;
+        }
+        for host in self.hosts.values_mut() {
+            (host.disk_ms, host.loader_ms) = host.usual_ms;
+        }
         while self.now_ms < until {
             self.next()?;
         }

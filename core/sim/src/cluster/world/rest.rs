@@ -18,34 +18,54 @@ impl World {
         for id in faulty.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.lose(id, End::PowerCut);
         }
+        self.run_without_faults(World::unrest)?;
+        self.check_everything()?;
+        self.check_crowd()
+    }
+
+    /// The beginning of most seeds: the nodes start, and have their topics.
+    pub(super) fn come_up(&mut self) -> Result<(), Violation> {
+        self.run_without_faults(|world| match world.has_topic {
+            true => world.unrest_of_nodes(),
+            false => Some("there are no topics".to_owned()),
+        })
+    }
+
+    /// Goes on, with no node slow, for as long as there is a reason.
+    fn run_without_faults(&mut self, unrest: fn(&World) -> Option<String>) -> Result<(), Violation> {
         for host in self.hosts.values_mut() {
             host.paused_until = 0;
             (host.disk_ms, host.loader_ms) = (self.pace.disk_ms, self.pace.loader_ms);
         }
         let until = self.now_ms + REST_MS;
-        while let Some(why) = self.unrest() {
+        while let Some(why) = unrest(self) {
             must!(
                 self.now_ms < until,
                 "things do not come to rest although nothing fails: {why}"
             );
-            for _ in 0..50 {
+            for _ in 0..30 {
                 self.next()?;
             }
         }
-        self.check_everything()?;
-        self.check_crowd()
+        Ok(())
     }
 
     /// What is not as it should be when nothing fails.
     fn unrest(&self) -> Option<String> {
-        let nodes = self.hosts.values().filter_map(|host| host.node.as_ref());
-        let newest = nodes.map(|node| node.image.position.offset).max();
+        let all_are_served = self.producers.iter().all(Producer::is_idle);
+        self.unrest_of_nodes().or_else(|| match all_are_served {
+            true => self.crowd_unrest(),
+            false => Some("a producer waits".to_owned()),
+        })
+    }
+
+    fn unrest_of_nodes(&self) -> Option<String> {
         for (id, host) in &self.hosts {
             let Some(node) = host.node.as_ref().filter(|node| node.serves()) else {
                 return Some(format!("node {id} does not serve"));
             };
-            if Some(node.image.position.offset) < newest {
-                return Some(format!("node {id} lacks metadata that another has"));
+            if node.image.position.offset < self.metadata.position.offset {
+                return Some(format!("node {id} lacks metadata that is committed"));
             }
             for (topic, index, partition) in node.image.topics.partitions() {
                 if partition.leader.is_none() || partition.isr.len() < partition.replicas.len() {
@@ -64,11 +84,7 @@ impl World {
                 }
             }
         }
-        let all_are_served = self.producers.iter().all(Producer::is_idle);
-        match all_are_served {
-            true => self.crowd_unrest(),
-            false => Some("a producer waits".to_owned()),
-        }
+        None
     }
 
     /// Every log has what was committed and nothing else, and every node the same metadata.
