@@ -9,7 +9,7 @@ use storage::JournalKey;
 
 use super::{Move, Scene};
 use crate::cluster::messages::{Answer, Question};
-use crate::history::{Violation, must};
+use crate::history::Violation;
 
 /// See the module.
 #[derive(Default)]
@@ -64,11 +64,13 @@ impl Sharer {
                 for offsets in acquired.into_iter().map(|it| it.offsets) {
                     for offset in offsets.clone() {
                         let record = scene.witness.fate(key, Offset(offset));
-                        must!(
-                            matches!(record, Some((_, Some(true)))),
-                            "a share group is given offset {offset} of {}, which is for nobody: {record:?}",
-                            key.topic_partition
-                        );
+                        let Some((number, Some(true) | None)) = record else {
+                            let tp = &key.topic_partition;
+                            return Err(Violation(format!(
+                                "a share group is given {record:?}, at offset {offset} of {tp}"
+                            )));
+                        };
+                        scene.ledger.read(number)?;
                         scene.ledger.delivered((partition, offset), led_in, *asked_ms)?;
                     }
                     let verdict = match scene.random.below(10) {

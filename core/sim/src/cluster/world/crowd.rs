@@ -32,6 +32,8 @@ pub(super) struct Crowd {
     partitions: Vec<JournalKey>,
     clients: Vec<Box<dyn Client>>,
     ledger: Ledger,
+    /// Records that a reader has taken for aborted before a marker said so.
+    left_out: Vec<(JournalKey, Offset)>,
     /// When the last question arrives that nobody waits for.
     late_until_ms: i64,
 }
@@ -44,6 +46,7 @@ impl Crowd {
             partitions: Vec::new(),
             clients: Vec::new(),
             ledger: Ledger::default(),
+            left_out: Vec::new(),
             late_until_ms: 0,
         }
     }
@@ -204,11 +207,17 @@ impl World {
             let fate = self.witness.fate(key, offset);
             must!(
                 match fate {
-                    Some((number, counts)) => counts == Some(given == Some(number)),
+                    Some((number, Some(counts))) => given == counts.then_some(number),
+                    // After a start a replica goes by markers that are not committed yet, as Apache Kafka's does. They say
+                    // what a coordinator has decided for good, and the reader is held to that at rest.
+                    Some((number, None)) => given.is_none_or(|given| given == number),
                     None => given.is_none(),
                 },
                 "node {id} gives a reader {given:?} at offset {offset} of {tp}, where the log has {fate:?}"
             );
+            if let (Some((_, None)), None) = (fate, given) {
+                self.crowd.left_out.push((key.clone(), offset));
+            }
             given.map_or(Ok(()), |number| self.crowd.ledger.read(number))?;
             next = Some(Offset(offset.0 + 1));
         }
@@ -266,6 +275,13 @@ impl World {
     /// At rest: every replica gives readers what counts, and that is what the clients were told.
     pub(super) fn check_crowd(&mut self) -> Result<(), Violation> {
         must!(self.check_offsets()?, "at rest not all offsets are stable");
+        for (key, offset) in &self.crowd.left_out {
+            must!(
+                matches!(self.witness.fate(key, *offset), Some((_, Some(false)))),
+                "a reader has left out offset {offset} of {}, which counts",
+                key.topic_partition
+            );
+        }
         let mut logged = BTreeMap::new();
         for key in self.crowd.partitions.clone() {
             let (tp, mut latest_start) = (&key.topic_partition, 0);

@@ -25,10 +25,13 @@ impl World {
 
     /// The beginning of most seeds: the nodes start, and have their topics.
     pub(super) fn come_up(&mut self) -> Result<(), Violation> {
+        let ambush = self.ambush.take();
         self.run_without_faults(|world| match world.has_topic {
             true => world.unrest_of_nodes(),
             false => Some("there are no topics".to_owned()),
-        })
+        })?;
+        self.ambush = ambush;
+        Ok(())
     }
 
     /// Goes on, with no node slow, for as long as there is a reason.
