@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use crate::runs::{Change, Runs, State};
+use crate::runs::{Change, Run, Runs, State};
 use crate::stored::{StateBatch, StoredState, Write};
 
 /// The settings of a group. They come with each call, so that a change holds at once.
@@ -134,8 +134,19 @@ impl SharePartition {
 
     /// Whether what the coordinator keeps, read between two writes, is what this one has written. `None` has no start offset.
     pub fn agrees_with(&self, stored: Option<&SharePartition>) -> bool {
+        // A later group of the same name may begin just where this one is held up.
+        let settled = |partition: &SharePartition| -> i64 {
+            let is_open = |run: &&Run| matches!(run.state, State::Available | State::Acquired { .. });
+            partition
+                .runs
+                .all()
+                .iter()
+                .filter(|run| !is_open(run))
+                .map(Run::len)
+                .sum()
+        };
         stored.map_or(!self.is_anchored, |stored| {
-            stored.runs.start() == self.runs.start()
+            stored.runs.start() == self.runs.start() && settled(stored) == settled(self)
         })
     }
 

@@ -248,3 +248,16 @@ fn a_rejected_record_is_kept_until_the_dead_letter_topic_has_it_or_the_group_nam
     stage.write();
     assert_eq!(stage.start(), 10);
 }
+
+#[test]
+fn the_state_of_a_later_group_that_begins_at_the_same_offset_is_not_taken_for_ones_own() {
+    let accepted = [StateBatch {
+        offsets: 1..151,
+        state: StoredState::Acknowledged,
+        deliveries: 1,
+    }];
+    let own = SharePartition::load(0, &accepted, &RULES);
+    assert!(own.agrees_with(Some(&SharePartition::load(0, &accepted, &RULES))));
+    assert!(!own.agrees_with(Some(&SharePartition::load(0, &[], &RULES))));
+    assert!(!own.agrees_with(None));
+}

@@ -127,11 +127,13 @@ async fn find_beginning(share: &LedShare, query: OffsetQuery) -> Result<i64, Ref
 async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, state_epoch: i32) -> Refusal {
     let all = node.share_partitions();
     loop {
+        let mut unsure = None;
         // Between two writes, so that the coordinator has all that counts here.
         if share.take_doubt() {
             match confirm(node, share, state_epoch).await {
                 Ok(()) => {}
                 Err(why) if may_pass(&why) && is_wanted(node, share) => {
+                    unsure = Some(why);
                     sleep(PAUSE).await;
                     share.due.notify_one();
                 }
@@ -145,14 +147,24 @@ async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, state_epoch: i32
         };
         Metrics::add(&all.counts.expired, expired.unsigned_abs());
         match chore {
-            Chore::Write(id, change) => match write(node, share, state_epoch, change).await {
-                Ok(()) => share.written(id, &Ok(()), &rules),
-                Err(why) if may_pass(&why) && is_wanted(node, share) => {
-                    share.written(id, &Err(why), &rules);
-                    sleep(PAUSE).await;
+            Chore::Write(id, change) => {
+                // Nothing is written into a state that may be another group's.
+                let outcome = match unsure {
+                    Some(why) => Err(why),
+                    None => write(node, share, state_epoch, change).await,
+                };
+                match outcome {
+                    Ok(()) => share.written(id, &Ok(()), &rules),
+                    Err(why) if may_pass(&why) && is_wanted(node, share) => {
+                        share.written(id, &Err(why), &rules);
+                        if !all.is_read_by(&share.group) {
+                            share.doubt();
+                        }
+                        sleep(PAUSE).await;
+                    }
+                    Err(why) => return why,
                 }
-                Err(why) => return why,
-            },
+            }
             Chore::Rest {
                 until_ms,
                 has_letters,

@@ -2,6 +2,7 @@
 //!
 //! - Nothing is read of a transaction that nobody has asked to commit; all or nothing of one that somebody has; all of one
 //!   that was said to be committed. Its offset counts if, and only if, its records do.
+//! - Nothing counts of a transaction that began when its id had been given a later epoch.
 //! - A committed offset never goes back.
 //! - No partition or task has two owners whose sessions last.
 //! - A share group gets no record again whose acknowledgement was answered, and is done with none that nobody acknowledged.
@@ -10,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use coordinator::{CommitOffsets, FetchOffsets, OffsetToCommit, Stability, TopicToFetch};
-use model::LeaderEpoch;
+use model::{LeaderEpoch, ProducerEpoch};
 
 use super::{GROUP, INPUT};
 use crate::history::{RecordNumber, Violation, must};
@@ -78,6 +79,8 @@ pub(super) struct Transaction {
     pub(super) commits: u32,
     /// One of them was answered with yes, or something of it was seen to count.
     pub(super) is_committed: bool,
+    /// Another producer had been told a later epoch of the id before it began.
+    pub(super) is_of_zombie: bool,
 }
 
 /// What a member believes to be its own.
@@ -94,6 +97,8 @@ pub(crate) struct Ledger {
     pub(super) transactions: Vec<Transaction>,
     /// The newest producer of each transactional id.
     pub(super) producers: BTreeMap<i32, u64>,
+    /// The latest epoch that each was given by InitProducerId.
+    pub(super) epochs: BTreeMap<i32, ProducerEpoch>,
     last_number: u64,
     /// Each offset is committed once, and later ones are greater.
     last_offset: i64,
@@ -173,6 +178,10 @@ impl Ledger {
                 aborted += usize::from(records.any(|logged| logged.is_some()));
                 continue;
             }
+            must!(
+                !transaction.is_of_zombie,
+                "a zombie has committed {transaction:?}"
+            );
             let fetched = self.offsets.get(&(Committer::Transactions, transaction.id));
             must!(
                 records.all(|counts| counts == Some(&true)) && fetched >= transaction.offset.as_ref(),

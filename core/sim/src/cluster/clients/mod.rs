@@ -57,6 +57,7 @@ impl GroupKind {
     /// A planted fault that can show with one kind only is looked for there.
     pub(super) fn draw(planted: Planted, random: &mut Random) -> GroupKind {
         match (planted, random.below(5)) {
+            (Some(Plant::AssignBeforeRevoked), 0 | 1) => GroupKind::Streams,
             (Some(Plant::AssignBeforeRevoked), _) => GroupKind::Consumer,
             (Some(Plant::AcknowledgeBeforeDurable), _) | (_, 0) => GroupKind::Share,
             (_, 1) => GroupKind::Classic,

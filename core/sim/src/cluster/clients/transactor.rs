@@ -94,6 +94,7 @@ impl Transactor {
     fn begin(&mut self, identity: ProducerIdentity, scene: &mut Scene<'_>) {
         let mut transaction = Transaction {
             id: self.id,
+            is_of_zombie: scene.ledger.epochs.get(&self.id) > Some(&identity.epoch),
             ..Transaction::default()
         };
         let mut writes = Vec::new();
@@ -209,6 +210,10 @@ impl Transactor {
         let error = match answer {
             Ok(identity) => {
                 self.identity = Some(identity);
+                if matches!(step, Step::Init) {
+                    let latest = scene.ledger.epochs.entry(self.id).or_insert(identity.epoch);
+                    *latest = identity.epoch.max(*latest);
+                }
                 return true;
             }
             Err(error) if !is_open(error) || self.planted == Some(Plant::ErrorMeansUnwritten) => error,

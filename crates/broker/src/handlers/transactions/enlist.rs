@@ -61,7 +61,9 @@ fn coordinator_of(image: &Image, id: &str, since: Option<i32>) -> Option<(Broker
     let topic = image.topics.by_name(TRANSACTION_STATE)?;
     let count = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
     let index = partition_for_id(id, count);
-    let partition = topic.partition(index).filter(|it| Some(it.leader_epoch.0) >= since)?;
+    let partition = topic
+        .partition(index)
+        .filter(|it| Some(it.leader_epoch.0) >= since)?;
     Some((partition.leader?, Lane::enlistments(index)))
 }
 
