@@ -64,8 +64,6 @@ pub enum Plant {
     ElectAfterCrash,
     /// Records of the first protocol of transactions are appended without asking their coordinator (KIP-890).
     NoVerification,
-    /// That is asked though the partition has a marker of its successor.
-    AskOldCoordinator,
     /// With the second protocol the end of a transaction begins no new epoch (KIP-890).
     NoEpochBump,
     /// A partition goes to its next member before the last one has given it up (KIP-848).
@@ -119,7 +117,6 @@ impl Plant {
         ("serve-to-log-end", Plant::ServeToLogEnd),
         ("elect-after-crash", Plant::ElectAfterCrash),
         ("no-verification", Plant::NoVerification),
-        ("ask-old-coordinator", Plant::AskOldCoordinator),
         ("no-epoch-bump", Plant::NoEpochBump),
         ("assign-before-revoked", Plant::AssignBeforeRevoked),
         ("acknowledge-before-durable", Plant::AcknowledgeBeforeDurable),

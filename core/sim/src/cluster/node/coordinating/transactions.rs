@@ -207,9 +207,7 @@ impl Node {
             return self.admit(ticket, asked, now_ms);
         }
         // One that was replaced, and has not heard of it, would vouch for a transaction that its successor has ended here.
-        let marked_in = log
-            .coordinator_epoch(producer.id)
-            .filter(|_| !joins && !self.has(Plant::AskOldCoordinator));
+        let marked_in = log.coordinator_epoch(producer.id).filter(|_| !joins);
         let coordinator = self.leader_of(TRANSACTION_STATE, 0);
         let Some((coordinator, _)) = coordinator.filter(|(_, epoch)| Some(epoch.0) >= marked_in) else {
             return self.answer(ticket, Answer::Elsewhere);
