@@ -154,6 +154,10 @@ pub enum FollowRefused {
     /// to begin anew with that batch, and to be given the same records: the leader would refuse a fetch from there.
     #[error("the log begins inside of the batch at offset {0}")]
     InsideOfBatch(Offset),
+    /// The log ends where the leader's begins, with records of an earlier leader that are not known to be committed. Nothing is
+    /// left to compare them with: it is to begin anew there.
+    #[error("what the log has before offset {0} cannot be compared with the leader's")]
+    Uncompared(Offset),
     /// The replica is out of use.
     #[error(transparent)]
     Breach(Breach),

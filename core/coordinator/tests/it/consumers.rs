@@ -437,6 +437,8 @@ fn ten_thousand_members_are_assigned_off_the_shard_and_expire_together() {
     let members = host.shard.describe_consumers("g").unwrap().members;
     assert!(members.iter().all(|it| it.target.len() == 2));
     host.pass(SESSION_MS.into());
+    // In portions, with no time between them.
+    (0..100).for_each(|_| host.pass(0));
     assert_eq!(host.shard.held_bytes(), 2_048 + "g".len());
 }
 

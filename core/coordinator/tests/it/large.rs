@@ -107,10 +107,9 @@ fn who_comes_to_a_share_group_or_goes_has_topics_looked_at_only_if_the_subscript
         counted.looks.swap(0, Ordering::Relaxed)
     };
     looks("a", 0, "t");
-    // One look at each topic is that of assigning, which follows every join while no partition has state.
-    assert_eq!(looks("b", 0, "t"), 1);
+    assert_eq!(looks("b", 0, "t"), 0);
     assert_eq!(looks("b", -1, ""), 0);
-    assert_eq!(looks("b", 0, "tu"), 4);
+    assert_eq!(looks("b", 0, "tu"), 2);
     assert_eq!(looks("b", -1, ""), 1);
 }
 

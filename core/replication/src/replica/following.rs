@@ -128,6 +128,9 @@ impl<P, F: Clone> Replica<P, F> {
         if !self.is_as_asked(asked) {
             return Err(FollowRefused::Overtaken);
         }
+        if self.cannot_be_compared(asked.0, records, marks) {
+            return Err(FollowRefused::Uncompared(marks.log_start_offset));
+        }
         let appended = match records.is_empty() {
             true => None,
             false => match self.append_as_follower(records, marks, now_ms) {
@@ -148,6 +151,17 @@ impl<P, F: Clone> Replica<P, F> {
         }
         self.check_marks(self.last_stable_offset(), woken);
         Ok(appended)
+    }
+
+    /// Whether the log ends where the leader's begins, with records that may be others than were committed: a transaction that
+    /// the leader's log has ended there would stay open here. Where that is inside of a batch, appending it tells.
+    fn cannot_be_compared(&self, following: Following, records: &Bytes, marks: LeadersMarks) -> bool {
+        let end = self.log.log_end_offset();
+        let mut sent = batches(records).map_while(Result::ok);
+        end == marks.log_start_offset
+            && self.high_watermark < end
+            && self.epoch_before(end) != Some(following.leader_epoch)
+            && sent.next().is_none_or(|first| first.header().base_offset >= end)
     }
 
     fn append_as_follower(

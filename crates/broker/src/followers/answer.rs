@@ -190,7 +190,7 @@ fn append(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: Parti
     // Who has deleted records waits until the leader hears that they are gone here too.
     let is_told = marks.log_start_offset <= said.log_start_offset;
     let mut appended = partition.append_fetched(said.asked(), &records, marks);
-    if let Err(FollowRefused::InsideOfBatch(base)) = appended
+    if let Err(FollowRefused::InsideOfBatch(base) | FollowRefused::Uncompared(base)) = appended
         && partition.cut(said.asked(), Cut::RestartAt(base)).is_ok()
     {
         appended = partition.append_fetched((said.following, base), &records, marks);

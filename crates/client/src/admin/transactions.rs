@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use model::{ErrorCode, TopicPartition};
+use model::{ErrorCode, TRANSACTION_STATE, TopicPartition};
 use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use wire::messages::describe_transactions::{DescribeTransactionsRequest, TransactionState};
 use wire::messages::init_producer_id::InitProducerIdRequest;
-use wire::messages::list_transactions::ListTransactionsRequest;
+use wire::messages::list_transactions::{ListTransactionsRequest, SearchedPartition};
 
 use super::ConfigResource;
-use crate::client::{Client, Coordinated, Use};
+use crate::client::{Client, Coordinated, Use, WhenMissing};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
 
@@ -62,7 +62,8 @@ impl Client {
             producer_id_filters: filter.producer_ids.clone(),
             duration_filter: filter.longer_than_ms.unwrap_or(-1).max(-1),
             transactional_id_pattern: filter.pattern.as_deref().map(Into::into),
-            ..ListTransactionsRequest::default()
+            // Who asks by producer takes silence for a transaction that hangs, and may abort it.
+            asks_for_searched: !filter.producer_ids.is_empty(),
         };
         let (listing, timeout) = (&listing, self.config().request_timeout);
         let ask = |_, connection: Connection| async move {
@@ -81,16 +82,45 @@ impl Client {
                 .filter_map(|it| BrokerError::from_code(it.error_code, None));
             match errors.find(|error| error.code.is_retriable()) {
                 Some(error) => Err(ClientError::broker(WHAT, error)),
-                None => Ok(states),
+                None => Ok((listed.searched, states)),
             }
         };
+        let ask_all = || async {
+            let answers = self.ask_every_broker(WHAT, ask).await?;
+            let searched = |broker| answers.get(&broker).map(|(searched, _)| &searched[..]);
+            if listing.asks_for_searched && !self.has_heard_all_coordinators(searched).await? {
+                return Err(ClientError::broker(
+                    WHAT,
+                    ErrorCode::CoordinatorNotAvailable.into(),
+                ));
+            }
+            Ok(answers)
+        };
         let mut found = BTreeMap::new();
-        for (broker, described) in self.ask_every_broker(WHAT, ask).await? {
+        for (broker, (_, described)) in self.retry(WHAT, ask_all).await? {
             // One that is gone since it was listed has an error instead.
             let known = described.into_iter().filter(|known| known.error_code == 0);
             found.extend(known.map(|known| (known.transactional_id.to_string(), description(known, broker))));
         }
         Ok(found.into_values().collect())
+    }
+
+    /// Whether the leader of each partition of `__transaction_state` has searched it: one that nobody serves is passed over in
+    /// silence. Apache Kafka does not say what it has searched, and is believed.
+    async fn has_heard_all_coordinators<'a>(
+        &self,
+        searched: impl Fn(i32) -> Option<&'a [SearchedPartition]>,
+    ) -> Result<bool, ClientError> {
+        self.refresh_topics(&[TRANSACTION_STATE], WhenMissing::Fail)
+            .await?;
+        let metadata = self.metadata();
+        let topic = metadata.topic(TRANSACTION_STATE);
+        Ok(topic.iter().flat_map(|it| &it.partitions).all(|partition| {
+            let told = partition.leader.and_then(&searched);
+            told.is_some_and(|all| {
+                all.is_empty() || all.iter().any(|it| it.partition_index == partition.index)
+            })
+        }))
     }
 
     /// What its coordinator knows of one transactional id; no other broker is needed.

@@ -671,3 +671,23 @@ fn a_follower_that_ends_inside_of_a_batch_begins_anew_only_if_the_leader_has_del
     });
     assert_eq!(begins_anew, [false, true]);
 }
+
+#[test]
+fn uncommitted_records_of_an_earlier_epoch_that_end_where_the_leader_begins_are_not_kept() {
+    let mut stage = Stage::new();
+    stage.elect(0, 1, &[0, 1]);
+    stage.append(0).unwrap();
+    stage.elect(1, 2, &[1]);
+    let follower = &mut stage.nodes[0].replica;
+    let asked = follower.follower_position().unwrap().asked();
+    let marks = LeadersMarks {
+        high_watermark: Offset(1),
+        log_start_offset: Offset(1),
+    };
+    let appended = follower.append_fetched(asked, &bytes::Bytes::new(), marks, NOW, &mut stage.woken);
+    assert!(matches!(
+        appended,
+        Err(crate::FollowRefused::Uncompared(Offset(1)))
+    ));
+    assert_eq!(follower.high_watermark(), Offset(0));
+}
