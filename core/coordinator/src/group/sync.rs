@@ -39,7 +39,11 @@ impl<T> Group<T> {
                     self.write_assignment(context, request.assignments);
                 }
             }
-            Phase::Stable(_) => context.answer_sync(Some(token), Ok(self.synced(&id))),
+            Phase::Stable(_) => {
+                context.answer_sync(Some(token), Ok(self.synced(&id)));
+                // Who is given partitions counts on a whole session from now on.
+                self.expect(&id, context.now);
+            }
             Phase::PreparingRebalance(_) => {
                 context.answer_sync(Some(token), Err(GroupError::RebalanceInProgress))
             }

@@ -52,6 +52,26 @@ fn members_of_a_large_group_that_fall_silent_one_after_the_other_go_together() {
 }
 
 #[test]
+fn who_asks_for_its_assignment_again_has_a_whole_session_for_it() {
+    check(
+        "
+a: join v3 session=10000
+    a: joined 1 range leader=a1 [a1]
+    log: g 0 []
+a: sync a1 1 a1=x
+    log: g 1 [a1=x]
+    a: synced \"x\" consumer range
+at 9000
+a: sync a1 1 a1=x
+    a: synced \"x\" consumer range
+at 18000
+heartbeat a1 1
+    ok
+",
+    );
+}
+
+#[test]
 fn a_commit_is_a_sign_of_life() {
     check(
         "

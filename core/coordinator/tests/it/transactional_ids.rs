@@ -414,7 +414,8 @@ fn an_abort_that_takes_the_very_last_epoch_gives_its_producer_another_id() {
     let mut first = Desk::new();
     while first.init(None).unwrap().1 < i16::MAX - 1 {}
     let (last, beyond) = ((101, i16::MAX - 1), (101, i16::MAX));
-    let asks: [fn(&mut Desk, (i64, i16)) -> Told; 2] = [
+    type Ask = fn(&mut Desk, (i64, i16)) -> Told;
+    let asks: [Ask; 2] = [
         |desk, own| desk.end(own, false, V2),
         |desk, own| desk.init(Some(own)),
     ];
