@@ -24,6 +24,9 @@ use crate::clients::number_of;
 use crate::history::{RecordNumber, Violation, must};
 use crate::logs::Hosted;
 
+/// The id of a topic, and the index of a partition.
+type PartitionKey = (Uuid, i32);
+
 /// One process of a node.
 type Process = (BrokerId, u64);
 
@@ -92,7 +95,7 @@ pub(super) struct Witness {
     states: BTreeMap<JournalKey, Arc<Partition>>,
     leaders: BTreeMap<(JournalKey, LeaderEpoch), Process>,
     controllers: BTreeMap<LeaderEpoch, Process>,
-    seen: BTreeMap<Process, Vec<((Uuid, i32), Seen)>>,
+    seen: BTreeMap<Process, Vec<(PartitionKey, Seen)>>,
     /// Whether changes are told on standard error.
     is_told: bool,
 }

@@ -46,10 +46,14 @@ impl Node {
         let token = Token::Ticket(ticket);
         match asked {
             OfTransaction::Init(request) => {
-                seat.decide(logs, now_ms, |it, now| it.init(now, &request, token))
+                seat.decide(logs, now_ms, |it, now| it.init(now, &request, token));
             }
-            OfTransaction::Add(request) => seat.decide(logs, now_ms, |it, now| it.add(now, &request, token)),
-            OfTransaction::End(request) => seat.decide(logs, now_ms, |it, now| it.end(now, &request, token)),
+            OfTransaction::Add(request) => {
+                seat.decide(logs, now_ms, |it, now| it.add(now, &request, token));
+            }
+            OfTransaction::End(request) => {
+                seat.decide(logs, now_ms, |it, now| it.end(now, &request, token));
+            }
             OfTransaction::Verify(request) => {
                 let answer = shard.verify(&request).and_then(|are_in| {
                     let is_in = are_in.iter().all(|is_in| *is_in);
@@ -57,9 +61,9 @@ impl Node {
                         .then_some(request.producer)
                         .ok_or(TransactionError::InvalidState)
                 });
-                return self.answer(ticket, Answer::Transaction(epoch, answer));
+                self.answer(ticket, Answer::Transaction(epoch, answer));
             }
-        };
+        }
     }
 
     pub(super) fn tell_of_transactions(&mut self, now_ms: i64) {
