@@ -75,7 +75,7 @@ fn of_all_groups() -> Vec<Bound> {
 #[rustfmt::skip]
 fn of_classic_groups() -> Vec<Bound> {
     vec![
-        ("members, and ids given out; each member's subscription counts toward the group's bytes by itself",
+        ("members, and ids given out; each member's subscription counts by itself toward the group's bytes, of which a sixteenth is left for assignments",
             KeyOr("group.max.size", GroupConfig::MAX_MEMBERS), FULL),
         ("a client id, an instance id, the name or type of a protocol", Bytes(GroupConfig::MAX_NAME_BYTES), INVALID),
         ("a member's session", Range("group.*.session.timeout.ms"), "INVALID_SESSION_TIMEOUT"),

@@ -89,7 +89,12 @@ impl<T> Group<T> {
             &request.client_id,
             request.instance.as_deref(),
         );
-        if too_many || !self.may_hold(context, offered, self.replaced_bytes(request)) {
+        let replaced = self.replaced_bytes(request);
+        // Members that took all would leave a group that can never be assigned.
+        let most = context.config.max_group_bytes;
+        let crowds_out = offered > replaced
+            && (self.roster.held_bytes() - replaced).saturating_add(offered) > most - most / 16;
+        if too_many || crowds_out || !self.may_hold(context, offered, replaced) {
             Err(GroupError::GroupFull)
         } else {
             Ok(())

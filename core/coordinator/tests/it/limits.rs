@@ -68,8 +68,9 @@ a: join a1
 
 #[test]
 fn what_a_group_holds_is_bounded_and_not_what_one_member_says() {
+    // A sixteenth, which is three, is left for assignments.
     let config = GroupConfig {
-        max_group_bytes: 45,
+        max_group_bytes: 48,
         ..small()
     };
     // Each member counts with the six letters of its client id, and with those of its protocol.

@@ -127,7 +127,11 @@ fn knock(crowd: &Crowd<'_>, line: &mut Line) -> Result<Vec<Member>> {
         own.send(join(crowd, member.number, &member.id))?;
         match member.number < WAITING_MAX {
             true => member.line = Some(own),
-            false => own.0.shutdown(Shutdown::Write)?,
+            false => {
+                own.0.shutdown(Shutdown::Write)?;
+                // Until the broker has hung up too: else it would have more connections than it takes.
+                let _ = own.receive();
+            }
         }
     }
     Ok(members)

@@ -39,8 +39,8 @@ pub(crate) struct Options {
 
 /// GROUP_MAX_SIZE_REACHED.
 const FULL: i16 = 81;
-/// What the members of one group may say together.
-const GROUP_BYTES: usize = 64 << 20;
+/// What the members of one classic group may say together.
+const GROUP_BYTES: usize = 60 << 20;
 
 /// Members here speak in rounds, not by a clock: no session may end meanwhile.
 const SETTINGS: [&str; 8] = [
