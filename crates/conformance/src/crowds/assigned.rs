@@ -14,6 +14,8 @@ const LINES: usize = 16;
 /// Of a streams application: the topics of a subtopology, and the members of a process.
 const SOURCES: usize = 5;
 const THREADS: usize = 10;
+/// One in so many answers queries. Each member is told of all that do, so with all of them the answers would take gigabytes.
+const ENDPOINT_ONE_IN: usize = 100;
 const LEAVES: i32 = -1;
 
 /// Partitions by the id of their topic, or tasks by that of their subtopology.
@@ -113,10 +115,14 @@ impl Member {
         if joins {
             let process = format!("p{}", self.number / THREADS);
             frame.bytes(process.as_bytes());
-            frame.i8(1);
-            frame.bytes(process.as_bytes());
-            frame.i16(80);
-            frame.end();
+            if self.number.is_multiple_of(ENDPOINT_ONE_IN) {
+                frame.i8(1);
+                frame.bytes(process.as_bytes());
+                frame.i16(80);
+                frame.end();
+            } else {
+                frame.i8(-1);
+            }
         } else {
             frame.null();
             frame.i8(-1);
