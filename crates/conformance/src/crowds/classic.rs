@@ -1,16 +1,11 @@
 //! A crowd of the classic protocol. The first member leads, and has the generation to itself until all others wait.
 
-use std::net::Shutdown;
-
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use super::{Crowd, FULL, Line};
 use crate::raw::{Answer, Frame};
 
 const MEMBER_ID_REQUIRED: i16 = 79;
-/// So many wait on a connection of their own; a node takes no more than half its limit of open files. The others hang up
-/// once they have joined, and ask again for their answer.
-const WAITING_MAX: usize = 8_000;
 const TIMEOUT_MS: i32 = 1_800_000;
 
 struct Member {
@@ -125,14 +120,7 @@ fn knock(crowd: &Crowd<'_>, line: &mut Line) -> Result<Vec<Member>> {
     for member in members.iter_mut().rev() {
         let mut own = crowd.connect()?;
         own.send(join(crowd, member.number, &member.id))?;
-        match member.number < WAITING_MAX {
-            true => member.line = Some(own),
-            false => {
-                own.0.shutdown(Shutdown::Write)?;
-                // Until the broker has hung up too: else it would have more connections than it takes.
-                let _ = own.receive();
-            }
-        }
+        member.line = Some(own);
     }
     Ok(members)
 }
@@ -142,10 +130,8 @@ pub(super) fn gather(crowd: &Crowd<'_>, settled: &mut dyn FnMut()) -> Result<usi
     let mut line = crowd.connect()?;
     let (mut members, mut views) = (Vec::new(), Vec::new());
     for mut member in knock(crowd, &mut line)? {
-        let view = joined(&match member.line.take() {
-            Some(mut own) => own.receive()?,
-            None => line.call(join(crowd, member.number, &member.id))?,
-        })?;
+        let mut own = member.line.take().context("a member has not joined")?;
+        let view = joined(&own.receive()?)?;
         if view.code != FULL {
             ensure!(view.code == 0, "a member is told error {}", view.code);
             members.push(member);
