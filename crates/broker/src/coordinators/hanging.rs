@@ -1,4 +1,4 @@
-//! Finds transactions that are open in a partition led here and that no coordinator will end, and aborts them (ADR 0050).
+//! Finds transactions that are open in a partition led here and that no coordinator will end, and aborts them (ADR 0047).
 //!
 //! Age only makes a suspect. What decides is that every partition of `__transaction_state` has said that it has no such
 //! transaction: an abort of one that is still to be committed would tear it.

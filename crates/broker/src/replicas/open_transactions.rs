@@ -1,4 +1,4 @@
-//! What a broker knows of the open transactions of a partition beyond its log: since when, and from where (ADR 0050).
+//! What a broker knows of the open transactions of a partition beyond its log: since when, and from where (ADR 0047).
 //!
 //! In memory alone, and one entry for each transaction that the log has open: those whose marker another leader wrote go
 //! with the next look.
