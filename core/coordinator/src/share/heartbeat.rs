@@ -128,13 +128,14 @@ impl ShareGroup {
 
     /// Whether a member's subscription would bring the group beyond its names. Members that name the same share one set.
     fn names_too_many(&self, before: Option<&Subscriber>, member: &Subscriber) -> bool {
+        if self.facts.roster.subscriptions.find(&member.topics).is_some() {
+            return false;
+        }
         let others = self.facts.roster.members.iter().map(|(_, it)| &**it);
         let others = others.filter(|it| before.is_none_or(|before| !std::ptr::eq(*it, before)));
         let sets: BTreeMap<_, _> = others.map(|it| (Arc::as_ptr(&it.topics), &it.topics)).collect();
         let names: usize = sets.values().map(|it| it.len()).sum();
         names + member.topics.len() > GroupConfig::MAX_SHARE_NAMES
-            && before.is_none_or(|it| it.topics != member.topics)
-            && sets.values().all(|it| **it != member.topics)
     }
 
     /// Who asks for no more than it has is let in also when the group or the node holds all it may.

@@ -14,6 +14,7 @@ use wire::internal::consumer_protocol::{
 use wire::internal::{from_versioned_bytes, to_versioned_bytes};
 
 use crate::consumers::{Host, SESSION_MS, letters};
+use crate::seeds;
 
 const CLIENTS: usize = 4;
 const REBALANCE_MS: i32 = 300_000;
@@ -48,11 +49,7 @@ struct World {
 
 impl World {
     fn below(&mut self, end: usize) -> usize {
-        self.random = self
-            .random
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) as usize % end
+        seeds::below(&mut self.random, end)
     }
 
     /// A client ends, with a word or without, and another takes its place.
@@ -315,7 +312,7 @@ fn run(seed: u64) -> Result<(), String> {
 
 #[test]
 fn every_partition_has_one_reader_at_most_and_one_in_the_end() {
-    let seeds = std::env::var_os("GROUP_SEEDS").map_or(300, |it| it.to_string_lossy().parse().unwrap());
+    let seeds = seeds::count(300);
     for seed in 0..seeds {
         assert_eq!(run(seed), Ok(()), "seed {seed}");
     }

@@ -16,6 +16,7 @@ mod limits;
 mod listing;
 mod loading;
 mod removal;
+mod seeds;
 mod shares;
 mod shares_by_seed;
 mod stage;

@@ -11,6 +11,7 @@ use coordinator::{
     ShareAnswer, ShareKey, ShareState, ShareStateError, StateRequest, WriteError,
 };
 
+use crate::seeds;
 use crate::shares::{Groups, States, Topics, acknowledge, heartbeat, stage};
 
 const CLIENTS: usize = 4;
@@ -97,11 +98,7 @@ impl World {
     }
 
     fn below(&mut self, end: usize) -> usize {
-        self.random = self
-            .random
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) as usize % end.max(1)
+        seeds::below(&mut self.random, end)
     }
 
     fn token(&mut self, purpose: Purpose) -> usize {
@@ -455,7 +452,7 @@ fn run(seed: u64) -> usize {
 
 #[test]
 fn share_groups_keep_their_promises_by_seed() {
-    let seeds: u64 = std::env::var_os("GROUP_SEEDS").map_or(200, |it| it.to_string_lossy().parse().unwrap());
+    let seeds = seeds::count(200);
     let run = |seed| std::panic::catch_unwind(|| run(seed)).unwrap_or_else(|_| panic!("seed {seed}"));
     let reads_checked: usize = (0..seeds).map(run).sum();
     assert!(reads_checked as u64 > seeds, "{reads_checked}");

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use coordinator::{Answer, GroupConfig, GroupError, Role, StreamsHeartbeat, TaskOffsets, Tasks, WriteError};
 
 use crate::consumers::{Host, SESSION_MS};
+use crate::seeds;
 use crate::streams::{part, topology};
 
 const THREADS: usize = 5;
@@ -89,11 +90,7 @@ struct World {
 
 impl World {
     fn below(&mut self, end: usize) -> usize {
-        self.random = self
-            .random
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) as usize % end
+        seeds::below(&mut self.random, end)
     }
 
     /// A thread ends, with a word or without, and another takes its place: in any process.
@@ -266,7 +263,7 @@ fn run(seed: u64) -> Result<bool, String> {
 
 #[test]
 fn every_task_has_one_owner_at_most_and_one_in_the_end() {
-    let seeds = std::env::var_os("GROUP_SEEDS").map_or(60, |it| it.to_string_lossy().parse().unwrap());
+    let seeds = seeds::count(60);
     let warming = (0..seeds).filter(|seed| run(*seed).unwrap_or_else(|why| panic!("seed {seed}: {why}")));
     assert!(
         warming.count() as u64 >= seeds / 10,

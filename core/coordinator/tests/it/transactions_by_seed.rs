@@ -12,6 +12,7 @@ use coordinator::{
 use model::{ProducerEpoch, ProducerId};
 
 use crate::hosted::Hosted;
+use crate::seeds;
 
 const CLIENTS: usize = 2;
 /// The token of what no client has asked.
@@ -100,11 +101,7 @@ impl World {
     }
 
     fn below(&mut self, end: usize) -> usize {
-        self.random = self
-            .random
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) as usize % end
+        seeds::below(&mut self.random, end)
     }
 
     fn ask(&mut self, place: usize) {
@@ -254,7 +251,7 @@ fn run(seed: u64) -> (usize, bool) {
 
 #[test]
 fn transactions_are_whole_by_seed() {
-    let seeds: u64 = std::env::var_os("GROUP_SEEDS").map_or(500, |it| it.to_string_lossy().parse().unwrap());
+    let seeds = seeds::count(500);
     let run = |seed| std::panic::catch_unwind(|| run(seed)).unwrap_or_else(|_| panic!("seed {seed}"));
     let runs: Vec<_> = (0..seeds).map(run).collect();
     assert!(runs.iter().map(|(commits, _)| *commits as u64).sum::<u64>() > seeds);
