@@ -43,7 +43,7 @@ const FULL: i16 = 81;
 const GROUP_BYTES: usize = 60 << 20;
 
 /// Members here speak in rounds, not by a clock: no session may end meanwhile.
-const SETTINGS: [&str; 8] = [
+const SETTINGS: [&str; 9] = [
     "offsets.topic.num.partitions=1",
     "group.consumer.session.timeout.ms=1800000",
     "group.consumer.max.session.timeout.ms=1800000",
@@ -52,6 +52,8 @@ const SETTINGS: [&str; 8] = [
     "group.streams.session.timeout.ms=1800000",
     "group.streams.max.session.timeout.ms=1800000",
     "connections.max.idle.ms=1800000",
+    // Thousands connect in a row, and each that finds the queue full waits a second.
+    "socket.listen.backlog.size=4096",
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

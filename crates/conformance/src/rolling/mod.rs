@@ -2,7 +2,7 @@
 //!
 //! Wanted: no error reaches an application, nothing is lost, doubled or out of order, and a partition takes no record for less
 //! than a second. What is measured is the longest time between two acknowledgements around a restart, less the usual pace; and
-//! likewise for reading. At the end a node is killed without a word, which has to show: else the measure proves nothing.
+//! likewise for reading, less what a client waits of its own accord. At the end a node is killed without a word, which has to show: else the measure proves nothing.
 
 mod client;
 
