@@ -1,11 +1,14 @@
 //! A crowd of the classic protocol. The first member leads, and has the generation to itself until all others wait.
 
 use anyhow::{Context as _, Result, bail, ensure};
+use rustix::process::{Resource, getrlimit};
 
 use super::{Crowd, FULL, Line};
 use crate::raw::{Answer, Frame};
 
 const MEMBER_ID_REQUIRED: i16 = 79;
+/// The one that asks for ids, and the neighbour's.
+const OTHER_CONNECTIONS: u64 = 2;
 const TIMEOUT_MS: i32 = 1_800_000;
 
 struct Member {
@@ -116,6 +119,14 @@ fn knock(crowd: &Crowd<'_>, line: &mut Line) -> Result<Vec<Member>> {
             line: None,
         });
     }
+    // Else the leader is never accepted, and all wait for it.
+    let needed = 2 * (members.len() as u64 + OTHER_CONNECTIONS);
+    ensure!(
+        getrlimit(Resource::Nofile)
+            .current
+            .is_none_or(|most| most >= needed),
+        "a node takes half its open files as connections: raise `ulimit -Hn` to {needed}, or give fewer --members"
+    );
     // The leader last. While an id is out that nobody has joined with, the rebalance goes on.
     for member in members.iter_mut().rev() {
         let mut own = crowd.connect()?;

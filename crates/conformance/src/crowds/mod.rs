@@ -84,12 +84,7 @@ const BY_DEFAULT: [Case; 2] = [
 ];
 
 /// A share group has no more members in Apache Kafka, whatever is set.
-/// Each member of a classic group waits on a connection of its own.
-const RAISED: [&str; 3] = [
-    "group.max.size=20000",
-    "group.share.max.size=1000",
-    "max.connections=12000",
-];
+const RAISED: [&str; 2] = ["group.max.size=20000", "group.share.max.size=1000"];
 const WHEN_RAISED: [Case; 8] = [
     ("classic-one", Kind::Classic, Reads::One, 20_000),
     ("classic-all", Kind::Classic, Reads::All, 20_000),
