@@ -22,7 +22,7 @@ impl<T> GroupShard<T> {
         })
     }
 
-    /// What the host is to run after [`Happening::PlanningDue`](super::Happening::PlanningDue), without holding the shard.
+    /// What the host is to run after [`Happening::PlanningDue`], without holding the shard.
     pub fn planning(&self, group: &str) -> Option<Planning> {
         self.consumers.get(group)?.planning(&self.config)
     }
