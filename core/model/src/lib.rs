@@ -6,6 +6,7 @@
 /// The release of Apache Kafka whose protocol, files and tools this version has (ADR 0005).
 pub const KAFKA_RELEASE: &str = "4.4.0";
 
+pub mod acl;
 pub mod config;
 mod error_code;
 mod ids;

@@ -31,6 +31,7 @@ impl InProcess {
         let listener = ListenerInfo {
             name: "PLAINTEXT".to_owned(),
             used_by: ListenerUse::Broker,
+            protocol: security::SecurityProtocol::Plaintext,
             address,
         };
         Ok(InProcess {
@@ -41,6 +42,7 @@ impl InProcess {
                 peer: address,
                 listener: Arc::new(listener),
                 principal: ANONYMOUS.into(),
+                proof: crate::dispatch::Proof::None,
                 software: OnceLock::new(),
                 muted_until_ms: AtomicI64::default(),
                 at_end: OnceLock::new(),

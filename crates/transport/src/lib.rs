@@ -6,8 +6,12 @@ mod connection;
 mod frame;
 mod options;
 mod request;
+mod sasl;
+mod security;
 mod send;
+mod tls;
 
+pub use self::security::{Security, SettingError, Settings};
 pub use connection::{ConnectionError, FramedConnection};
 pub use frame::{ForeignProtocol, FrameBuffer, FrameError};
 pub use options::TcpOptions;

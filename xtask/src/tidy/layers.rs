@@ -22,6 +22,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("coordinator", &["model", "wire"]),
     ("share", &["model"]),
+    ("security", &[]),
     (
         "sim",
         &[
@@ -37,7 +38,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "share",
         ],
     ),
-    ("transport", &["model", "wire"]),
+    ("transport", &["model", "wire", "security"]),
     (
         "broker",
         &[
@@ -51,10 +52,11 @@ const LAYERS: &[(&str, &[&str])] = &[
             "quorum-controller",
             "coordinator",
             "share",
+            "security",
             "transport",
         ],
     ),
-    ("client", &["model", "wire", "transport"]),
+    ("client", &["model", "wire", "security", "transport"]),
     (
         "cli",
         &[
@@ -64,6 +66,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "wire",
             "storage",
             "metadata",
+            "security",
             "transport",
         ],
     ),

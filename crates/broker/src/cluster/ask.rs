@@ -141,9 +141,11 @@ pub(super) fn on_controller(
         listener: Arc::new(ListenerInfo {
             name: node.member.listener.clone(),
             used_by: ListenerUse::Controller,
+            protocol: security::SecurityProtocol::Plaintext,
             address: SocketAddr::from(([127, 0, 0, 1], 0)),
         }),
         principal,
+        proof: crate::dispatch::Proof::None,
         software: OnceLock::new(),
         muted_until_ms: AtomicI64::default(),
         at_end: OnceLock::new(),

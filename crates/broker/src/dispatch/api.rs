@@ -4,6 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use model::acl::{Operation, ResourceType};
 use tokio::sync::oneshot;
 use wire::Request;
 use wire::api::{ApiKey, Listeners};
@@ -187,12 +188,30 @@ pub enum Charge {
     Fetched,
 }
 
+/// Who may use an API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Whoever has a connection.
+    Open,
+    /// Who may do this to the cluster. Others get [`Handler::refusal`], and the handler does not run.
+    Cluster(Operation),
+    /// The handler asks [`super::Rights`] for each resource that a request names or its answer would: for these.
+    Each(&'static [(Operation, ResourceType)]),
+}
+
 /// The code of one API: translates a request to what the cores understand, and their answer back.
 pub trait Handler: 'static {
     /// The request; its response goes with it.
     type Request: Request<Response: Send + 'static>;
     /// The facts.
     const SPEC: ApiSpec;
+    /// Who may use it. There is no default: nothing is open by oversight.
+    const ACCESS: Access;
+
+    /// The answer to whom [`Access::Cluster`] keeps out; without one the connection is closed.
+    fn refusal(_request: Self::Request) -> Option<<Self::Request as Request>::Response> {
+        None
+    }
 
     /// What quotas charge for a request.
     fn charge(_request: &Self::Request) -> Charge {

@@ -59,9 +59,11 @@ impl RequestContext {
                 listener: Arc::new(ListenerInfo {
                     name: "PLAINTEXT".to_owned(),
                     used_by: crate::config::ListenerUse::Broker,
+                    protocol: security::SecurityProtocol::Plaintext,
                     address,
                 }),
                 principal: ANONYMOUS.into(),
+                proof: crate::dispatch::Proof::None,
                 software: OnceLock::new(),
                 muted_until_ms: AtomicI64::default(),
                 at_end: OnceLock::new(),
@@ -81,12 +83,27 @@ pub struct ConnectionInfo {
     pub listener: Arc<ListenerInfo>,
     /// Who the client is, in Kafka's form. Nobody has to say so on a plaintext listener.
     pub principal: Arc<str>,
+    /// How that is known.
+    pub proof: Proof,
     /// What the client said about itself in ApiVersions, when it did (KIP-511).
     pub software: OnceLock<ClientSoftware>,
     /// Until when nothing is read from it, by the steady clock: its client used more than its quota.
     pub muted_until_ms: AtomicI64,
     /// What ends with it: share sessions.
     pub(crate) at_end: OnceLock<AtEnd>,
+}
+
+/// How the principal of a connection is known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Proof {
+    /// Not at all: it is [`ANONYMOUS`].
+    None,
+    /// By its certificate, or by SASL.
+    Own,
+    /// By a delegation token, which gets nobody another one.
+    Token,
+    /// It is this node itself, which may do everything.
+    ThisNode,
 }
 
 /// Something to do when a connection has ended, and the last of its requests with it. It must not block.

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::net::SocketAddr;
 
+use security::SecurityProtocol;
+
 use crate::config::ListenerUse;
 
 /// A listener that is open.
@@ -12,6 +14,8 @@ pub struct ListenerInfo {
     pub name: String,
     /// Who connects to it; decides which APIs it serves.
     pub used_by: ListenerUse,
+    /// How its connections are secured.
+    pub protocol: SecurityProtocol,
     /// The address it is bound to, with the port the system chose where 0 was asked for.
     pub address: SocketAddr,
 }

@@ -151,6 +151,7 @@ impl Acceptor {
             peer: SocketAddr::new(peer.ip().to_canonical(), peer.port()),
             listener: listener.clone(),
             principal: ANONYMOUS.into(),
+            proof: crate::dispatch::Proof::None,
             software: OnceLock::new(),
             muted_until_ms: AtomicI64::default(),
             at_end: OnceLock::new(),

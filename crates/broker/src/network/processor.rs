@@ -296,9 +296,11 @@ mod tests {
             listener: Arc::new(ListenerInfo {
                 name: "PLAINTEXT".to_owned(),
                 used_by: ListenerUse::Broker,
+                protocol: security::SecurityProtocol::Plaintext,
                 address,
             }),
             principal: ANONYMOUS.into(),
+            proof: crate::dispatch::Proof::None,
             software: OnceLock::new(),
             muted_until_ms: AtomicI64::default(),
             at_end: OnceLock::new(),

@@ -111,6 +111,7 @@ pub(super) fn bind_one(listener: &Listener, config: &NetworkConfig) -> Result<Bo
         let info = Arc::new(ListenerInfo {
             name: endpoint.name.clone(),
             used_by: listener.used_by,
+            protocol: listener.protocol,
             address: socket.local_addr()?,
         });
         Ok(Bound { info, socket })

@@ -10,6 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::options::TcpOptions;
+use crate::security::Security;
 
 /// Finds the addresses of `host:port`, the best first. It may wait: it has a thread to itself.
 pub type Lookup = fn(&str) -> io::Result<Vec<SocketAddr>>;
@@ -29,6 +30,8 @@ pub struct OpenOptions {
     pub request_timeout: Duration,
     /// Who has to be there (KIP-1242). Peers that do not know ApiVersions v5 are not asked.
     pub expected: Option<ExpectedNode>,
+    /// TLS and SASL.
+    pub security: Security,
     /// Options of the socket.
     pub tcp: TcpOptions,
     /// Who knows the addresses of names: the system, but in tests.
@@ -53,6 +56,7 @@ impl Default for OpenOptions {
             connection_setup_timeout: Duration::from_secs(10),
             request_timeout: Duration::from_secs(30),
             expected: None,
+            security: Security::default(),
             tcp: TcpOptions::default(),
             lookup: |address| address.to_socket_addrs().map(Iterator::collect),
         }

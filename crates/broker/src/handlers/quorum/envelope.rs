@@ -72,6 +72,7 @@ fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<Con
         peer: SocketAddr::new(address, 0),
         listener: context.connection.listener.clone(),
         principal: principal.into(),
+        proof: crate::dispatch::Proof::None,
         software: OnceLock::new(),
         muted_until_ms: AtomicI64::default(),
         at_end: OnceLock::new(),

@@ -1,0 +1,12 @@
+//! Who somebody is: the mechanisms of SASL as bytes in and bytes out, credentials, and the rules that make principals.
+//!
+//! Time and entropy are arguments. No secret is shown by `Debug`, or stands in an error.
+
+pub mod credential;
+mod exchange;
+mod protocol;
+mod secret;
+
+pub use exchange::{Authenticated, ClientExchange, Refusal, ServerExchange, ServerStep};
+pub use protocol::SecurityProtocol;
+pub use secret::Secret;
