@@ -16,6 +16,16 @@ use crate::dispatch::now_ms;
 pub(crate) struct NotedStarts(Vec<(Arc<HostedDir>, bool)>);
 
 impl HostedPartition {
+    /// Where the records below an offset are written here and not committed yet, `park` gives what waits for that.
+    pub(crate) fn await_commit(&self, upto: Offset, park: impl FnOnce() -> ProduceToken) {
+        self.with(|replica, _| {
+            let is_under_way = replica.high_watermark() < upto && upto <= replica.log().log_end_offset();
+            if is_under_way && replica.is_leader() {
+                replica.park_produce(upto, park());
+            }
+        });
+    }
+
     /// Has the log begin at an offset, or where records are not committed yet. Where followers have to be waited for, `park`
     /// gives what waits.
     pub(crate) fn delete_records(

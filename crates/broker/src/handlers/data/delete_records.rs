@@ -2,7 +2,8 @@
 //!
 //! Answered when the log of every replica that is there begins behind them. Where we differ from Apache Kafka: that the log
 //! begins later is on stable storage before the answer, and the room is free after `file.delete.delay.ms`, not with the next
-//! look at retention.
+//! look at retention. And records that are written are given a moment to be committed: that takes a sync here, and who has
+//! their acknowledgement (`acks=1`) is not to be told that they are out of range.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,6 +24,8 @@ use crate::replicas::{Hosted, HostedPartition, NotedStarts, ProduceToken, Replic
 const HIGH_WATERMARK: i64 = -1;
 /// The longest that an answer waits, whatever the request says.
 const TIMEOUT_MAX_MS: i64 = 3_600_000;
+/// The longest that records are waited for to be committed.
+const COMMIT_WAIT_MAX_MS: i64 = 2_000;
 
 /// See the module.
 pub struct DeleteRecords;
@@ -41,13 +44,46 @@ impl Handler for DeleteRecords {
     }
 }
 
+pub(crate) fn delete_records(
+    replicas: &Arc<Replicas>,
+    image: &Image,
+    request: &DeleteRecordsRequest,
+) -> Reply<DeleteRecordsResponse> {
+    let waits = Waits::default();
+    let mut slots = 0..;
+    for (name, partitions) in distinct(request) {
+        for (asked, slot) in partitions.into_iter().zip(&mut slots) {
+            if let Ok(partition) = find(replicas, image, name, asked.partition_index) {
+                partition.await_commit(Offset(asked.offset), || token(&waits, slot, &partition));
+            }
+        }
+    }
+    let wait_ms = i64::from(request.timeout_ms).clamp(0, COMMIT_WAIT_MAX_MS);
+    let mut committed = waits.pending().wait(replicas.timers(), steady_ms() + wait_ms);
+    if committed.try_recv().is_ok() {
+        return delete_committed(replicas, image, request);
+    }
+    let (replicas, image, request) = (replicas.clone(), image.clone(), request.clone());
+    Reply::after(committed, Keeps::Request, move |_| {
+        drop(waits);
+        Reply::Blocking(Box::new(move || delete_committed(&replicas, &image, &request)))
+    })
+}
+
+/// What waits on a partition for one slot of a request.
+fn token(waits: &Waits, slot: usize, partition: &Arc<HostedPartition>) -> ProduceToken {
+    let pending = waits.pending().clone();
+    pending.add(slot, partition.clone());
+    ProduceToken::Request { pending, slot }
+}
+
 /// A partition that was asked for, and what to say of it.
 struct Asked {
     partition: Option<Arc<HostedPartition>>,
     result: DeleteRecordsPartitionResult,
 }
 
-pub(crate) fn delete_records(
+fn delete_committed(
     replicas: &Arc<Replicas>,
     image: &Image,
     request: &DeleteRecordsRequest,
@@ -146,11 +182,7 @@ fn delete(
     (waits, slot): (&Waits, usize),
 ) -> Result<(Arc<HostedPartition>, Offset), ErrorCode> {
     let upto = Some(Offset(asked.offset)).filter(|offset| offset.0 != HIGH_WATERMARK);
-    let deleted = partition.delete_records(upto, || {
-        let pending = waits.pending().clone();
-        pending.add(slot, partition.clone());
-        ProduceToken::Request { pending, slot }
-    });
+    let deleted = partition.delete_records(upto, || token(waits, slot, &partition));
     let low_watermark = deleted.map_err(|refused| refused.code())?.low_watermark;
     Ok((partition, low_watermark))
 }

@@ -1,7 +1,9 @@
 //! DeleteRecords.
 
+
 use wire::messages::delete_records::{
-    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsTopic,
+    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
+    DeleteRecordsTopic,
 };
 
 use super::*;
@@ -161,4 +163,29 @@ fn deleting_one_old_record_does_not_call_for_the_retention_of_the_others() {
     send(&fixture, old.build().unwrap());
     assert_eq!(outcome(&delete(&fixture, "orders", 0, 1)), (ErrorCode::None, 1));
     assert_eq!(start_of(&fixture), 1);
+}
+
+#[test]
+fn records_that_are_acknowledged_and_not_yet_committed_are_waited_for() {
+    let fixture = orders(&[]);
+    let partition = fixture.replicas().partition("orders", 0).unwrap();
+    partition.never_sync();
+    let written = request("orders", 0, Some(batch(3)), 1);
+    only(answer(produce(fixture.replicas(), 9, written)));
+    let begin = |timeout_ms| {
+        let topics = vec![DeleteRecordsTopic {
+            name: "orders".into(),
+            partitions: vec![DeleteRecordsPartition {
+                partition_index: 0,
+                offset: 2,
+            }],
+        }];
+        let request = DeleteRecordsRequest { topics, timeout_ms };
+        delete_records(fixture.replicas(), &fixture.image, &request)
+    };
+    let told = |reply| outcome(&answer::<DeleteRecordsResponse>(reply).topics[0].partitions[0]);
+    assert_eq!(told(begin(1)), (ErrorCode::OffsetOutOfRange, -1));
+    let waiting = begin(60_000);
+    crate::replicas::sync_now(&[partition]);
+    assert_eq!(told(waiting), (ErrorCode::None, 2));
 }
