@@ -417,7 +417,11 @@ impl Round {
             last_fetched_epoch: asked.last_fetched_epoch,
         };
         let result = match self.asker {
-            Asker::Consumer { .. } => partition.fetch(&fetch, ends),
+            Asker::Consumer { .. } => partition.fetch(&fetch, ends).inspect(|fetched| {
+                if !fetched.records.is_empty() {
+                    partition.note_given(fetch.offset);
+                }
+            }),
             Asker::Follower { id, broker_epoch } => {
                 let told = FollowerFetch {
                     follower: id,

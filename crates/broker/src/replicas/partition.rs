@@ -24,6 +24,7 @@ use super::cleaner::CleanerMark;
 use super::dir::HostedDir;
 use super::early::EarlyMark;
 use super::follow::OnDurable;
+use super::scrubber::Rereads;
 use super::skipped::Skipped;
 use super::syncer::SyncNeed;
 use super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
@@ -56,6 +57,7 @@ pub(crate) struct HostedPartition {
     pub(super) traffic: Traffic,
     pub(super) attempts: Attempts,
     pub(super) skipped: Skipped,
+    pub(super) rereads: Rereads,
 }
 
 /// What metrics tell of a replica.
@@ -127,6 +129,7 @@ impl HostedPartition {
             damage_told: Mutex::default(),
             attempts: Attempts::default(),
             skipped: Skipped::default(),
+            rereads: Rereads::default(),
             early,
             traffic: Traffic::default(),
         }

@@ -141,6 +141,20 @@ fn damage_that_stops_a_consumer_is_repaired_without_a_pass_each_time() {
 }
 
 #[test]
+fn damage_that_only_a_consumer_sees_is_repaired_when_it_keeps_asking() {
+    let [_, leader] = &two();
+    let mut client = leader.connect();
+    let path = file(leader, 9, "log");
+    let sound = flip(&path, VALUE);
+    wait_until(|| {
+        fetch(&mut client, "t", 9);
+        count(leader, |it| &it.repaired) == 1
+    });
+    assert!(fs::read(path).unwrap() == sound);
+    assert_eq!(count(leader, |it| &it.passes), 0);
+}
+
+#[test]
 fn damage_that_stops_the_cleaner_is_repaired_and_compaction_goes_on() {
     let [_, leader] = &two();
     let mut client = leader.connect();

@@ -5,6 +5,7 @@
 
 mod case;
 mod copies;
+mod doubt;
 mod mend;
 mod pass;
 
@@ -25,6 +26,7 @@ use crate::metrics::Metrics;
 use crate::network::LogLimit;
 use case::Case;
 use copies::Copies;
+pub(super) use doubt::Rereads;
 use pass::Passes;
 
 /// So many damaged places of a partition are told of; whoever has more knows by then.
@@ -42,6 +44,8 @@ struct Told {
     config: ScrubberConfig,
     /// Offsets whose segments are to be checked at once.
     suspects: Vec<(TopicPartition, Offset)>,
+    /// Offsets that consumers ask for again and again.
+    doubts: BTreeMap<TopicPartition, Offset>,
     is_stopped: bool,
 }
 
@@ -111,6 +115,12 @@ struct Scrubber {
 impl Scrubber {
     fn run(&mut self) {
         while let Some(config) = self.wait_for_work() {
+            let doubt = self.dir.scrubber.told.lock().doubts.pop_first();
+            if let Some((name, offset)) = doubt
+                && let Some(partition) = self.dir.member(&name)
+            {
+                partition.look_into_doubt(offset);
+            }
             let now = Instant::now();
             let due = self.cases.iter().min_by_key(|(_, case)| case.due);
             if let Some((key, _)) = due.filter(|(_, case)| case.due <= now) {
@@ -132,6 +142,9 @@ impl Scrubber {
             }
             if told.config.bytes_per_second == 0 {
                 self.passes.abandon();
+            }
+            if !told.doubts.is_empty() {
+                return Some(told.config);
             }
             let cases = self.cases.values().map(|case| case.due);
             match cases.chain(self.passes.due(told.config)).min() {

@@ -1,6 +1,5 @@
 //! DeleteRecords.
 
-
 use wire::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
     DeleteRecordsTopic,
