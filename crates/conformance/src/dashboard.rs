@@ -89,7 +89,8 @@ fn prometheus(home: &Path, target: &str, port: u16) -> Result<Running> {
         .context("prometheus is needed (Debian's package prometheus)")?;
     let running = Running(child);
     let deadline = Instant::now() + PATIENCE;
-    while TcpStream::connect(("127.0.0.1", port)).is_err() {
+    // It listens before it has opened its storage, and refuses queries until then.
+    while has_values(port, "up").is_err() {
         ensure!(
             Instant::now() < deadline,
             "prometheus does not start; see {}",

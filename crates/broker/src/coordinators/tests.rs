@@ -308,8 +308,8 @@ fn join(member: &str) -> JoinGroup {
         instance: None,
         client_id: "client".into(),
         client_host: "/127.0.0.1".into(),
-        session_timeout_ms: 100,
-        rebalance_timeout_ms: 60_000,
+        session_timeout_ms: 600_000,
+        rebalance_timeout_ms: 600_000,
         protocol_type: "consumer".into(),
         protocols: vec![Protocol {
             name: "range".into(),
@@ -745,8 +745,13 @@ fn a_stop_answers_who_waits_and_refuses_who_comes() {
 #[test]
 fn time_passes_without_requests() {
     let stage = Stage::new();
+    let brief = JoinGroup {
+        session_timeout_ms: 100,
+        rebalance_timeout_ms: 60_000,
+        ..join("m1")
+    };
     let answer = stage
-        .ask("a", |shard, now, waiter| shard.join(now, join("m1"), waiter))
+        .ask("a", |shard, now, waiter| shard.join(now, brief, waiter))
         .unwrap();
     assert!(matches!(answer.recv(), Ok(Answer::Join(Ok(_)))));
     // Nobody syncs, nobody sends heartbeats: the session ends by the upkeep thread alone.

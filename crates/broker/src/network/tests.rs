@@ -125,11 +125,22 @@ fn answer(name: &str) -> ProduceResponse {
     }
 }
 
+/// Takes where the answer to a request goes. One that has started may not be parked yet.
+fn unpark(name: &str) -> oneshot::Sender<ProduceResponse> {
+    let deadline = std::time::Instant::now() + PATIENCE;
+    loop {
+        let mut parked = PARKED.lock();
+        if let Some(index) = parked.iter().position(|(parked, _)| parked == name) {
+            return parked.remove(index).1;
+        }
+        drop(parked);
+        assert!(std::time::Instant::now() < deadline, "{name} is not parked");
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
 fn complete(name: &str) {
-    let mut parked = PARKED.lock();
-    let index = parked.iter().position(|(parked, _)| parked == name).unwrap();
-    let (_, done) = parked.remove(index);
-    done.send(answer(name)).unwrap();
+    unpark(name).send(answer(name)).unwrap();
 }
 
 /// Alone and inline.
@@ -415,11 +426,7 @@ fn a_panic_while_a_late_answer_is_made_ends_its_connection_and_not_who_brought_w
     let mut client = fixture.connect();
     client.append("late1", -1);
     wait_for_starts("late", 2);
-    let (_, done) = {
-        let mut parked = PARKED.lock();
-        let index = parked.iter().position(|(parked, _)| parked == "late1").unwrap();
-        parked.remove(index)
-    };
+    let done = unpark("late1");
     // This thread is the syncer, so to speak.
     done.send(ProduceResponse::default()).unwrap();
     assert_eq!(client.next_answered(), None);
@@ -459,7 +466,7 @@ fn an_abandoned_answer_closes_the_connection() {
     let mut client = fixture.connect();
     client.append("abandoned1", -1);
     wait_for_starts("abandoned", 1);
-    PARKED.lock().retain(|(name, _)| name != "abandoned1");
+    drop(unpark("abandoned1"));
     assert_eq!(client.next_answered(), None);
 }
 
@@ -605,7 +612,7 @@ fn answers_that_are_not_read_count_as_memory() {
     let mut started = 0;
     while started < starts_of("unread1").len() {
         started = starts_of("unread1").len();
-        std::thread::sleep(Duration::from_millis(100));
+        std::thread::sleep(Duration::from_secs(1));
     }
     let mut other = fixture.connect();
     other.beat("unread2");

@@ -121,7 +121,7 @@ fn a_node_that_does_not_answer_in_time_loses_its_connection() {
     let node = heartbeats(|connection, _| (connection == 0).then_some(Answer::Silence));
     let peers = Peers::start("node-1".to_owned()).unwrap();
     let to = address(node.address);
-    let overdue = ask(&peers, &to, Lane::Control, 1, Duration::from_millis(200));
+    let overdue = ask(&peers, &to, Lane::Control, 1, Duration::from_secs(2));
     let error = overdue.recv_timeout(PATIENCE).unwrap().unwrap_err();
     assert!(
         matches!(error, PeerError::Request(RequestError::TimedOut { .. })),

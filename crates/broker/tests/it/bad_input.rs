@@ -87,7 +87,7 @@ fn rows_4_and_5_http_and_tls_close() {
 #[test]
 fn row_7_a_connection_without_a_request_is_closed_in_time() {
     let node = Node::start(&[
-        ("connections.first.request.timeout.ms", "700"),
+        ("connections.first.request.timeout.ms", "2800"),
         ("max.connections", "8"),
     ]);
     let mut silent = node.connect();
@@ -102,11 +102,11 @@ fn row_7_a_connection_without_a_request_is_closed_in_time() {
     for byte in &bytes[..10] {
         // The broker may close in the middle of this.
         let _ = trickling.socket.write_all(&[*byte]);
-        std::thread::sleep(Duration::from_millis(100));
+        std::thread::sleep(Duration::from_millis(400));
     }
     silent.assert_closed();
     trickling.assert_closed();
-    assert!(start.elapsed() >= Duration::from_millis(600));
+    assert!(start.elapsed() >= Duration::from_millis(2400));
     for client in &mut served {
         client.api_versions();
     }

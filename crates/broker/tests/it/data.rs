@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use model::ErrorCode;
+use wire::ApiKey;
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use wire::messages::init_producer_id::InitProducerIdRequest;
@@ -11,7 +12,7 @@ use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, Lis
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use wire::records::{BatchBuilder, batches};
 
-use super::support::{Client, Node};
+use super::support::{Client, Node, api_versions_request, frame};
 
 const PRODUCE: i16 = 12;
 const FETCH: i16 = 12;
@@ -183,12 +184,15 @@ fn what_was_acknowledged_is_there_after_a_restart_and_large_answers_leave_whole(
 fn a_stop_answers_a_fetch_that_waits() {
     let mut node = node_with_orders();
     let mut consumer = node.connect();
-    let waiting = consumer.send(FETCH, &fetch(0, 60_000));
-    // The request has to be there before the stop begins.
+    // The request has to be there before the stop begins: it is read with one that is answered at once.
+    let waiting = 2;
+    let first = frame(ApiKey::ApiVersions, 4, 1, &api_versions_request());
+    consumer.send_bytes(&[first, frame(ApiKey::Fetch, FETCH, waiting, &fetch(0, 600_000))].concat());
+    assert_eq!(consumer.next_answered(), Some(1));
     std::thread::sleep(Duration::from_millis(200));
     let began = Instant::now();
     node.stop();
-    assert!(began.elapsed() < Duration::from_secs(20));
+    assert!(began.elapsed() < 3 * testkit::PATIENCE);
     // Nobody leads the partition any more: clients look for who does.
     let told = consumer.receive::<FetchRequest>(FETCH, waiting);
     let partition = &told.responses[0].partitions[0];

@@ -1,7 +1,5 @@
 //! The APIs of groups over sockets, at every version.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use model::{ErrorCode, Uuid};
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
@@ -19,6 +17,7 @@ use wire::messages::offset_fetch::{
 };
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 
+use crate::scrubbing::wait_until;
 use crate::support::{Client, Node};
 
 const NONE: i16 = 0;
@@ -66,8 +65,8 @@ fn with_topic() -> (Node, Client, Uuid) {
 pub(crate) fn join(group: &str, member: &str) -> JoinGroupRequest {
     JoinGroupRequest {
         group_id: group.into(),
-        session_timeout_ms: 10_000,
-        rebalance_timeout_ms: 10_000,
+        session_timeout_ms: 120_000,
+        rebalance_timeout_ms: 120_000,
         member_id: member.into(),
         protocol_type: "consumer".into(),
         protocols: vec![JoinGroupRequestProtocol {
@@ -255,15 +254,7 @@ fn a_parked_join_holds_up_nobody_else() {
         };
         client.call(5, &request).groups.remove(0)
     };
-    let mut members = 0;
-    for _ in 0..200 {
-        members = described(&mut client).members.len();
-        if members == 51 {
-            break;
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    assert_eq!(members, 51);
+    wait_until(|| described(&mut client).members.len() == 51);
     // The first member has not synced and is not heard of: it is the one whose join completes the rebalance.
     let joined = client.call(3, &join("g", &first));
     for (mut other, id) in parked {
@@ -598,7 +589,7 @@ fn groups_and_offsets_are_there_after_a_restart() {
     };
     assert_eq!(codes(&client.call(9, &request)), [NONE, NONE]);
 
-    node.restart();
+    node.restart_loading();
     let mut client = node.connect();
     let heartbeat = HeartbeatRequest {
         group_id: "g".into(),

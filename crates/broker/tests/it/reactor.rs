@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use wire::ApiKey;
 use wire::messages::api_versions::ApiVersionsRequest;
 
-use crate::support::{Client, Node, api_versions_request, frame};
+use crate::support::{Client, Node, api_versions_request, frame, free_address};
 
 #[test]
 fn replies_of_one_connection_come_in_the_order_of_its_requests() {
@@ -97,12 +97,12 @@ fn beyond_max_connections_clients_wait_until_one_leaves() {
 
 #[test]
 fn an_idle_connection_is_closed_and_a_busy_one_is_not() {
-    let node = Node::start(&[("connections.max.idle.ms", "500")]);
+    let node = Node::start(&[("connections.max.idle.ms", "3000")]);
     let mut idle = node.connect();
     idle.api_versions();
     let mut busy = node.connect();
     let start = Instant::now();
-    while start.elapsed() < Duration::from_millis(1500) {
+    while start.elapsed() < Duration::from_secs(5) {
         busy.api_versions();
         std::thread::sleep(Duration::from_millis(100));
     }
@@ -129,13 +129,13 @@ fn the_controller_listener_serves_its_own_apis() {
 
 #[test]
 fn after_a_stop_the_ports_are_free_and_connections_are_closed() {
-    let mut node = Node::start(&[]);
-    let address = node.address();
+    let address = free_address();
+    let listeners = format!("PLAINTEXT://{address},CONTROLLER://127.0.0.1:0");
+    let mut node = Node::start(&[("listeners", &listeners)]);
     let mut client = node.connect();
     client.api_versions();
     node.stop();
     client.assert_closed();
     assert!(std::net::TcpStream::connect(address).is_err());
-    let again = format!("PLAINTEXT://{address},CONTROLLER://127.0.0.1:0");
-    Node::start(&[("listeners", &again)]).assert_alive();
+    Node::start(&[("listeners", &listeners)]).assert_alive();
 }

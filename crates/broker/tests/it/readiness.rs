@@ -1,10 +1,10 @@
 //! What whoever restarts nodes in turn waits for.
 
 use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 
 use super::scrubbing::{fill, wait_until};
-use super::support::Node;
+use super::support::{Node, free_address};
 
 #[test]
 fn a_broker_that_starts_is_ready_once_its_copies_are_in_sync() {
@@ -13,8 +13,7 @@ fn a_broker_that_starts_is_ready_once_its_copies_are_in_sync() {
         (&unreachable[..], "\ncatching up: 1 partitions are not in sync\n"),
         (&[], "\nready\n"),
     ] {
-        // An address that no connection of another test comes from.
-        let http = TcpListener::bind("127.0.0.9:0").unwrap().local_addr().unwrap();
+        let http = free_address();
         let leader = Node::start(of_leader);
         let mut follower = leader.another_broker("2", &[("http.listener", &http.to_string())]);
         follower.stop();

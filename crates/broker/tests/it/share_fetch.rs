@@ -1,7 +1,7 @@
 //! Records of share groups over sockets: acquired, acknowledged, freed, given up, and what a restart keeps of that.
 
 use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use model::{ErrorCode, Uuid};
@@ -26,7 +26,7 @@ use wire::messages::share_fetch::{FetchPartition, FetchTopic, ShareFetchRequest,
 use wire::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use wire::records::{BatchBuilder, DecompressionLimit, Producer, Record, batches};
 
-use crate::support::{Client, Node};
+use crate::support::{Client, Node, free_address};
 
 const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
@@ -47,8 +47,7 @@ struct Stage {
 
 impl Stage {
     fn new(of_group: &[(&str, &str)]) -> Stage {
-        // An address that no connection of another test comes from.
-        let http = TcpListener::bind("127.0.0.10:0").unwrap().local_addr().unwrap();
+        let http = free_address();
         let node = Node::start(&[
             ("http.listener", &http.to_string()),
             ("offsets.topic.num.partitions", "1"),
@@ -475,7 +474,7 @@ fn records_that_are_given_up_wait_for_the_dead_letter_topic_even_over_a_restart(
     };
     let letters = eventually(|| {
         let answer = client.call(16, &request);
-        Some(records(answer.responses[0].partitions[0].records.as_ref()?)).filter(|all| !all.is_empty())
+        Some(records(answer.responses[0].partitions[0].records.as_ref()?)).filter(|all| all.len() >= 2)
     });
     let text = |letter: &Record| {
         let parts = letter

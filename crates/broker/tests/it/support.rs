@@ -1,15 +1,29 @@
 //! A broker on a folder and a port of its own.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
 
 use broker::Broker;
 use broker::config::NodeConfig;
 use broker::format::{FormatOptions, InitialControllers, format};
+use model::ErrorCode;
 use storage::{Disk, RealDisk};
 use tempfile::TempDir;
 pub(crate) use testkit::{Client, api_versions_request, frame, framed};
+use wire::messages::list_groups::ListGroupsRequest;
+use wire::messages::list_transactions::ListTransactionsRequest;
+
+use crate::scrubbing::wait_until;
+
+/// A port that stays free until it is used: no other test listens at its address of the loopback, or connects from it.
+pub(crate) fn free_address() -> SocketAddr {
+    static ASKED: AtomicU8 = AtomicU8::new(0);
+    let [_, _, high, low] = std::process::id().to_be_bytes();
+    let host = Ipv4Addr::new(127, 1 + ASKED.fetch_add(1, Ordering::Relaxed) % 128, high, low);
+    TcpListener::bind((host, 0)).unwrap().local_addr().unwrap()
+}
 
 /// A running broker; stopped when dropped.
 pub(crate) struct Node {
@@ -47,9 +61,7 @@ impl Node {
 
     /// Nodes that are formatted with `--initial-controllers`, and know of each other by nothing else.
     pub(crate) fn quorum<const N: usize>() -> [Node; N] {
-        // An address that no connection of another test comes from.
-        let free = [(); N].map(|()| TcpListener::bind("127.0.0.10:0").unwrap());
-        let addresses = free.map(|socket| socket.local_addr().unwrap());
+        let addresses = [(); N].map(|()| free_address());
         let voter = |(id, address): (u8, SocketAddr)| format!("{id}@{address}:{}", model::Uuid([id; 16]));
         let voters: Vec<String> = (1..).zip(addresses).map(voter).collect();
         let start = |place: usize| {
@@ -77,8 +89,20 @@ impl Node {
         }
     }
 
-    /// Stops the broker and starts it again on its data.
+    /// Stops the broker, starts it again on its data, and waits until its groups and transactions are loaded.
     pub(crate) fn restart(&mut self) {
+        self.restart_loading();
+        let mut client = self.connect();
+        wait_until(|| {
+            let groups = client.call(5, &ListGroupsRequest::default());
+            let transactions = client.call(2, &ListTransactionsRequest::default());
+            ![groups.error_code, transactions.error_code]
+                .contains(&ErrorCode::CoordinatorLoadInProgress.code())
+        });
+    }
+
+    /// The same, but its coordinators may still load.
+    pub(crate) fn restart_loading(&mut self) {
         self.stop();
         self.broker = Some(Broker::start(self.config.clone()).unwrap());
     }

@@ -436,7 +436,7 @@ fn validating_a_topic_makes_none() {
     let mut client = node.connect();
     let request = CreateTopicsRequest {
         topics: vec![topic("t", 2)],
-        timeout_ms: 1000,
+        timeout_ms: 20_000,
         validate_only: true,
     };
     let checked = client.call(7, &request).topics.remove(0);

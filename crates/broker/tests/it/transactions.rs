@@ -188,12 +188,9 @@ impl Writer {
 }
 
 /// The end of a transaction is answered when it is decided: its markers follow.
-fn until(mut is_so: impl FnMut() -> bool) {
-    let so = (0..2_000).any(|_| {
-        std::thread::sleep(Duration::from_millis(5));
-        is_so()
-    });
-    assert!(so, "it does not come to that");
+#[track_caller]
+fn until(is_so: impl FnMut() -> bool) {
+    crate::scrubbing::wait_until(is_so);
 }
 
 /// Asks until no other step of the transaction is under way, as clients do.

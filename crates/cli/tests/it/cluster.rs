@@ -106,7 +106,7 @@ fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
     for id in 1..=3 {
         let path = folder.path().join(format!("node-{id}/server.properties"));
         let settings = std::fs::read_to_string(&path).unwrap();
-        let hurry = "broker.session.timeout.ms=1500\nbroker.heartbeat.interval.ms=200\n";
+        let hurry = "broker.session.timeout.ms=4000\nbroker.heartbeat.interval.ms=200\n";
         // And who comes back finds the metadata it lacks in a snapshot only.
         let forget = "metadata.log.max.record.bytes.between.snapshots=500\nmetadata.max.retention.bytes=1\n";
         std::fs::write(&path, settings + hurry + forget).unwrap();

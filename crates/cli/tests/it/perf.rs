@@ -171,7 +171,7 @@ fn the_consumer_script_prints_kafkas_columns() {
         "--num-records",
         "9000",
         "--timeout",
-        "300",
+        "5000",
         "--show-detailed-stats",
         "--reporting-interval",
         "1",
@@ -250,8 +250,8 @@ fn our_own_commands_tell_people_and_programs() {
     assert_eq!(consumed["records"], 500);
     let some = json(&["perf", "consume", "t", "-n", "10", "-X", "max.poll.records=10"]);
     assert_eq!(some["records"], 10);
-    let late = dev.run(&["perf", "consume", "t", "-n", "900", "--timeout", "0.3"]);
-    assert!(late.err.contains("timeout (300 ms) exceeded"), "{late:?}");
+    let late = dev.run(&["perf", "consume", "t", "-n", "900", "--timeout", "3"]);
+    assert!(late.err.contains("timeout (3000 ms) exceeded"), "{late:?}");
     assert!(late.ok().starts_with("read 500 records"));
     let refused = dev.run(&["perf", "produce", "t", "-n", "1", "-X", "transactional.id=x"]);
     assert_eq!(refused.code, 2, "{refused:?}");

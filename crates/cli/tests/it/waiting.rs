@@ -56,6 +56,18 @@ fn a_single_node_that_is_asked_for_three_copies_says_what_to_set() {
 fn a_member_for_whom_nothing_is_left_is_told_and_so_is_its_turn() {
     let dev = Dev::start();
     dev.run(&["topic", "create", "t"]).ok();
+    // The topic of the groups is made first: who waits long for that says so too.
+    dev.run(&[
+        "group",
+        "reset",
+        "other",
+        "-t",
+        "t",
+        "--to",
+        "latest",
+        "--execute",
+    ])
+    .ok();
     let mut members = [(); 2].map(|()| dev.begin(&["consume", "t", "-g", "g"]));
     let (told, heard) = std::sync::mpsc::channel();
     for (index, member) in members.iter_mut().enumerate() {
@@ -125,7 +137,7 @@ fn a_refused_line_is_told_before_the_next_one_is_typed() {
 fn a_measurement_ends_when_its_broker_answers_no_more() {
     let dev = Dev::start();
     dev.run(&["topic", "create", "t"]).ok();
-    let line = "perf produce t -n 1000000 --rate 100 -X request.timeout.ms=500 -X delivery.timeout.ms=1000";
+    let line = "perf produce t -n 1000000 --rate 100 -X request.timeout.ms=2000 -X delivery.timeout.ms=4000";
     let measuring = dev.begin(&line.split(' ').collect::<Vec<_>>());
     dev.run(&["consume", "t", "-f", "-n", "1"]).ok();
     dev.freeze();

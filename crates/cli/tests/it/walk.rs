@@ -170,10 +170,9 @@ fn what_a_client_asks_for_in_vain_is_in_the_log() {
     let frame = [
         0, 0, 0, 16, 0, 10, 0, 1, 0, 0, 0, 2, 0, 2, b'm', b'e', 0, 1, b'x', 0,
     ];
-    TcpStream::connect(&node.server)
-        .unwrap()
-        .write_all(&frame)
-        .unwrap();
+    // It stays open: what a connection waits for is let go of when it ends.
+    let mut socket = TcpStream::connect(&node.server).unwrap();
+    socket.write_all(&frame).unwrap();
     let offsets = node.logged();
     for words in [
         "factor of 3",

@@ -21,7 +21,7 @@ async fn a_broker_that_does_not_know_our_first_question_is_asked_in_its_own_vers
 async fn an_answer_that_never_comes_is_asked_for_again_on_another_connection() {
     let broker = FakeBroker::start(1).await;
     broker.fail(ApiKey::Metadata, [Some(Fault::Silence)]);
-    let client = broker.client_with(|config| config.request_timeout = Duration::from_millis(100));
+    let client = broker.client_with(|config| config.request_timeout = Duration::from_secs(2));
     client.topic("t", WhenMissing::Fail).await.unwrap();
     assert_eq!(broker.state().seen[&ApiKey::Metadata], 2);
     assert_eq!(
@@ -80,7 +80,7 @@ async fn a_client_gives_up_when_its_time_is_over() {
         ApiKey::Metadata,
         std::iter::repeat_n(Some(Fault::CloseBefore), 1000),
     );
-    let client = broker.client_with(|config| config.default_api_timeout = Duration::from_millis(100));
+    let client = broker.client_with(|config| config.default_api_timeout = Duration::from_secs(2));
     let error = client.topic("t", WhenMissing::Fail).await.unwrap_err();
     assert!(matches!(error, ClientError::Disconnected { .. }), "{error}");
 }

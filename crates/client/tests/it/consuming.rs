@@ -200,7 +200,7 @@ async fn a_member_that_is_thrown_out_over_and_over_pauses_between_its_joins() {
     });
     let mut consumer = Consumer::new(client, config(Some("g"))).unwrap();
     consumer.subscribe(&["t".to_owned()]).unwrap();
-    while !broker.state().seen.contains_key(&ApiKey::JoinGroup) {
+    while broker.state().seen.get(&ApiKey::JoinGroup) < Some(&2) {
         consumer.poll(Duration::from_millis(20)).await.unwrap();
     }
     // Without a pause there are hundreds by now.
