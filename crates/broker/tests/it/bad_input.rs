@@ -45,6 +45,9 @@ fn rows_1_and_2_a_length_below_zero_or_above_the_limit_closes() {
 
 #[test]
 fn row_2_a_declared_length_takes_no_memory() {
+    if passed_alone("row_2_a_declared_length_takes_no_memory") {
+        return;
+    }
     let node = Node::start(&[]);
     let before = resident_bytes();
     let mut clients: Vec<_> = (0..100).map(|_| node.connect()).collect();
@@ -55,6 +58,22 @@ fn row_2_a_declared_length_takes_no_memory() {
     node.assert_alive();
     // 100 frames of 100 MiB were announced: 10 GiB.
     assert!(resident_bytes() < before + (64 << 20));
+}
+
+/// Runs a test in a process of its own, where all memory is its own; `false` in that process.
+fn passed_alone(test: &str) -> bool {
+    const ALONE: &str = "GRACCHUS_TEST_ALONE";
+    if std::env::var_os(ALONE).is_some() {
+        return false;
+    }
+    let output = std::process::Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", &format!("bad_input::{test}")])
+        .env(ALONE, "1")
+        .output()
+        .unwrap();
+    let told = String::from_utf8_lossy(&output.stdout);
+    assert!(told.contains("ok. 1 passed"), "{told}");
+    true
 }
 
 fn resident_bytes() -> usize {
@@ -216,6 +235,9 @@ fn trailing_bytes(node: &Node) -> u64 {
 
 #[test]
 fn row_14_a_length_beyond_the_frame_closes() {
+    if passed_alone("row_14_a_length_beyond_the_frame_closes") {
+        return;
+    }
     let node = Node::start(&[]);
     // FindCoordinator: key. JoinGroup: group id. ListGroups: an array of states. Metadata: an array of topics.
     let bodies: [(i16, i16, bool, &[u8]); 8] = [
@@ -335,6 +357,9 @@ fn row_42_any_client_id_is_taken() {
 
 #[test]
 fn row_48_a_client_that_never_reads_is_disconnected_and_takes_bounded_memory() {
+    if passed_alone("row_48_a_client_that_never_reads_is_disconnected_and_takes_bounded_memory") {
+        return;
+    }
     let node = Node::start(&[("connections.write.timeout.ms", "1000")]);
     let mut client = node.connect();
     SockRef::from(&client.socket).set_recv_buffer_size(4096).unwrap();
