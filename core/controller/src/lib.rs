@@ -4,6 +4,7 @@
 //! A decision changes nothing: only [`metadata::Image::apply`] does, after the log took the records (rule 86). Chance is
 //! an argument, so that a decision can be repeated.
 
+mod acls;
 mod alter_configs;
 mod alter_partition;
 mod assignment;
@@ -34,6 +35,7 @@ use metadata::image::{ConfigKind, Image, Partition};
 use model::config::broker_key;
 use model::{Offset, Uuid, is_internal};
 
+pub use acls::{ACLS_PER_REQUEST_MAX, AclError, create_acls, delete_acls};
 pub use alter_configs::{
     AlterConfigs, AlterConfigsError, AlterConfigsReply, Amendment, ConfigChange, ConfigOperation,
     alter_configs,

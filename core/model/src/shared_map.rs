@@ -155,7 +155,21 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         K: Borrow<Q>,
     {
         let (at, place) = self.find(from);
-        let place = place.unwrap_or_else(|place| place);
+        self.iter_at(at, place.unwrap_or_else(|place| place))
+    }
+
+    /// The entries in order, but for the first ones, of which `is_before` holds: for a place that has no key at hand.
+    pub fn iter_after(&self, is_before: impl Fn(&K) -> bool) -> impl Iterator<Item = (&K, &V)> {
+        let begins_before = |chunk: &Chunk<K, V>| chunk.first().is_some_and(|(first, _)| is_before(first));
+        let at = self.chunks.partition_point(begins_before).saturating_sub(1);
+        let place = self
+            .chunks
+            .get(at)
+            .map_or(0, |chunk| chunk.partition_point(|(key, _)| is_before(key)));
+        self.iter_at(at, place)
+    }
+
+    fn iter_at(&self, at: usize, place: usize) -> impl Iterator<Item = (&K, &V)> {
         let first = self
             .chunks
             .get(at)

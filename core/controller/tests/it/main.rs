@@ -3,6 +3,7 @@
 // Helpers outside `#[test]` functions may unwrap as tests may.
 #![cfg(test)]
 
+mod acls;
 mod brokers;
 mod configs;
 mod features;

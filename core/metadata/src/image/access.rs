@@ -1,4 +1,4 @@
-//! Who may do what, how much of it, and how they prove who they are: ACLs, SCRAM credentials, delegation tokens, quotas.
+//! How much clients may do, and how they prove who they are: SCRAM credentials, delegation tokens, quotas.
 //!
 //! Kept and handed on whole; the rules on them belong to the security room.
 
@@ -6,89 +6,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::Uuid;
 use wire::internal::metadata_log::{
-    AccessControlEntryRecord, ClientQuotaRecord, DelegationTokenRecord, EntityData,
-    RemoveAccessControlEntryRecord, RemoveDelegationTokenRecord, RemoveUserScramCredentialRecord,
-    UserScramCredentialRecord,
+    ClientQuotaRecord, DelegationTokenRecord, EntityData, RemoveDelegationTokenRecord,
+    RemoveUserScramCredentialRecord, UserScramCredentialRecord,
 };
 
-use super::ApplyError;
 use crate::delta::Delta;
 use crate::record::MetadataRecord;
-
-/// One rule of access, its codes as in the record.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Acl {
-    /// What kind of resource.
-    pub resource_type: i8,
-    /// Its name.
-    pub resource_name: Arc<str>,
-    /// Whether the name is literal or a prefix.
-    pub pattern_type: i8,
-    /// Who.
-    pub principal: Arc<str>,
-    /// From where.
-    pub host: Arc<str>,
-    /// What.
-    pub operation: i8,
-    /// Allowed or denied.
-    pub permission_type: i8,
-}
-
-/// All rules of access by id.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Acls {
-    by_id: BTreeMap<Uuid, Acl>,
-}
-
-impl Acls {
-    /// Every rule.
-    pub fn iter(&self) -> impl Iterator<Item = (Uuid, &Acl)> {
-        self.by_id.iter().map(|(id, acl)| (*id, acl))
-    }
-
-    pub(super) fn add(&mut self, record: &AccessControlEntryRecord, delta: &mut Delta) {
-        delta.acls.insert(record.id);
-        let acl = Acl {
-            resource_type: record.resource_type,
-            resource_name: Arc::from(&*record.resource_name),
-            pattern_type: record.pattern_type,
-            principal: Arc::from(&*record.principal),
-            host: Arc::from(&*record.host),
-            operation: record.operation,
-            permission_type: record.permission_type,
-        };
-        self.by_id.insert(record.id, acl);
-    }
-
-    pub(super) fn remove(
-        &mut self,
-        record: &RemoveAccessControlEntryRecord,
-        delta: &mut Delta,
-    ) -> Result<(), ApplyError> {
-        delta.acls.insert(record.id);
-        self.by_id
-            .remove(&record.id)
-            .map(drop)
-            .ok_or(ApplyError::UnknownAcl { id: record.id })
-    }
-
-    pub(super) fn write(&self, out: &mut dyn FnMut(MetadataRecord)) {
-        for (id, acl) in &self.by_id {
-            out(MetadataRecord::AccessControlEntry(AccessControlEntryRecord {
-                id: *id,
-                resource_type: acl.resource_type,
-                resource_name: acl.resource_name.as_ref().into(),
-                pattern_type: acl.pattern_type,
-                principal: acl.principal.as_ref().into(),
-                host: acl.host.as_ref().into(),
-                operation: acl.operation,
-                permission_type: acl.permission_type,
-            }));
-        }
-    }
-}
 
 /// What a broker knows of a password (RFC 5802). Never shown.
 #[derive(Clone, PartialEq, Eq)]

@@ -4,6 +4,7 @@
 //! section that it touches. Only [`Image::apply`] changes an image.
 
 mod access;
+mod acls;
 mod cluster;
 mod configs;
 mod features;
@@ -16,9 +17,9 @@ use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
 use wire::internal::metadata_log::ProducerIdsRecord;
 
 pub use access::{
-    Acl, Acls, ClientQuotas, DelegationToken, DelegationTokens, QuotaEntity, ScramCredential,
-    ScramCredentials,
+    ClientQuotas, DelegationToken, DelegationTokens, QuotaEntity, ScramCredential, ScramCredentials,
 };
+pub use acls::{Acl, Acls, Question};
 pub use cluster::{Broker, Cluster, Controller, Endpoint, LevelRange, SupportedFeatures};
 pub use configs::{ConfigKind, Configs, Settings};
 pub use features::{

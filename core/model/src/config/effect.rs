@@ -4,8 +4,7 @@ use super::key::ConfigKey;
 
 /// Who names one of these relies on it to refuse somebody something. A node that started all the same would be open where
 /// its configuration says that it is closed.
-pub const NOT_ENFORCED: [&str; 4] = [
-    "authorizer.class.name",
+pub const NOT_ENFORCED: [&str; 3] = [
     "create.topic.policy.class.name",
     "alter.config.policy.class.name",
     "client.quota.callback.class",
@@ -49,7 +48,12 @@ const REASONS: &[(&str, Effect)] = &[
         "ssl. sasl. delegation. reauth authentication",
         NotServedYet("TLS, SASL and delegation tokens"),
     ),
-    ("early.start.listeners", NotServedYet("authorizers")),
+    (
+        "early.start.listeners",
+        NoSuchPart(
+            "the listeners of controllers always start before the ACLs are known, those of brokers never",
+        ),
+    ),
     ("remote. local.retention. tiered", NotServedYet("tiered storage")),
     (
         "throttled replication.quota. alter.log.dirs",

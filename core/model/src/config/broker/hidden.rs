@@ -3,6 +3,8 @@
 use super::super::row::*;
 
 broker_keys! {
+    "allow.everyone.if.no.acl.found" Boolean "false", ANY, ReadOnly,
+        "Whether a resource that no ACL is about is open to everybody; else only to `super.users`.";
     "controller.performance.always.log.threshold.ms" Long "2000", at_least(0), ReadOnly, LATER;
     "controller.performance.sample.period.ms" Long "60000", at_least(100), ReadOnly, LATER;
     "follower.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide, LATER;
@@ -42,6 +44,8 @@ broker_keys! {
         "After this the state of a share partition is written anew, if it keeps `__share_group_state` from being pruned.";
     "share.coordinator.state.topic.prune.interval.ms" Int "300000", at_least(1), ReadOnly,
         "How often records of `__share_group_state` that are not needed any more are deleted.";
+    "super.users" String "", ANY, ReadOnly,
+        "Who may do everything, whatever ACLs say: `User:admin;User:node`. The principal of controllers has to be among them.";
     "unclean.leader.election.interval.ms" Long "300000", at_least(1), ReadOnly,
         "How often partitions without a leader are looked for that a replica out of sync may lead.";
     "unstable.api.versions.enable" Boolean "false", ANY, ReadOnly,

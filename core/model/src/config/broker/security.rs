@@ -3,7 +3,16 @@
 use super::super::row::*;
 
 broker_keys! {
-    "authorizer.class.name" String "", ANY, ReadOnly, LATER;
+    "audit.log.data.enable" Boolean "false", ANY, ReadOnly,
+        "Whether the audit log also has what was allowed and changes nothing of the cluster: a line for each topic of each produce and fetch. Gracchus's own.";
+    "audit.log.file" String "", ANY, ReadOnly,
+        "The file that gets a line of JSON for each failed authentication and, with an authorizer, for each refusal and each change that was allowed; empty for none. Gracchus's own.";
+    "audit.log.max.bytes" Long "104857600", at_least(1_024), ReadOnly,
+        "The size at which the audit log is renamed to end in `.1`, and begun anew. Gracchus's own.";
+    "audit.log.max.files" Int "10", between(1, 1_000), ReadOnly,
+        "How many former files of the audit log are kept. Gracchus's own.";
+    "authorizer.class.name" String "", ANY, ReadOnly,
+        "With `org.apache.kafka.metadata.authorizer.StandardAuthorizer` ACLs are enforced; empty allows everybody everything. No other class is taken. See `super.users` and `allow.everyone.if.no.acl.found`.";
     "config.providers" List "", ANY, ClusterWide, LATER;
     "connection.failed.authentication.delay.ms" Int "100", at_least(0), ReadOnly, LATER;
     "connections.max.reauth.ms" Long "0", ANY, ReadOnly, LATER;
