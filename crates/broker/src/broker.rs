@@ -15,8 +15,9 @@ use rustix::io::Errno;
 use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 
+use crate::audit::Audit;
 use crate::cluster::{
-    CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, register, register_controller,
+    CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, load_in_time, register, register_controller,
     wait_for_quorum,
 };
 use crate::config::{Endpoint, ListenerUse, NodeConfig};
@@ -62,6 +63,9 @@ pub enum StartError {
     /// The controller refuses this broker.
     #[error(transparent)]
     Join(#[from] CannotJoin),
+    /// The audit log cannot be written.
+    #[error("audit.log.file cannot be opened: {0}; make its directory, or name another file")]
+    Audit(std::io::Error),
     /// The system gives no random numbers.
     #[error("the system gives no random numbers: {0}")]
     Entropy(#[from] getrandom::Error),
@@ -274,6 +278,7 @@ impl Parts {
             broker.replicas.close(self.broker_epoch);
         }
         self.node.peers.stop();
+        self.node.audit.stop();
     }
 }
 
@@ -303,12 +308,8 @@ impl Opened {
             config.node_id,
             dirs.cluster_id
         );
-        for error in &dirs.offline {
-            tracing::error!(
-                "a log directory is offline, and what it holds is not served until it is in order and the node starts \
-                 again: {error}"
-            );
-        }
+        tell_of_offline(&dirs);
+        let audit = Audit::start(config.audit.as_ref()).map_err(StartError::Audit)?;
         let metrics = Arc::<Metrics>::default();
         let controllers = with_ports(&config.advertised_controllers, bound);
         let peers = Peers::start(format!("node-{}", config.node_id))?;
@@ -329,6 +330,7 @@ impl Opened {
             member: controller.member.clone(),
             peers,
             creations: Creations::default(),
+            audit: Arc::new(audit),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
             metrics,
@@ -366,6 +368,7 @@ impl Opened {
         let me = registration::controller(&node.config, &self.controllers, self.incarnation_id);
         let me = Some(me).filter(|_| roles.is_controller());
         if !roles.is_broker() {
+            load_in_time(&node);
             return Ok(me.map_or(Ok(()), |me| register_controller(&node, me))?);
         }
         let image = wait_for_quorum(&node)?;
@@ -442,6 +445,15 @@ impl Opened {
         self.dirs.note_broker_epoch(epoch)?;
         self.parts.broker_epoch = epoch;
         Ok(epoch)
+    }
+}
+
+fn tell_of_offline(dirs: &OpenedDirs) {
+    for error in &dirs.offline {
+        tracing::error!(
+            "a log directory is offline, and what it holds is not served until it is in order and the node starts again: \
+             {error}"
+        );
     }
 }
 

@@ -42,7 +42,7 @@ impl InProcess {
                 peer: address,
                 listener: Arc::new(listener),
                 principal: ANONYMOUS.into(),
-                proof: crate::dispatch::Proof::None,
+                proof: crate::dispatch::Proof::ThisNode,
                 software: OnceLock::new(),
                 muted_until_ms: AtomicI64::default(),
                 at_end: OnceLock::new(),

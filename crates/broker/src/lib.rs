@@ -1,5 +1,6 @@
 //! The node: listeners, dispatch, handlers, replicas, coordinators, controller.
 
+mod audit;
 pub mod bounds;
 mod broker;
 mod cluster;

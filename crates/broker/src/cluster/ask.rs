@@ -12,7 +12,9 @@ use tokio::sync::oneshot;
 use wire::Request;
 
 use crate::config::ListenerUse;
-use crate::dispatch::{ANONYMOUS, ConnectionInfo, Handler, ListenerInfo, Node, Reply, RequestContext};
+use crate::dispatch::{
+    ANONYMOUS, ConnectionInfo, Handler, ListenerInfo, Node, Proof, Reply, RequestContext, admit,
+};
 use crate::peers::{Address, Lane};
 
 /// Why the controller gave no answer. What was asked may have been done all the same.
@@ -38,11 +40,12 @@ pub(crate) async fn ask_controller<H: Handler>(
 where
     H::Request: Send,
 {
-    if node.controller.is_active() {
-        return ask_here::<H>(node, build).await;
-    }
     let mut standing = node.controller.standing().clone();
     let asked = standing.borrow().leader.as_ref().map(|leader| leader.id);
+    // Also a moment before it decides: by the network this node would be a stranger to itself.
+    if node.controller.is_active() || asked == Some(node.config.node_id) {
+        return ask_here::<H>(node, build).await;
+    }
     let address = controller_address(node).ok_or(Unanswered::NoController)?;
     // One that has fallen silent closes no connection, and its successor gives a broker only so long to be heard.
     let replaced = async {
@@ -119,11 +122,13 @@ async fn ask_here<H: Handler>(
     build: impl FnOnce(i16) -> H::Request,
 ) -> Result<<H::Request as Request>::Response, Unanswered> {
     let (_, version) = H::SPEC.key.versions();
+    let here = SocketAddr::from(([127, 0, 0, 1], 0));
     let context = RequestContext {
+        api_key: H::SPEC.key,
         api_version: version,
         correlation_id: 0,
         client_id: None,
-        connection: on_controller(node, 0, SocketAddr::from(([127, 0, 0, 1], 0)), ANONYMOUS.into()),
+        connection: on_controller(node, 0, here, ANONYMOUS.into(), Proof::ThisNode),
     };
     answer_here::<H>(node, &context, build(version)).await
 }
@@ -134,6 +139,7 @@ pub(super) fn on_controller(
     id: u64,
     peer: SocketAddr,
     principal: Arc<str>,
+    proof: Proof,
 ) -> Arc<ConnectionInfo> {
     Arc::new(ConnectionInfo {
         id,
@@ -145,7 +151,7 @@ pub(super) fn on_controller(
             address: SocketAddr::from(([127, 0, 0, 1], 0)),
         }),
         principal,
-        proof: crate::dispatch::Proof::None,
+        proof,
         software: OnceLock::new(),
         muted_until_ms: AtomicI64::default(),
         at_end: OnceLock::new(),
@@ -158,7 +164,7 @@ pub(super) async fn answer_here<H: Handler>(
     context: &RequestContext,
     request: H::Request,
 ) -> Result<<H::Request as Request>::Response, Unanswered> {
-    let mut reply = H::handle(node, context, request);
+    let mut reply = admit::<H>(node, context, request);
     loop {
         reply = match reply {
             Reply::Now(response) => return Ok(response),

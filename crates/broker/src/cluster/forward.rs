@@ -91,8 +91,15 @@ pub(crate) async fn forward_rest<H: Handler>(
         Travelled::Lost(why) => Err(failed(&why)),
         Travelled::IsHere => {
             let client = &context.connection;
-            let connection = on_controller(node, client.id, client.peer, client.principal.clone());
+            let connection = on_controller(
+                node,
+                client.id,
+                client.peer,
+                client.principal.clone(),
+                client.proof,
+            );
             let context = RequestContext {
+                api_key: key,
                 connection,
                 ..context.clone()
             };
@@ -152,7 +159,7 @@ async fn envelope(node: &Arc<Node>, connection: &ConnectionInfo, frame: Bytes) -
     let address = controller_address(node)?;
     let request = EnvelopeRequest {
         request_data: frame,
-        request_principal: Some(principal_data(&connection.principal)),
+        request_principal: Some(principal_data(&connection.principal, connection.proof)),
         client_host_address: match connection.peer.ip() {
             std::net::IpAddr::V4(ip) => Bytes::copy_from_slice(&ip.octets()),
             std::net::IpAddr::V6(ip) => Bytes::copy_from_slice(&ip.octets()),

@@ -102,8 +102,25 @@ pub(crate) fn wait_for_quorum(node: &Arc<Node>) -> Result<Arc<Image>, StartError
             }
         };
         let has_it = |image: &Image| image.position.offset.0.saturating_add(1) >= caught_up.0;
-        node.metadata.wait_for(has_it).await
+        let image = node.metadata.wait_for(has_it).await;
+        node.metadata.note_loaded();
+        image
     })
+}
+
+/// Has it noted when a node knows the metadata that does not wait for them at its start: a controller alone.
+pub(crate) fn load_in_time(node: &Node) {
+    let (mut standing, metadata) = (node.controller.standing().clone(), node.metadata.clone());
+    node.peers.run(async move {
+        let caught_up = standing
+            .wait_for(|now| now.is_caught_up)
+            .await
+            .map(|now| now.committed_end);
+        let Ok(caught_up) = caught_up else { return };
+        let has_it = move |image: &Image| image.position.offset.0.saturating_add(1) >= caught_up.0;
+        metadata.wait_for(has_it).await;
+        metadata.note_loaded();
+    });
 }
 
 fn tell_who_is_missing(node: &Node) {

@@ -12,4 +12,6 @@ pub(crate) use auto_create::{auto_create, create, may_be_asked_for, refusal};
 pub(crate) use creations::{Attempt, Creations};
 pub(crate) use forward::{forward, forward_rest};
 pub use lifecycle::CannotJoin;
-pub(crate) use lifecycle::{Lifecycle, QUESTION, register, register_controller, wait_for_quorum};
+pub(crate) use lifecycle::{
+    Lifecycle, QUESTION, load_in_time, register, register_controller, wait_for_quorum,
+};

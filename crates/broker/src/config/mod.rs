@@ -3,6 +3,7 @@
 //! Keys, defaults and ranges come from the table in `model::config`; this module knows which key governs what.
 //! Nothing here opens a file of the data directory or a socket.
 
+mod access;
 mod cleaner;
 mod cluster;
 mod collector;
@@ -22,6 +23,7 @@ mod streams_groups;
 mod topic;
 mod transactions;
 
+pub use access::{AuditConfig, AuthorizerConfig, STANDARD_AUTHORIZER};
 pub use cleaner::CleanerConfig;
 pub use cluster::{
     Address, LeadersConfig, QuorumConfig, ReplicaSelector, ReplicationConfig, Roles, SessionsConfig,

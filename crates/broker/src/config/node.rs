@@ -1,5 +1,6 @@
 //! The typed configuration of a node.
 
+use super::access::{AuditConfig, AuthorizerConfig};
 use super::cleaner::CleanerConfig;
 use super::cluster::{Address, LeadersConfig, QuorumConfig, ReplicationConfig, Roles, SessionsConfig};
 use super::collector::CollectorConfig;
@@ -80,6 +81,10 @@ pub struct NodeConfig {
     pub streams_groups: StreamsGroupsConfig,
     /// How quotas are reckoned.
     pub quotas: QuotasConfig,
+    /// How ACLs are enforced, if they are.
+    pub authorizer: Option<AuthorizerConfig>,
+    /// The audit log, if there is one.
+    pub audit: Option<AuditConfig>,
     /// Where metrics are pushed to, if anywhere.
     pub collector: Option<CollectorConfig>,
     /// The most bytes of metrics that a client pushes at a time.
@@ -359,6 +364,8 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         streams_groups: StreamsGroupsConfig::read(reader),
         quotas: quotas(reader),
         share_partitions: SharePartitionsConfig::read(reader),
+        authorizer: AuthorizerConfig::read(reader),
+        audit: AuditConfig::read(reader),
         collector: CollectorConfig::read(reader),
         telemetry_max_bytes: reader.number("telemetry.max.bytes"),
         metadata_log: metadata_log(reader),
@@ -721,7 +728,6 @@ mod tests {
     #[test]
     fn a_check_that_nothing_carries_out_is_refused() {
         for key in [
-            "authorizer.class.name",
             "create.topic.policy.class.name",
             "alter.config.policy.class.name",
             "client.quota.callback.class",

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use wire::Str;
+use wire::{ApiKey, Str};
 
 use super::listener::ListenerInfo;
 use super::node::steady_ms;
@@ -14,6 +14,8 @@ use super::node::steady_ms;
 /// received frame: copy it out before keeping it.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
+    /// The API of the request.
+    pub api_key: ApiKey,
     /// The version of the request, and of its response.
     pub api_version: i16,
     /// The number that ties the response to the request.
@@ -50,6 +52,7 @@ impl RequestContext {
     pub(crate) fn for_test(api_version: i16) -> RequestContext {
         let address = SocketAddr::from(([127, 0, 0, 1], 9092));
         RequestContext {
+            api_key: ApiKey::ApiVersions,
             api_version,
             correlation_id: 7,
             client_id: Some("test-client".into()),

@@ -19,4 +19,5 @@ pub(crate) use node::BrokerParts;
 pub use node::{Node, now_ms, steady_ms};
 pub use registry::{Api, ApiTable, api};
 pub use rights::Rights;
+pub(crate) use rights::admit;
 pub(crate) use serve::{CloseReason, Outcome, Pending, Request, parse};

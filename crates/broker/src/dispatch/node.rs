@@ -3,6 +3,7 @@
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use crate::audit::Audit;
 use crate::cluster::Creations;
 use crate::config::NodeConfig;
 use crate::controller::{Controller, QuorumMember};
@@ -36,6 +37,8 @@ pub struct Node {
     pub(crate) peers: Arc<Peers>,
     /// The internal topics that are asked of the controller for streams groups.
     pub(crate) creations: Creations,
+    /// Where it is written down who did what.
+    pub(crate) audit: Arc<Audit>,
     /// What clients may use.
     pub(crate) quotas: Quotas,
     /// The metrics that clients push.

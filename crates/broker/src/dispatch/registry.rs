@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use wire::api::ApiKey;
 
-use super::api::{ApiSpec, Handler};
+use super::api::{Access, ApiSpec, Handler};
 use super::context::RequestContext;
 use super::node::Node;
 use super::serve::{Outcome, serve};
@@ -18,6 +18,8 @@ pub(super) type ServeApi = fn(&Arc<Node>, RequestContext, wire::Reader) -> Outco
 pub struct Api {
     /// The facts.
     pub spec: ApiSpec,
+    /// Who may use it.
+    pub access: Access,
     pub(super) serve: ServeApi,
 }
 
@@ -25,6 +27,7 @@ pub struct Api {
 pub const fn api<H: Handler>() -> Api {
     Api {
         spec: H::SPEC,
+        access: H::ACCESS,
         serve: serve::<H>,
     }
 }

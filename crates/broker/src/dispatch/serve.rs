@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use bytes::Bytes;
+use model::acl::{Operation, Resource};
 use wire::api::ApiKey;
 use wire::header::{RequestHeader, ResponseHeader};
 use wire::{DecodeError, EncodeError, Message, Reader, Segment, Writer};
@@ -17,6 +18,7 @@ use super::api::{Awaited, Charge, Handler, Keeps, Order, Place, Reply, Versions}
 use super::context::{ConnectionInfo, RequestContext};
 use super::node::Node;
 use super::registry::{Api, ApiTable, ServeApi};
+use super::rights::admit;
 use crate::cluster::forward;
 use crate::config::ListenerUse;
 use crate::handlers::cluster::api_versions;
@@ -199,6 +201,7 @@ impl Request {
 
     fn parts(self, connection: &Arc<ConnectionInfo>) -> (ServeApi, RequestContext, Reader) {
         let context = RequestContext {
+            api_key: self.api.spec.key,
             api_version: self.header.request_api_version,
             correlation_id: self.header.correlation_id,
             client_id: self.header.client_id,
@@ -229,9 +232,19 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
     drop(body);
     // What the cluster needs to go on must not wait for clients that share its principal.
     if !node.metadata.has_quotas() || context.connection.listener.used_by != ListenerUse::Broker {
-        return outcome(head, None, H::handle(node, &context, request));
+        return outcome(head, None, admit::<H>(node, &context, request));
     }
-    let charge = H::charge(&request);
+    let charge = match H::charge(&request) {
+        // Anybody can say that it is a node.
+        Charge::Exempt
+            if !node
+                .rights(&context)
+                .could(Operation::ClusterAction, Resource::CLUSTER) =>
+        {
+            Charge::Time
+        }
+        charge => charge,
+    };
     if charge == Charge::Produced {
         let wait_ms = node
             .quotas
@@ -239,7 +252,7 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
         context.connection.mute(wait_ms);
     }
     let begun = Instant::now();
-    let reply = H::handle(node, &context, request);
+    let reply = admit::<H>(node, &context, request);
     let bill = Bill {
         node: node.clone(),
         used: Used {

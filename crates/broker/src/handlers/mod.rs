@@ -1,6 +1,7 @@
 //! The one table of the APIs this broker serves. Each line is the whole registration of an API; its facts stand in the
 //! file of its handler. What has no line is not served, and not advertised.
 
+pub mod acls;
 pub mod cluster;
 pub mod configs;
 pub mod data;
@@ -31,6 +32,9 @@ use share::share_group_heartbeat::ShareGroupHeartbeat;
 use share::write_share_group_state::WriteShareGroupState;
 use telemetry::get_telemetry_subscriptions::GetTelemetrySubscriptions;
 
+/// The words that go with CLUSTER_AUTHORIZATION_FAILED.
+const CLUSTER_REFUSED: &str = "Cluster authorization failed.";
+
 /// Every API, by ascending key.
 pub static APIS: &[Api] = &[
     api::<data::produce::Produce>(),                                      // 0
@@ -58,6 +62,9 @@ pub static APIS: &[Api] = &[
     api::<transactions::end_txn::EndTxn>(),                               // 26
     api::<transactions::write_txn_markers::WriteTxnMarkers>(),            // 27
     api::<transactions::txn_offset_commit::TxnOffsetCommit>(),            // 28
+    api::<acls::describe_acls::DescribeAcls>(),                           // 29
+    api::<acls::create_acls::CreateAcls>(),                               // 30
+    api::<acls::delete_acls::DeleteAcls>(),                               // 31
     api::<configs::describe_configs::DescribeConfigs>(),                  // 32
     api::<configs::alter_configs::AlterConfigs>(),                        // 33
     api::<topics::describe_log_dirs::DescribeLogDirs>(),                  // 35
@@ -132,6 +139,7 @@ mod tests {
             "DescribeGroups",
             "ListGroups",
             "DeleteRecords",
+            "DescribeAcls",
             "DescribeConfigs",
             "AlterConfigs",
             "DescribeLogDirs",

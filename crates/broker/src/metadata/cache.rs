@@ -16,6 +16,7 @@ pub(crate) struct MetadataCache {
     reached: watch::Sender<Offset>,
     /// Whether anybody has a quota: asked for each request.
     has_quotas: AtomicBool,
+    is_loaded: AtomicBool,
     topics_changed: AtomicI64,
     /// Until when no controller fences this broker, by the steady clock.
     session_end_ms: AtomicI64,
@@ -27,6 +28,7 @@ impl MetadataCache {
         MetadataCache {
             reached: watch::Sender::new(image.position.offset),
             has_quotas: AtomicBool::new(!image.quotas.is_empty()),
+            is_loaded: AtomicBool::new(false),
             topics_changed: AtomicI64::new(image.position.offset.0),
             session_end_ms: AtomicI64::new(i64::MAX),
             image: ArcSwap::new(image),
@@ -41,6 +43,16 @@ impl MetadataCache {
     /// Whether anybody has a quota.
     pub(crate) fn has_quotas(&self) -> bool {
         self.has_quotas.load(Ordering::Relaxed)
+    }
+
+    /// Whether the image has had everything that was committed, once since the start. Before, it may lack any ACL.
+    pub(crate) fn is_loaded(&self) -> bool {
+        self.is_loaded.load(Ordering::Acquire)
+    }
+
+    /// From now on it has.
+    pub(crate) fn note_loaded(&self) {
+        self.is_loaded.store(true, Ordering::Release);
     }
 
     /// The position of the last image in which a topic came, went or grew.

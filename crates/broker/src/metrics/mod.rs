@@ -111,6 +111,28 @@ fn write_connections(page: &mut Page, metrics: &Metrics) {
     );
 }
 
+fn write_audit(page: &mut Page, node: &Node) {
+    let counts = &node.audit.counts;
+    page.one(
+        "gracchus_authorization_refusals_total",
+        Kind::Counter,
+        "Operations that clients asked for and no ACL allows.",
+        counts.refusals.load(Ordering::Relaxed),
+    );
+    page.one(
+        "gracchus_authentication_failures_total",
+        Kind::Counter,
+        "Logins and handshakes that failed.",
+        counts.failed_authentications.load(Ordering::Relaxed),
+    );
+    page.one(
+        "gracchus_audit_lines_dropped_total",
+        Kind::Counter,
+        "Lines that the audit log lacks, since its disk was too slow or failed.",
+        counts.dropped.load(Ordering::Relaxed),
+    );
+}
+
 fn write_telemetry(page: &mut Page, node: &Node) {
     let Some(outbox) = &node.telemetry.outbox else {
         return;
@@ -142,6 +164,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
     recent::write(&mut page, node);
     cluster::write(&mut page, node).await;
     write_connections(&mut page, &node.metrics);
+    write_audit(&mut page, node);
     write_telemetry(&mut page, node);
     if node.broker.get().is_some() {
         page.one(

@@ -18,7 +18,9 @@ use wire::messages::produce::{
 
 use crate::Broker;
 use crate::config::NodeConfig;
-use crate::dispatch::{Api, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, api, now_ms};
+use crate::dispatch::{
+    Access, Api, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, api, now_ms,
+};
 use crate::format::{FormatOptions, format};
 
 static APIS: &[Api] = &[api::<Append>(), api::<Beat>(), api::<Leave>()];
@@ -46,6 +48,7 @@ struct Append;
 impl Handler for Append {
     type Request = ProduceRequest;
     const SPEC: ApiSpec = ApiSpec::of::<ProduceRequest>(Place::InlineWhileFast).pipelined();
+    const ACCESS: Access = Access::Open;
 
     fn handle(_: &Arc<Node>, _: &RequestContext, request: ProduceRequest) -> Reply<ProduceResponse> {
         let name = request.transactional_id.unwrap_or_default().to_string();
@@ -138,6 +141,7 @@ struct Beat;
 impl Handler for Beat {
     type Request = HeartbeatRequest;
     const SPEC: ApiSpec = ApiSpec::of::<HeartbeatRequest>(Place::Inline);
+    const ACCESS: Access = Access::Open;
 
     fn handle(_: &Arc<Node>, _: &RequestContext, request: HeartbeatRequest) -> Reply<HeartbeatResponse> {
         STARTED.lock().push(request.group_id.to_string());
@@ -151,6 +155,7 @@ struct Leave;
 impl Handler for Leave {
     type Request = LeaveGroupRequest;
     const SPEC: ApiSpec = ApiSpec::of::<LeaveGroupRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Open;
 
     fn handle(_: &Arc<Node>, _: &RequestContext, request: LeaveGroupRequest) -> Reply<LeaveGroupResponse> {
         STARTED.lock().push(request.group_id.to_string());

@@ -3,8 +3,9 @@
 use std::fmt::Write as _;
 
 use broker::config::ListenerUse;
-use broker::dispatch::Versions;
+use broker::dispatch::{Access, Versions};
 use broker::handlers::APIS;
+use model::acl::ResourceType;
 use wire::api::ApiKey;
 
 use super::heading;
@@ -14,8 +15,9 @@ pub(super) fn page() -> String {
     let mut page = heading("Protocol");
     page.push_str(
         "What ApiVersions shows. The versions are those of Apache Kafka 4.4.0; a request at another version, or of an \
-         API that is not served, closes the connection, as there.\n\n\
-         | key | API | versions | on the listeners of |\n| ---: | --- | --- | --- |\n",
+         API that is not served, closes the connection, as there. With an authorizer, ACLs have to allow what the last \
+         column names, as far as a request concerns it.\n\n\
+         | key | API | versions | on the listeners of | needs |\n| ---: | --- | --- | --- | --- |\n",
     );
     for (place, api) in APIS.iter().enumerate() {
         // Fetch is two: that of records and that of the metadata log.
@@ -33,10 +35,11 @@ pub(super) fn page() -> String {
         };
         let _ = writeln!(
             page,
-            "| {} | {} | {least} to {most}{unstable} | {}{condition} |",
+            "| {} | {} | {least} to {most}{unstable} | {}{condition} | {} |",
             api.spec.key.key(),
             api.spec.key.name(),
-            listeners(api.spec.key)
+            listeners(api.spec.key),
+            needs(api.spec.key)
         );
     }
     let is_served = |key: &&ApiKey| APIS.iter().any(|api| api.spec.key == **key);
@@ -51,6 +54,28 @@ pub(super) fn page() -> String {
         rest.join(", ")
     );
     page
+}
+
+/// What ACLs are asked for an API, by all its handlers.
+fn needs(key: ApiKey) -> String {
+    let mut needs: Vec<String> = Vec::new();
+    for api in APIS.iter().filter(|api| api.spec.key == key) {
+        let asked = match api.access {
+            Access::Open => Vec::new(),
+            Access::Cluster(operation) => vec![(operation, ResourceType::Cluster)],
+            Access::Each(asked) => asked.to_vec(),
+        };
+        for (operation, kind) in asked {
+            let need = format!("{operation} on {kind}");
+            if !needs.contains(&need) {
+                needs.push(need);
+            }
+        }
+    }
+    match needs.is_empty() {
+        true => "nothing".to_owned(),
+        false => needs.join(", "),
+    }
 }
 
 fn listeners(key: ApiKey) -> &'static str {

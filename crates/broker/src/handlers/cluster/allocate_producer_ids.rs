@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use controller::{ProducerIdError, allocate_producer_ids};
+use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
 use wire::messages::allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
 
 use super::outcome;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct AllocateProducerIds;
@@ -15,6 +16,14 @@ pub struct AllocateProducerIds;
 impl Handler for AllocateProducerIds {
     type Request = AllocateProducerIdsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<AllocateProducerIdsRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: AllocateProducerIdsRequest) -> Option<AllocateProducerIdsResponse> {
+        Some(AllocateProducerIdsResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            ..AllocateProducerIdsResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

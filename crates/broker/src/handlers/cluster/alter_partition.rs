@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use controller::{AlterPartitionReply, BrokerError, ProposedPartition, alter_partition};
 use metadata::image::{LeaderRecovery, Partition};
+use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch};
 use wire::messages::alter_partition::{
     AlterPartitionRequest, AlterPartitionRequestPartitionData, AlterPartitionRequestTopicData,
@@ -13,7 +14,7 @@ use wire::messages::alter_partition::{
 };
 
 use super::outcome;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct AlterPartition;
@@ -21,6 +22,14 @@ pub struct AlterPartition;
 impl Handler for AlterPartition {
     type Request = AlterPartitionRequest;
     const SPEC: ApiSpec = ApiSpec::of::<AlterPartitionRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: AlterPartitionRequest) -> Option<AlterPartitionResponse> {
+        Some(AlterPartitionResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            ..AlterPartitionResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

@@ -17,7 +17,9 @@ use wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsRe
 
 use super::features;
 use crate::config::ListenerUse;
-use crate::dispatch::{ApiSpec, ClientSoftware, Handler, Node, Place, Reply, RequestContext, Versions};
+use crate::dispatch::{
+    Access, ApiSpec, ClientSoftware, Handler, Node, Place, Reply, RequestContext, Versions,
+};
 use crate::handlers::APIS;
 
 /// The handler.
@@ -26,6 +28,7 @@ pub struct ApiVersions;
 impl Handler for ApiVersions {
     type Request = ApiVersionsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<ApiVersionsRequest>(Place::Inline);
+    const ACCESS: Access = Access::Open;
 
     fn handle(
         node: &Arc<Node>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use controller::{BrokerError, PlacedReplica, PlacedReplicasReply, assign_replicas_to_dirs};
+use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
 use wire::messages::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, AssignReplicasToDirsResponseDirectoryData,
@@ -10,7 +11,7 @@ use wire::messages::assign_replicas_to_dirs::{
 };
 
 use super::outcome;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct AssignReplicasToDirs;
@@ -18,6 +19,14 @@ pub struct AssignReplicasToDirs;
 impl Handler for AssignReplicasToDirs {
     type Request = AssignReplicasToDirsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<AssignReplicasToDirsRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: AssignReplicasToDirsRequest) -> Option<AssignReplicasToDirsResponse> {
+        Some(AssignReplicasToDirsResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            ..AssignReplicasToDirsResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

@@ -5,11 +5,12 @@
 use std::sync::Arc;
 
 use controller::{BrokerError, BrokerHeartbeat as Heartbeat, BrokerWish, heartbeat};
+use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode, Offset};
 use wire::messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 
 use super::outcome;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct BrokerHeartbeat;
@@ -17,6 +18,14 @@ pub struct BrokerHeartbeat;
 impl Handler for BrokerHeartbeat {
     type Request = BrokerHeartbeatRequest;
     const SPEC: ApiSpec = ApiSpec::of::<BrokerHeartbeatRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: BrokerHeartbeatRequest) -> Option<BrokerHeartbeatResponse> {
+        Some(BrokerHeartbeatResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            ..BrokerHeartbeatResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use controller::{BrokerError, BrokerRegistration as Registration, KeptLogs, register_broker};
 use metadata::image::{Endpoint, LevelRange};
+use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
 use wire::messages::broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 
 use super::outcome;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::network::LogLimit;
 
 static REFUSALS: LogLimit = LogLimit::new();
@@ -22,6 +23,11 @@ pub struct BrokerRegistration;
 impl Handler for BrokerRegistration {
     type Request = BrokerRegistrationRequest;
     const SPEC: ApiSpec = ApiSpec::of::<BrokerRegistrationRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: BrokerRegistrationRequest) -> Option<BrokerRegistrationResponse> {
+        Some(respond(Err(ErrorCode::ClusterAuthorizationFailed)))
+    }
 
     fn handle(
         node: &Arc<Node>,

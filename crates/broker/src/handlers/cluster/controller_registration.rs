@@ -5,12 +5,14 @@ use std::sync::Arc;
 use controller::{BrokerError, ControllerRegistration as Registration, register_controller};
 use metadata::image::{Endpoint, LevelRange};
 use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::controller_registration::{
     ControllerRegistrationRequest, ControllerRegistrationResponse,
 };
 
 use super::outcome;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::CLUSTER_REFUSED;
 
 /// The handler.
 pub struct ControllerRegistration;
@@ -18,6 +20,15 @@ pub struct ControllerRegistration;
 impl Handler for ControllerRegistration {
     type Request = ControllerRegistrationRequest;
     const SPEC: ApiSpec = ApiSpec::of::<ControllerRegistrationRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: ControllerRegistrationRequest) -> Option<ControllerRegistrationResponse> {
+        Some(ControllerRegistrationResponse {
+            throttle_time_ms: 0,
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            error_message: Some(CLUSTER_REFUSED.into()),
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

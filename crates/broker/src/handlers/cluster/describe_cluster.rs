@@ -4,25 +4,24 @@
 //! - v2 (KIP-1073): fenced brokers are listed when asked for.
 //! - The controller that brokers' listeners name is a broker, as in Apache Kafka: it forwards what is the controller's.
 //!   Controllers' listeners name the one that leads.
+//! - Brokers answer everybody, and tell what it may do to who may describe the cluster; controllers only who may alter it.
 
 use std::sync::Arc;
 
 use metadata::image::{Endpoint, Image};
 use model::ErrorCode;
+use model::acl::{Operation, Resource, ResourceType};
 use wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
 
 use crate::config::ListenerUse;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::CLUSTER_REFUSED;
 
 /// Kinds of nodes on the wire.
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
-/// What may be done to a cluster (KIP-430), a bit for each operation's number: create 5, alter 7, describe 8,
-/// cluster action 9, describe configs 10, alter configs 11, idempotent write 12. Without an authorizer, everything.
-pub(in crate::handlers) const ALL_OPERATIONS: i32 =
-    1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 | 1 << 11 | 1 << 12;
 
 /// The handler.
 pub struct DescribeCluster;
@@ -30,6 +29,10 @@ pub struct DescribeCluster;
 impl Handler for DescribeCluster {
     type Request = DescribeClusterRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DescribeClusterRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Cluster),
+        (Operation::Alter, ResourceType::Cluster),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
@@ -40,6 +43,13 @@ impl Handler for DescribeCluster {
             ListenerUse::Broker => BROKERS,
             ListenerUse::Controller => CONTROLLERS,
         };
+        if expected == CONTROLLERS && !node.rights(context).may(Operation::Alter, Resource::CLUSTER) {
+            return Reply::Now(DescribeClusterResponse {
+                error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+                error_message: Some(CLUSTER_REFUSED.into()),
+                ..DescribeClusterResponse::default()
+            });
+        }
         Reply::Now(
             match refusal(context.api_version, expected, request.endpoint_type) {
                 Some((error, message)) => DescribeClusterResponse {
@@ -112,11 +122,19 @@ fn describe(
         controller_id: controller.unwrap_or(-1),
         brokers,
         cluster_authorized_operations: if request.include_cluster_authorized_operations {
-            ALL_OPERATIONS
+            operations(&node.rights(context))
         } else {
             i32::MIN
         },
         ..DescribeClusterResponse::default()
+    }
+}
+
+/// What the sender may do to the cluster (KIP-430), if it may know.
+fn operations(rights: &Rights) -> i32 {
+    match rights.may(Operation::Describe, Resource::CLUSTER) {
+        true => rights.operations(Resource::CLUSTER),
+        false => 0,
     }
 }
 

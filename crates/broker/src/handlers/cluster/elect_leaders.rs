@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use controller::{ElectionError, ElectionResults, ElectionType, elect_leaders};
 use model::ErrorCode;
+use model::acl::Operation;
 use tokio::sync::oneshot;
 use wire::messages::elect_leaders::{
     ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
 };
 
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::topics::{controller_code, deadline_ms};
 
 /// What the answer for a partition takes, but for its topic's name, which an error repeats.
@@ -23,6 +24,11 @@ pub struct ElectLeaders;
 impl Handler for ElectLeaders {
     type Request = ElectLeadersRequest;
     const SPEC: ApiSpec = ApiSpec::of::<ElectLeadersRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Cluster(Operation::Alter);
+
+    fn refusal(request: ElectLeadersRequest) -> Option<ElectLeadersResponse> {
+        Some(refuse(&request, ErrorCode::ClusterAuthorizationFailed))
+    }
 
     fn handle(
         node: &Arc<Node>,

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use controller::{BrokerError, unregister_broker};
+use model::acl::Operation;
 use model::{BrokerId, ErrorCode};
 use wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use super::outcome;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::CLUSTER_REFUSED;
 
 /// The handler.
 pub struct UnregisterBroker;
@@ -15,6 +17,15 @@ pub struct UnregisterBroker;
 impl Handler for UnregisterBroker {
     type Request = UnregisterBrokerRequest;
     const SPEC: ApiSpec = ApiSpec::of::<UnregisterBrokerRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Cluster(Operation::Alter);
+
+    fn refusal(_: UnregisterBrokerRequest) -> Option<UnregisterBrokerResponse> {
+        Some(UnregisterBrokerResponse {
+            throttle_time_ms: 0,
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            error_message: Some(CLUSTER_REFUSED.into()),
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

@@ -7,13 +7,15 @@ use std::sync::Arc;
 
 use controller::{FeatureUpdate, Mode, UpdateFeaturesError, UpgradeType, update_features};
 use model::ErrorCode;
+use model::acl::Operation;
 use tokio::sync::oneshot;
 use wire::messages::update_features::{
     FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 
 use super::outcome;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::CLUSTER_REFUSED;
 use crate::handlers::topics::deadline_ms;
 
 /// The handler.
@@ -22,6 +24,15 @@ pub struct UpdateFeatures;
 impl Handler for UpdateFeatures {
     type Request = UpdateFeaturesRequest;
     const SPEC: ApiSpec = ApiSpec::of::<UpdateFeaturesRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Cluster(Operation::Alter);
+
+    fn refusal(_: UpdateFeaturesRequest) -> Option<UpdateFeaturesResponse> {
+        Some(UpdateFeaturesResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            error_message: Some(CLUSTER_REFUSED.into()),
+            ..UpdateFeaturesResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use controller::{Mode, QuotaAlteration, alter_client_quotas};
 use model::ErrorCode;
+use model::acl::Operation;
 use tokio::sync::oneshot;
 use wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasRequestEntryData, AlterClientQuotasResponse,
     AlterClientQuotasResponseEntryData,
 };
 
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::CLUSTER_REFUSED;
 use crate::handlers::topics::controller_code;
 
 /// The handler.
@@ -19,6 +21,14 @@ pub struct AlterClientQuotas;
 impl Handler for AlterClientQuotas {
     type Request = AlterClientQuotasRequest;
     const SPEC: ApiSpec = ApiSpec::of::<AlterClientQuotasRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Cluster(Operation::AlterConfigs);
+
+    fn refusal(request: AlterClientQuotasRequest) -> Option<AlterClientQuotasResponse> {
+        Some(AlterClientQuotasResponse {
+            entries: request.entries.into_iter().map(refused).collect(),
+            ..AlterClientQuotasResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,
@@ -60,6 +70,14 @@ impl Handler for AlterClientQuotas {
                 ..AlterClientQuotasResponse::default()
             })
         })
+    }
+}
+
+fn refused(entry: AlterClientQuotasRequestEntryData) -> AlterClientQuotasResponseEntryData {
+    AlterClientQuotasResponseEntryData {
+        error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+        error_message: Some(wire::Str::from_static(CLUSTER_REFUSED)),
+        entity: entry.entity,
     }
 }
 

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use controller::{AlterConfigs as Change, ConfigChange};
 use metadata::image::ConfigKind;
+use model::acl::{Operation, ResourceType};
 use wire::messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
 };
 
 use super::altering::{Altering, Answered, alter};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct AlterConfigs;
@@ -19,6 +20,11 @@ impl Handler for AlterConfigs {
     type Request = AlterConfigsRequest;
     const SPEC: ApiSpec =
         ApiSpec::of::<AlterConfigsRequest>(Place::RequestHandler).by_broker_and_controller();
+    const ACCESS: Access = Access::Each(&[
+        (Operation::AlterConfigs, ResourceType::Topic),
+        (Operation::AlterConfigs, ResourceType::Group),
+        (Operation::AlterConfigs, ResourceType::Cluster),
+    ]);
 
     fn handle(
         node: &Arc<Node>,

@@ -10,11 +10,12 @@ use std::sync::Arc;
 use controller::{AlterConfigs, Amendment, ConfigChange, ConfigOperation, Mode, alter_configs};
 use metadata::image::ConfigKind;
 use model::ErrorCode;
+use model::acl::Operation;
 use model::config::Reach;
 use tokio::sync::oneshot;
 use wire::{Request, Str};
 
-use super::{Access, BROKER_LOGGER, Refusal, authorize};
+use super::{BROKER_LOGGER, Refusal, authorize};
 use crate::cluster::forward_rest;
 use crate::config::ListenerUse;
 use crate::dispatch::{Handler, Keeps, Node, Reply, RequestContext};
@@ -57,6 +58,7 @@ impl Answered {
     fn new(change: &AlterConfigs, result: Result<(), Refusal>) -> Answered {
         let (code, message) = match result {
             Ok(()) => (ErrorCode::None, None),
+            Err((code @ ErrorCode::ClusterAuthorizationFailed, _)) => (code, None),
             Err((code, message)) => (code, Some(message.into())),
         };
         Answered {
@@ -194,9 +196,15 @@ fn part_of_node(
         *named.entry((change.kind, &change.name)).or_default() += 1;
     }
     let of_client = context.listener().used_by == ListenerUse::Broker;
+    let rights = node.rights(context);
     let mut compiled = 0;
     let mut part = |change: &AlterConfigs| {
-        authorize(context, change.kind, &change.name, Access::Alter)?;
+        let operation = match (change.kind, &change.change) {
+            // What a controller logs is for nodes to say, as in Apache Kafka.
+            (BROKER_LOGGER, ConfigChange::Amend(_)) if !of_client => Operation::ClusterAction,
+            _ => Operation::AlterConfigs,
+        };
+        authorize(&rights, operation, change.kind, &change.name)?;
         if named.get(&(change.kind, &*change.name)) != Some(&1) {
             let text = "Each resource must appear at most once.";
             return Err((ErrorCode::InvalidRequest, text.to_owned()));

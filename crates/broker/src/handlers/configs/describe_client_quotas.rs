@@ -6,11 +6,13 @@ use std::sync::Arc;
 use controller::{CLIENT_ID, IP, USER};
 use metadata::image::QuotaEntity;
 use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::describe_client_quotas::{
     DescribeClientQuotasRequest, DescribeClientQuotasResponse, EntityData, EntryData, ValueData,
 };
 
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::CLUSTER_REFUSED;
 
 /// What the texts of an entry take beside its names, about.
 const TEXT: usize = 200;
@@ -21,6 +23,14 @@ pub struct DescribeClientQuotas;
 impl Handler for DescribeClientQuotas {
     type Request = DescribeClientQuotasRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DescribeClientQuotasRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Cluster(Operation::DescribeConfigs);
+
+    fn refusal(_: DescribeClientQuotasRequest) -> Option<DescribeClientQuotasResponse> {
+        Some(refused(
+            ErrorCode::ClusterAuthorizationFailed,
+            CLUSTER_REFUSED.to_owned(),
+        ))
+    }
 
     fn handle(
         node: &Arc<Node>,

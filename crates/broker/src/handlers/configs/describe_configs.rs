@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use metadata::Image;
 use metadata::image::ConfigKind;
+use model::acl::{Operation, ResourceType};
 use model::config::{
     ConfigKey, HIDDEN_GROUP_KEYS, Update, broker_keys, client_metrics_keys, group_keys, is_secret,
     named_broker_key, topic_keys,
@@ -23,9 +24,9 @@ use wire::messages::describe_configs::{
     DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
-use super::{Access, BROKER_LOGGER, Refusal, authorize};
+use super::{BROKER_LOGGER, Refusal, authorize};
 use crate::config::{ConfigSource, Layers, NodeConfig, Setting};
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::log_levels;
 
 /// What the texts of one entry take, about: its value, and its synonyms'.
@@ -39,19 +40,29 @@ pub struct DescribeConfigs;
 impl Handler for DescribeConfigs {
     type Request = DescribeConfigsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DescribeConfigsRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::DescribeConfigs, ResourceType::Topic),
+        (Operation::DescribeConfigs, ResourceType::Group),
+        (Operation::DescribeConfigs, ResourceType::Cluster),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
         request: DescribeConfigsRequest,
     ) -> Reply<DescribeConfigsResponse> {
-        Reply::Now(describe(context, &node.metadata.image(), &node.config, &request))
+        Reply::Now(describe(
+            &node.rights(context),
+            &node.metadata.image(),
+            &node.config,
+            &request,
+        ))
     }
 }
 
 /// Answers a request from the image.
 fn describe(
-    context: &RequestContext,
+    rights: &Rights,
     image: &Image,
     node: &NodeConfig,
     request: &DescribeConfigsRequest,
@@ -77,7 +88,7 @@ fn describe(
                 resource,
             };
             let kind = ConfigKind(resource.resource_type);
-            let allowed = authorize(context, kind, &resource.resource_name, Access::Describe);
+            let allowed = authorize(rights, Operation::DescribeConfigs, kind, &resource.resource_name);
             let described = allowed.and_then(|()| match budget.check() {
                 Ok(()) => description.configs(),
                 Err(full) => Err((full.code(), full.to_string())),
@@ -326,7 +337,7 @@ mod tests {
     use wire::internal::metadata_log::{ConfigRecord, TopicRecord};
 
     fn asked(request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
-        describe(&RequestContext::for_test(4), &image(), &node(), request)
+        describe(&Rights::all(), &image(), &node(), request)
     }
 
     fn node() -> NodeConfig {

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use controller::{AlterConfigs as Change, Amendment, ConfigChange, ConfigOperation};
 use metadata::image::ConfigKind;
+use model::acl::{Operation, ResourceType};
 use wire::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
 };
 
 use super::altering::{Altering, Answered, alter};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct IncrementalAlterConfigs;
@@ -19,6 +20,12 @@ impl Handler for IncrementalAlterConfigs {
     type Request = IncrementalAlterConfigsRequest;
     const SPEC: ApiSpec =
         ApiSpec::of::<IncrementalAlterConfigsRequest>(Place::RequestHandler).by_broker_and_controller();
+    const ACCESS: Access = Access::Each(&[
+        (Operation::AlterConfigs, ResourceType::Topic),
+        (Operation::AlterConfigs, ResourceType::Group),
+        (Operation::AlterConfigs, ResourceType::Cluster),
+        (Operation::ClusterAction, ResourceType::Cluster),
+    ]);
 
     fn handle(
         node: &Arc<Node>,

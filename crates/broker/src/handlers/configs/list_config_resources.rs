@@ -9,12 +9,13 @@ use std::sync::Arc;
 use metadata::Image;
 use metadata::image::ConfigKind;
 use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::list_config_resources::{
     ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-use super::{Access, BROKER_LOGGER, authorize};
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use super::BROKER_LOGGER;
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 const KINDS: [ConfigKind; 5] = [
     ConfigKind::TOPIC,
@@ -33,6 +34,14 @@ pub struct ListConfigResources;
 impl Handler for ListConfigResources {
     type Request = ListConfigResourcesRequest;
     const SPEC: ApiSpec = ApiSpec::of::<ListConfigResourcesRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Cluster(Operation::DescribeConfigs);
+
+    fn refusal(_: ListConfigResourcesRequest) -> Option<ListConfigResourcesResponse> {
+        Some(ListConfigResourcesResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            ..ListConfigResourcesResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,
@@ -46,14 +55,7 @@ impl Handler for ListConfigResources {
             kinds = KINDS.into();
         }
         let image = node.metadata.image();
-        let refused = kinds
-            .iter()
-            .find_map(|kind| authorize(context, *kind, "", Access::Describe).err());
-        let listed = match refused {
-            Some((error, _)) => Err(error),
-            None => list(&image, &kinds),
-        };
-        let (error, config_resources) = match listed {
+        let (error, config_resources) = match list(&image, &kinds) {
             Ok(resources) => (ErrorCode::None, resources),
             Err(error) => (error, Vec::new()),
         };

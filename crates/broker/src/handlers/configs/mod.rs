@@ -10,8 +10,10 @@ pub mod list_config_resources;
 
 use metadata::image::ConfigKind;
 use model::ErrorCode;
+use model::acl::{Operation, Resource};
 
-use crate::dispatch::RequestContext;
+use super::CLUSTER_REFUSED;
+use crate::dispatch::Rights;
 
 /// The kind of a broker's loggers, which are no part of the metadata.
 const BROKER_LOGGER: ConfigKind = ConfigKind(8);
@@ -19,17 +21,28 @@ const BROKER_LOGGER: ConfigKind = ConfigKind(8);
 /// Why something about one resource is refused: the code, and the words.
 type Refusal = (ErrorCode, String);
 
-/// What somebody wants of a resource's settings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Access {
-    /// See them.
-    Describe,
-    /// Change them.
-    Alter,
-}
-
-/// Whether who asks may. Nobody is refused in this version, which has no authorizer. It is asked before anything that a
-/// request says of a resource is looked at: what is wrong with a value tells of the value, and of what is there.
-fn authorize(_: &RequestContext, _: ConfigKind, _: &str, _: Access) -> Result<(), Refusal> {
-    Ok(())
+/// Whether who asks may. It is asked before anything that a request says of a resource is looked at: what is wrong with a
+/// value tells of the value, and of what is there (CVE-2026-112375).
+fn authorize(rights: &Rights, operation: Operation, kind: ConfigKind, name: &str) -> Result<(), Refusal> {
+    let (resource, error, text) = match kind {
+        ConfigKind::TOPIC => (
+            Resource::topic(name),
+            ErrorCode::TopicAuthorizationFailed,
+            "Topic authorization failed.",
+        ),
+        ConfigKind::GROUP => (
+            Resource::group(name),
+            ErrorCode::GroupAuthorizationFailed,
+            "Group authorization failed.",
+        ),
+        _ => (
+            Resource::CLUSTER,
+            ErrorCode::ClusterAuthorizationFailed,
+            CLUSTER_REFUSED,
+        ),
+    };
+    match rights.may(operation, resource) {
+        true => Ok(()),
+        false => Err((error, text.to_owned())),
+    }
 }

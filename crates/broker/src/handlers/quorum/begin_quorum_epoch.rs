@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::begin_quorum_epoch::{BeginQuorumEpochRequest, BeginQuorumEpochResponse};
 
 use super::ask;
 use crate::controller::messages::epochs;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct BeginQuorumEpoch;
@@ -14,6 +16,11 @@ pub struct BeginQuorumEpoch;
 impl Handler for BeginQuorumEpoch {
     type Request = BeginQuorumEpochRequest;
     const SPEC: ApiSpec = ApiSpec::of::<BeginQuorumEpochRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: BeginQuorumEpochRequest) -> Option<BeginQuorumEpochResponse> {
+        Some(epochs::begin_refused(ErrorCode::ClusterAuthorizationFailed))
+    }
 
     fn handle(
         node: &Arc<Node>,

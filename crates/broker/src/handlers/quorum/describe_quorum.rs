@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use model::acl::Operation;
 use model::{CLUSTER_METADATA, ErrorCode};
 use quorum::raft::{ReplicaProgress, VoterSet};
 use quorum_controller::QuorumController;
@@ -12,7 +13,8 @@ use wire::messages::describe_quorum::{
     ReplicaState,
 };
 
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::CLUSTER_REFUSED;
 
 /// Apache Kafka says it with an empty text here, and its tools expect one.
 const NOTHING_WRONG: Option<Str> = Some(Str::from_static(""));
@@ -27,6 +29,15 @@ pub struct DescribeQuorum;
 impl Handler for DescribeQuorum {
     type Request = DescribeQuorumRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DescribeQuorumRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Cluster(Operation::Describe);
+
+    fn refusal(_: DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
+        Some(DescribeQuorumResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            error_message: Some(CLUSTER_REFUSED.into()),
+            ..DescribeQuorumResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

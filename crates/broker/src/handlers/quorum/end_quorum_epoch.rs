@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::end_quorum_epoch::{EndQuorumEpochRequest, EndQuorumEpochResponse};
 
 use super::ask;
 use crate::controller::messages::epochs;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct EndQuorumEpoch;
@@ -14,6 +16,11 @@ pub struct EndQuorumEpoch;
 impl Handler for EndQuorumEpoch {
     type Request = EndQuorumEpochRequest;
     const SPEC: ApiSpec = ApiSpec::of::<EndQuorumEpochRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: EndQuorumEpochRequest) -> Option<EndQuorumEpochResponse> {
+        Some(epochs::end_refused(ErrorCode::ClusterAuthorizationFailed))
+    }
 
     fn handle(
         node: &Arc<Node>,

@@ -7,13 +7,14 @@ use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
 use model::ErrorCode;
+use model::acl::Operation;
 use wire::Segment;
 use wire::messages::envelope::{EnvelopeRequest, EnvelopeResponse};
 
 use crate::config::ListenerUse;
 use crate::dispatch::{
-    ANONYMOUS, ApiSpec, ApiTable, Awaited, ConnectionInfo, Handler, Keeps, Node, Outcome, Pending, Place,
-    Reply, RequestContext, parse,
+    ANONYMOUS, Access, ApiSpec, ApiTable, Awaited, ConnectionInfo, Handler, Keeps, Node, Outcome, Pending,
+    Place, Proof, Reply, RequestContext, parse,
 };
 use crate::handlers::APIS;
 
@@ -26,6 +27,11 @@ pub struct Envelope;
 impl Handler for Envelope {
     type Request = EnvelopeRequest;
     const SPEC: ApiSpec = ApiSpec::of::<EnvelopeRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: EnvelopeRequest) -> Option<EnvelopeResponse> {
+        Some(refused(ErrorCode::ClusterAuthorizationFailed))
+    }
 
     fn handle(
         node: &Arc<Node>,
@@ -59,9 +65,9 @@ fn refused(error: ErrorCode) -> EnvelopeResponse {
 
 /// The client behind the broker.
 fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<ConnectionInfo>> {
-    let principal = match &request.request_principal {
+    let (principal, proof) = match &request.request_principal {
         Some(data) => read_principal(data.clone())?,
-        None => ANONYMOUS.to_owned(),
+        None => (ANONYMOUS.to_owned(), Proof::None),
     };
     let address: IpAddr = match &*request.client_host_address {
         [a, b, c, d] => Ipv4Addr::new(*a, *b, *c, *d).into(),
@@ -69,10 +75,10 @@ fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<Con
     };
     Some(Arc::new(ConnectionInfo {
         id: context.connection.id,
-        peer: SocketAddr::new(address, 0),
+        peer: SocketAddr::new(address.to_canonical(), 0),
         listener: context.connection.listener.clone(),
         principal: principal.into(),
-        proof: crate::dispatch::Proof::None,
+        proof,
         software: OnceLock::new(),
         muted_until_ms: AtomicI64::default(),
         at_end: OnceLock::new(),
@@ -81,7 +87,7 @@ fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<Con
 
 /// A principal in the form of Apache Kafka's `DefaultPrincipalData`: version 0 with type, name and whether a token was
 /// shown.
-pub(crate) fn principal_data(principal: &str) -> Bytes {
+pub(crate) fn principal_data(principal: &str, proof: Proof) -> Bytes {
     let (kind, name) = principal.split_once(':').unwrap_or(("User", principal));
     let mut bytes = BytesMut::from(&[0, 0][..]);
     for text in [kind, name] {
@@ -93,11 +99,12 @@ pub(crate) fn principal_data(principal: &str) -> Bytes {
         bytes.extend_from_slice(&[u8::try_from(length).unwrap_or(0)]);
         bytes.extend_from_slice(text.as_bytes());
     }
-    bytes.extend_from_slice(&[0, 0]);
+    bytes.extend_from_slice(&[u8::from(proof == Proof::Token), 0]);
     bytes.freeze()
 }
 
-fn read_principal(data: Bytes) -> Option<String> {
+/// Nothing that comes this way is ever taken for this node itself.
+fn read_principal(data: Bytes) -> Option<(String, Proof)> {
     let mut rest = data.strip_prefix(&[0, 0])?;
     let mut text = || {
         let (mut length, mut shift) = (0usize, 0);
@@ -118,7 +125,13 @@ fn read_principal(data: Bytes) -> Option<String> {
         std::str::from_utf8(text).ok().map(str::to_owned)
     };
     let (kind, name) = (text()?, text()?);
-    Some(format!("{kind}:{name}"))
+    let principal = format!("{kind}:{name}");
+    let proof = match *rest.first()? {
+        0 if principal == ANONYMOUS => Proof::None,
+        0 => Proof::Own,
+        _ => Proof::Token,
+    };
+    Some((principal, proof))
 }
 
 /// The answer to the client, once it is there.
@@ -173,15 +186,20 @@ mod tests {
     #[test]
     fn a_principal_comes_back_as_it_went() {
         let long = format!("User:{}", "n".repeat(300));
-        for principal in ["User:ANONYMOUS", "User:", "Group:a:b", &*long] {
-            assert_eq!(
-                read_principal(principal_data(principal)).as_deref(),
-                Some(principal)
-            );
+        for (principal, proof) in [
+            (ANONYMOUS, Proof::None),
+            ("User:", Proof::Own),
+            ("Group:a:b", Proof::Token),
+            (&*long, Proof::Own),
+        ] {
+            let read = read_principal(principal_data(principal, proof));
+            assert_eq!(read, Some((principal.to_owned(), proof)));
         }
+        let read = read_principal(principal_data(ANONYMOUS, Proof::ThisNode));
+        assert_eq!(read, Some((ANONYMOUS.to_owned(), Proof::None)));
         // As Apache Kafka writes it.
         assert_eq!(
-            &*principal_data("User:ANONYMOUS"),
+            &*principal_data("User:ANONYMOUS", Proof::None),
             b"\0\0\x05User\x0aANONYMOUS\0\0"
         );
         for damaged in [

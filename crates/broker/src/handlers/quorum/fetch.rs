@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::fetch::{FetchRequest, FetchResponse};
 
 use super::ask;
 use crate::controller::messages::fetch;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct FetchMetadata;
@@ -14,6 +16,11 @@ pub struct FetchMetadata;
 impl Handler for FetchMetadata {
     type Request = FetchRequest;
     const SPEC: ApiSpec = ApiSpec::of::<FetchRequest>(Place::Inline).not_on_broker();
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: FetchRequest) -> Option<FetchResponse> {
+        Some(fetch::refused(ErrorCode::ClusterAuthorizationFailed))
+    }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: FetchRequest) -> Reply<FetchResponse> {
         match fetch::asked(&node.member.me, context.api_version, request) {

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::fetch_snapshot::{FetchSnapshotRequest, FetchSnapshotResponse};
 
 use super::ask;
 use crate::controller::messages::fetch_snapshot;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct FetchSnapshot;
@@ -14,6 +16,11 @@ pub struct FetchSnapshot;
 impl Handler for FetchSnapshot {
     type Request = FetchSnapshotRequest;
     const SPEC: ApiSpec = ApiSpec::of::<FetchSnapshotRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: FetchSnapshotRequest) -> Option<FetchSnapshotResponse> {
+        Some(fetch_snapshot::refused(ErrorCode::ClusterAuthorizationFailed))
+    }
 
     fn handle(
         node: &Arc<Node>,

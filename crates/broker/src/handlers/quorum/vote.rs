@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::vote::{VoteRequest, VoteResponse};
 
 use super::ask;
 use crate::controller::messages::vote;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct Vote;
@@ -14,6 +16,11 @@ pub struct Vote;
 impl Handler for Vote {
     type Request = VoteRequest;
     const SPEC: ApiSpec = ApiSpec::of::<VoteRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: VoteRequest) -> Option<VoteResponse> {
+        Some(vote::refused(ErrorCode::ClusterAuthorizationFailed))
+    }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: VoteRequest) -> Reply<VoteResponse> {
         match vote::asked(&node.member.me, request) {

@@ -9,7 +9,7 @@ use wire::messages::get_telemetry_subscriptions::{
 use wire::records::Codec;
 
 use super::{code, sender};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::storage_dirs::random_uuid;
 
 /// A client takes the first that it has.
@@ -21,6 +21,7 @@ pub struct GetTelemetrySubscriptions;
 impl Handler for GetTelemetrySubscriptions {
     type Request = GetTelemetrySubscriptionsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<Self::Request>(Place::RequestHandler).advertised_with_collector();
+    const ACCESS: Access = Access::Open;
 
     fn handle(
         node: &Arc<Node>,

@@ -6,7 +6,7 @@ use model::{ErrorCode, Uuid};
 use wire::messages::push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
 
 use super::{code, sender};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::telemetry::Push;
 
 /// The handler.
@@ -15,6 +15,7 @@ pub struct PushTelemetry;
 impl Handler for PushTelemetry {
     type Request = PushTelemetryRequest;
     const SPEC: ApiSpec = ApiSpec::of::<Self::Request>(Place::RequestHandler).advertised_with_collector();
+    const ACCESS: Access = Access::Open;
 
     fn handle(
         node: &Arc<Node>,
