@@ -60,6 +60,11 @@ pub trait Catalog: Debug + Send + Sync {
         Box::new(std::iter::once(self.matching(pattern)))
     }
 
+    /// Whether there are rules of access: then a pattern gives a member only what its [`Viewer`](crate::Viewer) sees.
+    fn hides_topics(&self) -> bool {
+        false
+    }
+
     /// What holds for a streams group.
     fn streams(&self, _group: &str) -> StreamsSettings {
         StreamsSettings::default()

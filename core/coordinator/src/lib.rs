@@ -38,8 +38,8 @@ pub use catalog::{Catalog, Matches, Timing, TopicShape};
 pub use config::{GroupConfig, MigrationPolicy};
 pub use consumer::{
     Assignor, ClassicOffer, ConsumerFact, ConsumerHeartbeat, DescribedConsumer, DescribedConsumerGroup,
-    GroupEpoch, Holding, MemberState, Membership, PartitionId, Partitions, Plan, Planning, Resolved,
-    Subscriber, TargetEpoch, TopicNames, by_topic,
+    GroupEpoch, Holding, MemberState, Membership, PartitionId, Partitions, Plan, Planning, Resolved, Sight,
+    Subscriber, TargetEpoch, TopicNames, Viewer, by_topic,
 };
 pub use error::{GroupError, NoUpgrade, WriteError};
 pub use ledger::GroupType;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{ConsumerFact, ConsumerGroup, Holding, MemberState, Partitions, Subscriber, TopicNames};
+use super::{ConsumerFact, ConsumerGroup, Holding, MemberState, Partitions, Subscriber, TopicNames, Viewer};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
 use crate::shard::Context;
@@ -37,6 +37,8 @@ pub struct ConsumerHeartbeat {
     pub topics: Option<Arc<TopicNames>>,
     /// A regular expression that is known to be valid; empty for none.
     pub pattern: Option<Arc<str>>,
+    /// Who it is to the rules of access, where there are any. Said each time.
+    pub viewer: Option<Viewer>,
     /// The assignor it would like.
     pub assignor: Option<Arc<str>>,
     /// The partitions it reads.
@@ -97,6 +99,9 @@ impl ConsumerGroup {
         };
         let said = self.facts.members.get(&former).map(|it| Subscriber::clone(it));
         self.subscribe(context, (&former, id), request.update(said.unwrap_or_default()))?;
+        if let Some(viewer) = &request.viewer {
+            self.note_viewer(id, viewer);
+        }
         self.plan(context);
         let before = self.facts.holding(id);
         let holding = self.reconcile(context, id, request.epoch, request.owned.as_ref());

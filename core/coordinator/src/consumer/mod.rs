@@ -16,6 +16,7 @@ mod reconcile;
 pub(crate) mod record;
 mod subscriptions;
 mod view;
+mod viewers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ pub(crate) use plan::{FULL_MS, SMALL, fnv, hash};
 pub use plan::{Plan, Planning};
 pub(crate) use subscriptions::by_readers;
 pub use view::{DescribedConsumer, DescribedConsumerGroup};
+pub use viewers::{Sight, Viewer};
 
 use crate::config::GroupConfig;
 use crate::error::GroupError;
@@ -113,6 +115,7 @@ pub(crate) struct ConsumerGroup {
     index: Index,
     pub(crate) watch: Watch,
     schedule: plan::Schedule,
+    viewers: viewers::Viewers,
     /// What the decision at hand has recorded.
     unwritten: Vec<Record>,
 }
@@ -246,6 +249,7 @@ impl ConsumerGroup {
         self.record(ConsumerFact::Target(id.clone(), None));
         self.record(ConsumerFact::Member(id.clone(), None));
         self.watch.forget(id);
+        self.viewers.forget(id);
     }
 
     fn drop_unused_patterns(&mut self) {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::assignor::{Assignor, Candidate, Pool};
 use super::facts::{ENTRY_BYTES, names_bytes};
 use super::matching::Matching;
+use super::viewers::{Seen, Viewer, Viewers};
 use super::{
     ConsumerFact, ConsumerGroup, Facts, GroupEpoch, Partitions, Resolved, TargetEpoch, TopicNames, by_readers,
 };
@@ -44,6 +45,7 @@ pub struct Planning {
     /// The catalog's version before anything was looked up: what changes from then on leads to another plan.
     version: i64,
     matching: Matching,
+    viewers: Viewers,
 }
 
 /// What came of a [`Planning`].
@@ -81,11 +83,22 @@ impl Planning {
     /// Matches the patterns that are left, looks topics up, and assigns if anything has changed.
     pub fn run(mut self) -> Plan {
         while self.match_some() {}
-        let patterns = std::mem::take(&mut self.matching.found);
+        let mut patterns = std::mem::take(&mut self.matching.found);
         let facts = &self.facts;
-        let pools = self.pools(&patterns);
+        let seen = self
+            .catalog
+            .hides_topics()
+            .then(|| self.viewers.narrow(facts, &mut patterns));
+        let pools = match &seen {
+            Some(Seen { circles, .. }) => {
+                self.pools(circles.iter().map(|(topics, members)| (topics, members.clone())))
+            }
+            None => self.pools(self.by_pattern(&patterns)),
+        };
         let topics = pools.iter().flat_map(|pool| &pool.topics);
-        let topics_hash = topics.fold(0_i64, |sum, topic| sum.wrapping_add(hash(topic)));
+        let topics_hash = topics.fold(seen.map_or(0, |seen| seen.hash), |sum, topic| {
+            sum.wrapping_add(hash(topic))
+        });
         let is_as_before = |(pattern, topics): (&Arc<str>, &TopicNames)| {
             facts
                 .patterns
@@ -110,15 +123,22 @@ impl Planning {
         }
     }
 
-    /// Members are taken by their subscriptions, so that a thousand with the same cost no more than one.
-    fn pools(&self, patterns: &BTreeMap<Arc<str>, TopicNames>) -> Vec<Pool> {
+    /// What each pattern has matched, with the places of its members.
+    fn by_pattern<'a>(
+        &'a self,
+        patterns: &'a BTreeMap<Arc<str>, TopicNames>,
+    ) -> impl Iterator<Item = (&'a TopicNames, Vec<usize>)> {
         let mut by_pattern: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (place, (_, member)) in self.facts.members.iter().enumerate() {
             by_pattern.entry(&member.pattern).or_default().push(place);
         }
-        let matched = by_pattern
+        by_pattern
             .into_iter()
-            .filter_map(|(it, members)| Some((patterns.get(it)?, members)));
+            .filter_map(|(it, members)| Some((patterns.get(it)?, members)))
+    }
+
+    /// Members are taken by their subscriptions, so that a thousand with the same cost no more than one.
+    fn pools<'a>(&'a self, matched: impl Iterator<Item = (&'a TopicNames, Vec<usize>)>) -> Vec<Pool> {
         let pools = by_readers(self.facts.circles().chain(matched), |name| {
             self.catalog.topic(name)
         });
@@ -160,6 +180,16 @@ impl ConsumerGroup {
         self.is_assigning() || self.schedule.version.is_none()
     }
 
+    /// Has the patterns matched again, if a member may see other topics than it did.
+    pub(super) fn note_viewer(&mut self, id: &Arc<str>, viewer: &Viewer) {
+        if let Some(member) = self.facts.members.get(id)
+            && self.viewers.note(id, &member.pattern, viewer)
+        {
+            self.schedule.version = None;
+            self.schedule.matched_version = None;
+        }
+    }
+
     /// Has the targets computed, if they may be out of date and their time has come.
     pub(super) fn plan<T>(&mut self, context: &mut Context<'_, T>) {
         let catalog = &context.config.catalog;
@@ -194,6 +224,7 @@ impl ConsumerGroup {
             facts: self.facts.clone(),
             assignor: self.assignor(config),
             catalog: config.catalog.clone(),
+            viewers: self.viewers.clone(),
             version,
             matching: Matching::new(
                 patterns,
@@ -250,8 +281,9 @@ impl ConsumerGroup {
 
     fn record_plan<T>(&mut self, context: &mut Context<'_, T>, plan: Plan, epoch: i32) {
         let (version, timestamp_ms) = (plan.of.version, context.now.wall_ms);
-        self.schedule.version = Some(version);
-        self.schedule.matched_version = Some(version).filter(|_| plan.of.matching.is_whole());
+        // Who sees other topics since it was begun is owed another plan.
+        self.schedule.version = Some(version).filter(|_| plan.of.viewers.changes == self.viewers.changes);
+        self.schedule.matched_version = self.schedule.version.filter(|_| plan.of.matching.is_whole());
         for (pattern, topics) in plan.patterns {
             let is_known = self
                 .facts

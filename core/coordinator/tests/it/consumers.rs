@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use coordinator::{
     Answer, Catalog, CommitOffsets, ConsumerHeartbeat, GroupConfig, GroupError, GroupShard, Machine,
-    Membership, Now, OffsetToCommit, Record, RecordBytes, Step, StreamsSettings, Timing, TopicShape, Write,
-    WriteError,
+    Membership, Now, OffsetToCommit, Record, RecordBytes, Sight, Step, StreamsSettings, Timing, TopicShape,
+    Viewer, Write, WriteError,
 };
 use model::Uuid;
 
@@ -17,6 +17,7 @@ pub(crate) const SESSION_MS: i32 = 10_000;
 pub(crate) struct Topics {
     pub(crate) sizes: Mutex<BTreeMap<u8, i32>>,
     pub(crate) streams: Mutex<StreamsSettings>,
+    hides: Mutex<bool>,
     assignment_interval_ms: i32,
 }
 
@@ -42,6 +43,10 @@ impl Catalog for Topics {
         letters(pattern)
             .filter(|name| self.topic(name).is_some())
             .collect()
+    }
+
+    fn hides_topics(&self) -> bool {
+        *self.hides.lock().unwrap()
     }
 
     fn streams(&self, group: &str) -> StreamsSettings {
@@ -82,6 +87,7 @@ impl Host {
         let topics = Arc::new(Topics {
             sizes: Mutex::new([(b't', 4)].into()),
             streams: Mutex::default(),
+            hides: Mutex::default(),
             assignment_interval_ms,
         });
         let config = GroupConfig {
@@ -379,6 +385,46 @@ fn patterns_are_matched_by_the_host_and_again_when_topics_come() {
     host.expect(beat("a", 2), "2");
     host.plan();
     host.expect(beat("a", 2), "3 [0, 1, 2, 3, 0]");
+}
+
+/// Sees the topics of these letters.
+#[derive(Debug)]
+struct Sees(&'static str);
+
+impl Sight for Sees {
+    fn sees(&self, topic: &str) -> bool {
+        self.0.contains(topic)
+    }
+}
+
+#[test]
+fn a_pattern_gives_each_member_what_it_sees_and_more_when_the_rules_change() {
+    let mut host = host();
+    *host.topics.hides.lock().unwrap() = true;
+    host.topics.sizes.lock().unwrap().insert(b'u', 1);
+    let seeing = |request: ConsumerHeartbeat, rules_version, topics| ConsumerHeartbeat {
+        viewer: Some(Viewer {
+            who: request.member.clone(),
+            rules_version,
+            sight: Arc::new(Sees(topics)),
+        }),
+        ..request
+    };
+    let targets = |host: &Host| {
+        let members = host.shard.describe_consumers("g").unwrap().members;
+        Vec::from_iter(members.iter().map(|it| it.target.len()))
+    };
+    host.expect(seeing(by_pattern("a", "tu"), 0, "u"), "1 []");
+    host.plan();
+    host.expect(seeing(beat("a", 1), 0, "u"), "2 [0]");
+    assert!(host.shard.planning("g").is_none());
+    host.expect(seeing(by_pattern("b", "tu"), 0, "t"), "2 []");
+    host.plan();
+    assert_eq!(targets(&host), [1, 4]);
+    // The pattern matches the same for the group as a whole.
+    host.expect(seeing(beat("a", 2), 1, "tu"), "3");
+    host.plan();
+    assert!(targets(&host)[0] > 1, "{:?}", targets(&host));
 }
 
 #[test]
