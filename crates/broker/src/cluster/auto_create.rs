@@ -1,16 +1,20 @@
 //! Topics that nobody made, but somebody asks for: clients for their own (`auto.create.topics.enable`), coordinators for
-//! the internal ones. The active controller makes them, wherever it is.
+//! the internal ones. The active controller makes them, wherever it is: a client's by that client's rights and on its quota, a
+//! coordinator's by this node's.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::{CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use tokio::time::timeout;
-use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
+use wire::messages::create_topics::{
+    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,
+};
 
-use super::ask::ask_controller;
+use super::ask::{Unanswered, ask_controller, controller_address};
+use super::forward::forward_rest;
 use crate::config::NodeConfig;
-use crate::dispatch::Node;
+use crate::dispatch::{Handler as _, Node, RequestContext};
 use crate::handlers::topics::create_topics::CreateTopics;
 use crate::network::LogLimit;
 
@@ -22,14 +26,22 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const ACTED_ON: Duration = Duration::from_secs(5);
 
 /// Has topics made that were asked for by name, and returns once this node has acted on them. Yields why some were not
-/// made; one that somebody made meanwhile is not among them.
-pub(crate) async fn auto_create(node: &Arc<Node>, names: &[Arc<str>]) -> Vec<NotMade> {
+/// made; one that somebody made meanwhile is not among them. Without a `client` they are this node's.
+pub(crate) async fn auto_create(
+    node: &Arc<Node>,
+    client: Option<&RequestContext>,
+    names: &[Arc<str>],
+) -> Vec<NotMade> {
     let topics = names.iter().map(|name| template(&node.config, name));
-    create(node, topics.collect()).await
+    create(node, client, topics.collect()).await
 }
 
 /// The same of topics that are described in full.
-pub(crate) async fn create(node: &Arc<Node>, topics: Vec<CreatableTopic>) -> Vec<NotMade> {
+pub(crate) async fn create(
+    node: &Arc<Node>,
+    client: Option<&RequestContext>,
+    topics: Vec<CreatableTopic>,
+) -> Vec<NotMade> {
     let is_here = node.controller.is_active();
     let names: Vec<Arc<str>> = topics.iter().map(|topic| Arc::from(&*topic.name)).collect();
     let request = CreateTopicsRequest {
@@ -37,7 +49,7 @@ pub(crate) async fn create(node: &Arc<Node>, topics: Vec<CreatableTopic>) -> Vec
         timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
         ..CreateTopicsRequest::default()
     };
-    let answer = ask_controller::<CreateTopics>(node, PATIENCE, |_| request).await;
+    let answer = ask(node, client, request).await;
     let Ok(response) = answer.inspect_err(|error| {
         if let Some(left_out) = REFUSALS.permit() {
             tracing::warn!(left_out, "topics not made on demand: {error}");
@@ -79,6 +91,26 @@ pub(crate) async fn create(node: &Arc<Node>, topics: Vec<CreatableTopic>) -> Vec
         let _ = timeout(ACTED_ON, has_all).await;
     }
     not_made
+}
+
+async fn ask(
+    node: &Arc<Node>,
+    client: Option<&RequestContext>,
+    request: CreateTopicsRequest,
+) -> Result<CreateTopicsResponse, Unanswered> {
+    let Some(client) = client else {
+        return ask_controller::<CreateTopics>(node, PATIENCE, |_| request).await;
+    };
+    // The client waits for something else than this, and asks again.
+    if !node.controller.is_active() && controller_address(node).is_none() {
+        return Err(Unanswered::NoController);
+    }
+    let context = RequestContext {
+        api_version: CreateTopics::SPEC.key.versions().1,
+        ..client.clone()
+    };
+    let answer = timeout(PATIENCE, forward_rest::<CreateTopics>(node, &context, request)).await;
+    answer.unwrap_or_else(|_| Err(Unanswered::Failed("the controller took too long".to_owned())))
 }
 
 /// A topic that was asked for and not made.

@@ -19,6 +19,7 @@ const NAMES_A_PART: usize = 16;
 pub(crate) struct NodeCatalog {
     metadata: Arc<MetadataCache>,
     running: Arc<Running>,
+    has_authorizer: bool,
 }
 
 impl NodeCatalog {
@@ -26,6 +27,7 @@ impl NodeCatalog {
         Arc::new(NodeCatalog {
             metadata: node.metadata.clone(),
             running: node.running.clone(),
+            has_authorizer: node.config.authorizer.is_some(),
         })
     }
 
@@ -85,6 +87,10 @@ impl Catalog for NodeCatalog {
             let part = part.filter(|part| !part.is_empty())?.into_iter();
             Some(part.filter(|name| pattern.is_match(name.as_bytes())).collect())
         }))
+    }
+
+    fn hides_topics(&self) -> bool {
+        self.has_authorizer
     }
 
     fn streams(&self, group: &str) -> StreamsSettings {

@@ -110,7 +110,7 @@ pub(crate) async fn ask_all<A: StateApi>(
     let mut message = None;
     while !left.is_empty() && Instant::now() < deadline && is_wanted() {
         if node.metadata.image().topics.by_name(SHARE_GROUP_STATE).is_none() {
-            let not_made = auto_create(node, &[SHARE_GROUP_STATE.into()]).await;
+            let not_made = auto_create(node, None, &[SHARE_GROUP_STATE.into()]).await;
             message = refusal(&not_made, SHARE_GROUP_STATE).map(Str::from);
             if message.is_some() {
                 break;

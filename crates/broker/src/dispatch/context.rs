@@ -45,6 +45,24 @@ impl RequestContext {
         &self.connection.listener
     }
 
+    /// The same for what is kept beyond the connection: whatever is to end with that does not wait for this.
+    pub(crate) fn detached(&self) -> RequestContext {
+        let own = &self.connection;
+        RequestContext {
+            connection: Arc::new(ConnectionInfo {
+                id: own.id,
+                peer: own.peer,
+                listener: own.listener.clone(),
+                principal: own.principal.clone(),
+                proof: own.proof,
+                software: own.software.clone(),
+                muted_until_ms: AtomicI64::default(),
+                at_end: OnceLock::new(),
+            }),
+            ..self.clone()
+        }
+    }
+
     /// A request of some client, for tests of handlers.
     #[cfg(test)]
     pub(crate) fn for_test(api_version: i16) -> RequestContext {

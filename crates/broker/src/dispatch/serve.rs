@@ -231,7 +231,10 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
     if !node.metadata.has_quotas() || context.connection.listener.used_by != ListenerUse::Broker {
         return outcome(head, None, H::handle(node, &context, request));
     }
-    let charge = H::charge(&request);
+    let charge = match H::charge(&request) {
+        Charge::Exempt if !is_from_broker(node, &context) => Charge::Time,
+        charge => charge,
+    };
     if charge == Charge::Produced {
         let wait_ms = node
             .quotas
@@ -250,6 +253,11 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
         context,
     };
     outcome(head, Some(Box::new(bill)), reply)
+}
+
+/// To say that one is a broker frees nobody of a quota.
+fn is_from_broker(node: &Node, context: &RequestContext) -> bool {
+    context.listener().name == node.config.inter_broker_listener && node.rights(context).are_a_brokers()
 }
 
 /// What a request has used so far, and whose it is.

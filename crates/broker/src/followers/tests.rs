@@ -12,7 +12,7 @@ use wire::messages::fetch::{FetchResponse, FetchableTopicResponse, PartitionData
 
 use self::cluster::*;
 use super::answer::Next;
-use crate::dispatch::now_ms;
+use crate::dispatch::{Rights, now_ms};
 use crate::handlers::data::delete_records::delete_records;
 use crate::replicas::fixture::{Fixture, answer};
 use crate::replicas::tests::{append, commit, run_out_of_room};
@@ -126,7 +126,12 @@ fn rule_123_who_deletes_records_hears_when_they_are_gone_everywhere() {
     }
     let request = deletion(-1);
     let leader = &cluster.nodes[0].fixture;
-    let deleted = answer(delete_records(leader.replicas(), &leader.image, &request));
+    let deleted = answer(delete_records(
+        leader.replicas(),
+        &leader.image,
+        &Rights::all(),
+        &request,
+    ));
     let deleted = &deleted.topics[0].partitions[0];
     assert_eq!((deleted.error_code, deleted.low_watermark), (0, 3));
     for id in 1..=3 {
@@ -217,7 +222,7 @@ fn a_follower_catches_up_with_a_log_that_begins_inside_of_a_batch() {
     commit(&leader, b"y");
     let request = deletion(3);
     let fixture = &cluster.nodes[0].fixture;
-    let deleted = delete_records(fixture.replicas(), &fixture.image, &request);
+    let deleted = delete_records(fixture.replicas(), &fixture.image, &Rights::all(), &request);
     cluster.nodes[1].apply(topic);
     assert_eq!(answer(deleted).topics[0].partitions[0].low_watermark, 3);
     until("the follower has what is left", || {

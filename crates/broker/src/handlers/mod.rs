@@ -5,6 +5,7 @@ pub mod cluster;
 pub mod configs;
 pub mod data;
 pub mod groups;
+mod permissions;
 pub mod quorum;
 pub mod share;
 pub mod telemetry;

@@ -17,6 +17,7 @@ pub(crate) struct MetadataCache {
     /// Whether anybody has a quota: asked for each request.
     has_quotas: AtomicBool,
     topics_changed: AtomicI64,
+    acls_changed: AtomicI64,
     /// Until when no controller fences this broker, by the steady clock.
     session_end_ms: AtomicI64,
 }
@@ -28,6 +29,7 @@ impl MetadataCache {
             reached: watch::Sender::new(image.position.offset),
             has_quotas: AtomicBool::new(!image.quotas.is_empty()),
             topics_changed: AtomicI64::new(image.position.offset.0),
+            acls_changed: AtomicI64::new(image.position.offset.0),
             session_end_ms: AtomicI64::new(i64::MAX),
             image: ArcSwap::new(image),
         }
@@ -46,6 +48,11 @@ impl MetadataCache {
     /// The position of the last image in which a topic came, went or grew.
     pub(crate) fn topics_changed(&self) -> Offset {
         Offset(self.topics_changed.load(Ordering::Acquire))
+    }
+
+    /// The position of the last image in which a rule of access came or went.
+    pub(crate) fn acls_changed(&self) -> Offset {
+        Offset(self.acls_changed.load(Ordering::Acquire))
     }
 
     /// A heartbeat was taken.
@@ -82,6 +89,9 @@ impl MetadataCache {
             .any(|id| size(&before, *id) != size(&image, *id))
         {
             self.topics_changed.store(offset.0, Ordering::Release);
+        }
+        if !delta.acls.is_empty() {
+            self.acls_changed.store(offset.0, Ordering::Release);
         }
         self.reached.send_replace(offset);
     }

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, Waker};
 
+use model::acl::{Operation, Resource};
 use model::{BrokerEpoch, BrokerId, ErrorCode, Offset};
 use parking_lot::{Mutex, MutexGuard};
 use replication::{
@@ -24,7 +25,10 @@ use super::partition::HostedPartition;
 use super::table::{Hosted, TopicKey, Topics};
 use super::timers::AtStop;
 use super::waiting::WatchToken;
-use crate::dispatch::steady_ms;
+use crate::dispatch::{Rights, steady_ms};
+
+/// How often the idle partitions of a session are held against the rules. Records are never read without that.
+const RECHECK_MS: i64 = 1_000;
 
 /// A partition in a fetch.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,6 +59,14 @@ pub(crate) enum Asker {
     },
 }
 
+/// Whose a session is. For anybody else there is none of its id, to go on with or to close.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SessionOwner {
+    pub(crate) principal: Arc<str>,
+    /// Whether it fetches as a broker.
+    pub(crate) follows: bool,
+}
+
 /// Why a partition of a fetch has no data.
 #[derive(Debug)]
 pub(crate) enum PartitionError {
@@ -62,6 +74,8 @@ pub(crate) enum PartitionError {
     Unknown,
     /// No topic with that id.
     UnknownId,
+    /// Who asks may not read the topic, if there is one.
+    Forbidden,
     /// Its log directory has failed.
     Offline,
     /// Its replica refuses.
@@ -74,6 +88,7 @@ impl PartitionError {
         match self {
             PartitionError::Unknown => ErrorCode::UnknownTopicOrPartition,
             PartitionError::UnknownId => ErrorCode::UnknownTopicId,
+            PartitionError::Forbidden => ErrorCode::TopicAuthorizationFailed,
             PartitionError::Offline => ErrorCode::KafkaStorageError,
             PartitionError::Refused(refused) => refused.code(),
         }
@@ -114,6 +129,8 @@ pub(crate) struct FetchSession {
     closed: AtomicBool,
     /// The id, once the cache gave one.
     id: OnceLock<i32>,
+    /// Known before the cache has it.
+    owner: OnceLock<SessionOwner>,
     state: Mutex<SessionState>,
     inbox: Mutex<FetchInbox<Arc<Round>>>,
 }
@@ -123,6 +140,8 @@ struct SessionState {
     watches: BTreeMap<SlotId, (Arc<HostedPartition>, WatchId)>,
     /// What the round that is under way has found.
     found: BTreeMap<SlotId, Found>,
+    /// When the idle partitions are next held against the rules, by the steady clock.
+    recheck_ms: i64,
 }
 
 struct Found {
@@ -146,6 +165,7 @@ pub(crate) struct Round {
     session: Arc<FetchSession>,
     limits: FetchLimits,
     asker: Asker,
+    rights: Rights,
     tells: Tells,
     reads: Reads,
     deadline_ms: i64,
@@ -193,10 +213,12 @@ impl FetchSession {
         Arc::new(FetchSession {
             closed: AtomicBool::new(lasting == Lasting::OneRound),
             id: OnceLock::new(),
+            owner: OnceLock::new(),
             state: Mutex::new(SessionState {
                 session,
                 watches: BTreeMap::new(),
                 found: BTreeMap::new(),
+                recheck_ms: 0,
             }),
             inbox: Mutex::default(),
         })
@@ -204,6 +226,14 @@ impl FetchSession {
 
     pub(super) fn set_id(&self, id: i32) {
         self.id.get_or_init(|| id);
+    }
+
+    pub(super) fn set_owner(&self, owner: &SessionOwner) {
+        self.owner.get_or_init(|| owner.clone());
+    }
+
+    pub(super) fn is_of(&self, owner: &SessionOwner) -> bool {
+        self.owner.get() == Some(owner)
     }
 
     pub(super) fn inbox(&self) -> MutexGuard<'_, FetchInbox<Arc<Round>>> {
@@ -264,6 +294,26 @@ impl FetchSession {
         }
     }
 
+    /// Gives a turn to the partitions that may not be read any more: their client hears of it though nothing is written there.
+    fn recheck(&self, topics: &Topics, rights: &Rights) {
+        let (mut state, now_ms) = (self.state.lock(), steady_ms());
+        if now_ms < state.recheck_ms {
+            return;
+        }
+        state.recheck_ms = now_ms.saturating_add(RECHECK_MS);
+        let is_forbidden = |slot: &SlotId| {
+            let name = state
+                .session
+                .slot(*slot)
+                .and_then(|(key, _)| name_of(topics, &key.topic));
+            name.is_some_and(|name| !rights.could(Operation::Read, Resource::topic(name)))
+        };
+        let forbidden: Vec<SlotId> = state.session.slots().filter(is_forbidden).collect();
+        for slot in forbidden {
+            state.session.take_turn(slot);
+        }
+    }
+
     /// Whether reading for the next round may have to wait for a disk.
     pub(super) fn may_be_cold(&self, topics: &Topics) -> bool {
         let state = self.state.lock();
@@ -280,9 +330,12 @@ impl Round {
     pub(super) fn new(
         replicas: Arc<Replicas>,
         session: Arc<FetchSession>,
-        (limits, asker): (FetchLimits, Asker),
+        (limits, asker, rights): (FetchLimits, Asker, Rights),
         tells: Tells,
     ) -> Arc<Round> {
+        if !rights.are_unbounded() && tells == Tells::Changes {
+            session.recheck(&replicas.topics(), &rights);
+        }
         let reads = if session.may_be_cold(&replicas.topics()) {
             Reads::Cold
         } else {
@@ -293,6 +346,7 @@ impl Round {
             session,
             limits,
             asker,
+            rights,
             tells,
             reads,
             deadline_ms: steady_ms().saturating_add(limits.max_wait_ms),
@@ -382,6 +436,23 @@ impl Round {
             }
             return;
         }
+    }
+
+    /// Whether the rules let who asks read a topic. `last` is the answer for the partition before, which is mostly of the same.
+    fn may_read<'k>(
+        &self,
+        topics: &Topics,
+        key: &'k TopicKey,
+        last: &mut Option<(&'k TopicKey, bool)>,
+    ) -> bool {
+        if let Some((_, may)) = last.filter(|(before, _)| *before == key) {
+            return may;
+        }
+        // Nothing is found by an id that has no name.
+        let may =
+            name_of(topics, key).is_none_or(|name| self.rights.may(Operation::Read, Resource::topic(name)));
+        *last = Some((key, may));
+        may
     }
 
     /// Reads one partition, `bytes` having been found in others; `ends` is a watch that this makes superfluous.
@@ -504,6 +575,7 @@ impl SessionState {
         }
         let topics = round.replicas.topics();
         let mut bytes = self.found_bytes();
+        let (is_unbounded, mut last) = (round.rights.are_unbounded(), None);
         for slot in self.session.turns() {
             if self.found.contains_key(&slot) {
                 continue;
@@ -511,7 +583,11 @@ impl SessionState {
             let Some((key, fetch)) = self.session.slot(slot) else {
                 continue;
             };
-            let found = match find(&topics, key) {
+            let partition = match is_unbounded || round.may_read(&topics, &key.topic, &mut last) {
+                true => find(&topics, key),
+                false => Err(PartitionError::Forbidden),
+            };
+            let found = match partition {
                 Err(error) => Found {
                     result: Err(error),
                     partition: None,
@@ -651,6 +727,13 @@ impl Found {
                 remarkable: true,
             },
         }
+    }
+}
+
+fn name_of<'t>(topics: &'t Topics, key: &'t TopicKey) -> Option<&'t str> {
+    match key {
+        TopicKey::Name(name) => Some(&**name),
+        TopicKey::Id(id) => topics.by_id(*id).map(|topic| &*topic.name),
     }
 }
 

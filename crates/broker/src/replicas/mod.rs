@@ -60,7 +60,7 @@ use tokio::sync::watch;
 pub(crate) use attempts::{Attempt, Verification};
 pub(crate) use contents::DirContent;
 pub(crate) use fetch::{
-    Asker, FetchAnswer, FetchKey, FetchLimits, PartitionAnswer, PartitionError, Reads, Round,
+    Asker, FetchAnswer, FetchKey, FetchLimits, PartitionAnswer, PartitionError, Reads, Round, SessionOwner,
 };
 pub(crate) use follow::Cut;
 #[cfg(test)]
@@ -80,7 +80,7 @@ pub(crate) use waiting::ProduceToken;
 
 use crate::config::NodeConfig;
 use crate::descriptors::Descriptors;
-use crate::dispatch::now_ms;
+use crate::dispatch::{Rights, now_ms};
 use crate::halt::Halt;
 use crate::metrics::Metrics;
 use crate::probes::Opening;
@@ -178,6 +178,9 @@ pub(crate) struct FetchParts {
     pub(crate) forgotten: Vec<FetchKey>,
     pub(crate) limits: FetchLimits,
     pub(crate) asker: Asker,
+    pub(crate) owner: SessionOwner,
+    /// Asked for each topic that is read, in every round.
+    pub(crate) rights: Rights,
 }
 
 impl Reconfigured for Replicas {
@@ -325,7 +328,7 @@ impl Replicas {
         Ok(Round::new(
             self.clone(),
             session,
-            (parts.limits, parts.asker),
+            (parts.limits, parts.asker, parts.rights),
             tells,
         ))
     }
@@ -334,24 +337,25 @@ impl Replicas {
         let session = || Session::new(parts.naming, parts.partitions.iter().cloned());
         match parts.session {
             SessionRequest::Without { closes } => {
-                self.close_session(closes);
+                self.close_session(closes, &parts.owner);
                 Ok((FetchSession::new(session(), Lasting::OneRound), Tells::Everything))
             }
             SessionRequest::Open { closes } => {
-                self.close_session(closes);
-                Ok((self.open_session(session(), &parts.asker), Tells::Everything))
+                self.close_session(closes, &parts.owner);
+                Ok((self.open_session(session(), &parts.owner), Tells::Everything))
             }
             SessionRequest::Resume { id, epoch } => self.resume_session(id, epoch, parts),
         }
     }
 
-    fn open_session(&self, session: Session<FetchKey>, asker: &Asker) -> Arc<FetchSession> {
+    fn open_session(&self, session: Session<FetchKey>, owner: &SessionOwner) -> Arc<FetchSession> {
         let newcomer = Newcomer {
-            privileged: matches!(asker, Asker::Follower { .. }),
+            privileged: owner.follows,
             size: session.len(),
             random: random(),
         };
         let session = FetchSession::new(session, Lasting::Cached);
+        session.set_owner(owner);
         let opened = self.sessions.lock().open(newcomer, now_ms(), session.clone());
         match opened {
             Some(opened) => {
@@ -376,6 +380,7 @@ impl Replicas {
             .sessions
             .lock()
             .get(id)
+            .filter(|session| session.is_of(&parts.owner))
             .cloned()
             .ok_or(SessionError::NotFound(id))?;
         let size = session.resume(
@@ -385,7 +390,7 @@ impl Replicas {
             parts.forgotten.clone(),
         )?;
         if size == 0 {
-            self.close_session(Some(id));
+            self.close_session(Some(id), &parts.owner);
             let empty = Session::new(parts.naming, BTreeMap::new());
             return Ok((FetchSession::new(empty, Lasting::OneRound), Tells::Everything));
         }
@@ -396,9 +401,14 @@ impl Replicas {
         Ok((session, Tells::Changes))
     }
 
-    fn close_session(&self, id: Option<i32>) {
+    fn close_session(&self, id: Option<i32>, owner: &SessionOwner) {
         let Some(id) = id else { return };
-        let closed = self.sessions.lock().remove(id);
+        let mut sessions = self.sessions.lock();
+        if !sessions.get(id).is_some_and(|session| session.is_of(owner)) {
+            return;
+        }
+        let closed = sessions.remove(id);
+        drop(sessions);
         if let Some(session) = closed {
             session.close();
         }

@@ -2,6 +2,9 @@
 //!
 //! Where we differ from Apache Kafka: while the topic cannot be used the records are kept, and the log says why. They
 //! hold the start offset back, so that the partition delivers `share.partition.max.record.locks` more and then waits.
+//!
+//! Letters are written, and their topic is made, with the rights of the broker, not of a member. What keeps a group from
+//! writing anywhere is the prefix of the name, and that the topic has to say that it is meant for this.
 
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -84,17 +84,18 @@ impl Look {
 }
 
 impl ShareRound {
-    /// Has the share partitions loaded that are not there yet.
+    /// Has the share partitions loaded that are not there yet, and may be read.
     pub(crate) fn new(
         node: &Arc<Node>,
         (group, settings): (&Arc<str>, GroupSettings),
         (ask, limits): (Ask, ShareLimits),
         turn: Turn,
         partitions: &[PartitionId],
+        mut may_read: impl FnMut(PartitionId) -> Result<(), Refusal>,
     ) -> ShareRound {
         let (mut shares, mut found) = (Vec::new(), Vec::new());
         for id in partitions {
-            match SharePartitions::get_or_load(node, group, *id) {
+            match may_read(*id).and_then(|()| SharePartitions::get_or_load(node, group, *id)) {
                 Ok(share) => shares.push(share),
                 Err(why) => found.push((*id, Err(why))),
             }

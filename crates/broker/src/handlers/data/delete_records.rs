@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::Image;
+use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, Offset, is_internal};
 use replication::ProduceOutcome;
 use wire::Str;
@@ -16,7 +17,9 @@ use wire::messages::delete_records::{
     DeleteRecordsTopicResult,
 };
 
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, steady_ms};
+use crate::dispatch::{
+    Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights, steady_ms,
+};
 use crate::replicas::{Hosted, HostedPartition, NotedStarts, ProduceToken, Replicas, SlotEnd, Waits};
 
 /// Everything that is committed.
@@ -31,13 +34,19 @@ impl Handler for DeleteRecords {
     type Request = DeleteRecordsRequest;
 
     const SPEC: ApiSpec = ApiSpec::of::<DeleteRecordsRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[(Operation::Delete, ResourceType::Topic)]);
 
     fn handle(
         node: &Arc<Node>,
-        _context: &RequestContext,
+        context: &RequestContext,
         request: DeleteRecordsRequest,
     ) -> Reply<DeleteRecordsResponse> {
-        delete_records(node.replicas(), &node.metadata.image(), &request)
+        delete_records(
+            node.replicas(),
+            &node.metadata.image(),
+            &node.rights(context),
+            &request,
+        )
     }
 }
 
@@ -50,6 +59,7 @@ struct Asked {
 pub(crate) fn delete_records(
     replicas: &Arc<Replicas>,
     image: &Image,
+    rights: &Rights,
     request: &DeleteRecordsRequest,
 ) -> Reply<DeleteRecordsResponse> {
     let waits = Waits::default();
@@ -58,7 +68,7 @@ pub(crate) fn delete_records(
     for (name, partitions) in &topics {
         for asked in partitions {
             let slot = all.len();
-            let deleted = find(replicas, image, name, asked.partition_index)
+            let deleted = find(replicas, image, rights, name, asked.partition_index)
                 .and_then(|partition| delete(partition, asked, (&waits, slot)));
             all.push(match deleted {
                 Ok((partition, low_watermark)) => Asked {
@@ -116,9 +126,11 @@ fn distinct(request: &DeleteRecordsRequest) -> Vec<(&str, Vec<&DeleteRecordsPart
 fn find(
     replicas: &Replicas,
     image: &Image,
+    rights: &Rights,
     topic: &str,
     index: i32,
 ) -> Result<Arc<HostedPartition>, ErrorCode> {
+    rights.on_topic(Operation::Delete, topic)?;
     let known = image
         .topics
         .by_name(topic)

@@ -1,19 +1,24 @@
 //! `DescribeProducers` (KIP-664): what idempotent and transactional producers have done in partitions of this broker. A
 //! follower knows it as well as the leader.
 //!
-//! Our own tools are also told from which address an open transaction was written, and since when it is open.
+//! Our own tools are also told from which address an open transaction was written, and since when it is open, if they
+//! may describe the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::Image;
+use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, validate_topic_name};
 use storage::ActiveProducer;
 use wire::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
 };
 
-use crate::dispatch::{AnswerBudget, AnswerFull, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{
+    Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights,
+};
+use crate::handlers::permissions::TOPIC_REFUSED;
 use crate::replicas::{Hosted, Topics, TransactionOrigin};
 
 /// The handler.
@@ -22,19 +27,23 @@ pub struct DescribeProducers;
 impl Handler for DescribeProducers {
     type Request = DescribeProducersRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DescribeProducersRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Topic)]);
 
     fn handle(
         node: &Arc<Node>,
-        _context: &RequestContext,
+        context: &RequestContext,
         request: DescribeProducersRequest,
     ) -> Reply<DescribeProducersResponse> {
         let (image, topics) = (node.metadata.image(), node.replicas().topics());
         let mut budget = AnswerBudget::default();
         let mut seen = BTreeSet::new();
-        let asks_for_origins = request.asks_for_origins;
+        let rights = node.rights(context);
+        let asks_for_origins = request.asks_for_origins && rights.see_insides();
         let answers = request.topics.into_iter().map(|mut asked| {
+            let allowed = judge(&rights, &asked.name);
             // A partition is described once however often it is asked for.
-            let id = image.topics.by_name(&asked.name).map(|topic| topic.id);
+            let known = image.topics.by_name(&asked.name).filter(|_| allowed.is_ok());
+            let id = known.map(|topic| topic.id);
             asked
                 .partition_indexes
                 .retain(|index| id.is_none_or(|id| seen.insert((id, *index))));
@@ -42,6 +51,7 @@ impl Handler for DescribeProducers {
                 let found = budget
                     .check()
                     .map_err(|full: AnswerFull| (full.code(), None))
+                    .and_then(|()| allowed.clone())
                     .and_then(|()| {
                         producers(&image, &topics, &asked.name, partition_index, asks_for_origins)
                     });
@@ -70,6 +80,15 @@ impl Handler for DescribeProducers {
     }
 }
 
+/// What is refused without a look at the topic.
+fn judge(rights: &Rights, name: &str) -> Result<(), (ErrorCode, Option<String>)> {
+    if let Err(error) = validate_topic_name(name) {
+        return Err((ErrorCode::InvalidTopicException, Some(error.to_string())));
+    }
+    let allowed = rights.on_topic(Operation::Read, name);
+    allowed.map_err(|code| (code, Some(TOPIC_REFUSED.to_owned())))
+}
+
 fn producers(
     image: &Image,
     topics: &Topics,
@@ -77,9 +96,6 @@ fn producers(
     index: i32,
     with_origins: bool,
 ) -> Result<Vec<ProducerState>, (ErrorCode, Option<String>)> {
-    if let Err(error) = validate_topic_name(name) {
-        return Err((ErrorCode::InvalidTopicException, Some(error.to_string())));
-    }
     let hosted = topics
         .by_name(name)
         .and_then(|topic| topic.partitions.get(&index));

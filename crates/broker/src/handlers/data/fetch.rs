@@ -5,13 +5,14 @@
 //! the replica's id into a tagged field (KIP-903); 16 names the leader to who asked the wrong broker (KIP-951).
 //!
 //! Where we differ from Apache Kafka: a wait is at most five minutes; who fetches as a broker does so through the listener
-//! that brokers call each other by, and may say how much of its log is durable.
+//! that brokers call each other by, and may say how much of its log is durable; a session is only for who opened it.
 
 mod answer;
 
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use model::acl::{Operation, ResourceType};
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Uuid};
 use replication::{Isolation, PartitionFetch, SessionRequest, Source, TopicNaming};
 use storage::FirstBatch;
@@ -22,8 +23,12 @@ use answer::{refuse_all, response};
 
 use super::guide::Guide;
 
-use crate::dispatch::{ApiSpec, Awaited, Charge, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::replicas::{Asker, FetchAnswer, FetchKey, FetchLimits, FetchParts, Reads, Round, TopicKey};
+use crate::dispatch::{
+    Access, ApiSpec, Awaited, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
+};
+use crate::replicas::{
+    Asker, FetchAnswer, FetchKey, FetchLimits, FetchParts, Reads, Round, SessionOwner, TopicKey,
+};
 
 /// The first version that names topics by id.
 const TOPIC_ID_VERSION: i16 = 13;
@@ -45,6 +50,10 @@ impl Handler for Fetch {
     const SPEC: ApiSpec = ApiSpec::of::<FetchRequest>(Place::Inline)
         .pipelined()
         .not_on_controller();
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Read, ResourceType::Topic),
+        (Operation::ClusterAction, ResourceType::Cluster),
+    ]);
 
     fn charge(request: &FetchRequest) -> Charge {
         match request.replica_id.max(request.replica_state.replica_id) {
@@ -67,16 +76,21 @@ impl Handler for Fetch {
     }
 }
 
-/// Naming a broker gives nothing (CVE-2018-1288, bad input 38) but where brokers call each other.
+/// Naming a broker gives nothing (CVE-2018-1288, bad input 38) but to who may act as one, where brokers call each other.
 pub(super) fn fetch_through(
     listener: &str,
-    guide: Guide,
+    mut guide: Guide,
     request: &FetchRequest,
     allowance: Option<i32>,
 ) -> Reply<FetchResponse> {
-    let is_follower = follower(request, guide.version).is_some();
-    if is_follower && *listener != guide.replicas.replication().listener {
-        return Reply::Now(refuse_all(request, ErrorCode::ClusterAuthorizationFailed));
+    if follower(request, guide.version).is_some() {
+        if guide.rights.on_cluster(Operation::ClusterAction).is_err() {
+            return Reply::Now(refuse_all(request, ErrorCode::TopicAuthorizationFailed));
+        }
+        if *listener != guide.replicas.replication().listener {
+            return Reply::Now(refuse_all(request, ErrorCode::ClusterAuthorizationFailed));
+        }
+        guide.rights = Rights::all();
     }
     fetch(guide, request, allowance)
 }
@@ -96,12 +110,7 @@ fn follower(request: &FetchRequest, version: i16) -> Option<(BrokerId, Option<Br
 
 /// `allowance` is what a quota leaves, in bytes.
 pub(crate) fn fetch(guide: Guide, request: &FetchRequest, allowance: Option<i32>) -> Reply<FetchResponse> {
-    let parts = parts(
-        request,
-        guide.version,
-        guide.replicas.fetch_max_bytes(),
-        allowance,
-    );
+    let parts = parts(request, &guide, allowance);
     match guide.replicas.prepare_fetch(parts) {
         Ok(round) => Waiting {
             round,
@@ -174,7 +183,8 @@ impl Drop for Waiting {
     }
 }
 
-fn parts(request: &FetchRequest, version: i16, max_bytes: i32, allowance: Option<i32>) -> FetchParts {
+fn parts(request: &FetchRequest, guide: &Guide, allowance: Option<i32>) -> FetchParts {
+    let version = guide.version;
     let naming = match version {
         TOPIC_ID_VERSION.. => TopicNaming::ById,
         _ => TopicNaming::ByName,
@@ -203,16 +213,7 @@ fn parts(request: &FetchRequest, version: i16, max_bytes: i32, allowance: Option
             partition: *partition,
         }));
     }
-    let asker = match follower(request, version) {
-        Some((id, broker_epoch)) => Asker::Follower { id, broker_epoch },
-        None => Asker::Consumer {
-            rack: (!request.rack_id.is_empty()).then(|| Arc::from(&*request.rack_id)),
-            source: match version {
-                ANY_REPLICA_VERSION.. => Source::AnyReplica,
-                _ => Source::Leader,
-            },
-        },
-    };
+    let asker = asker(request, version);
     let isolation = match (&asker, request.isolation_level) {
         (Asker::Follower { .. }, _) => Isolation::LogEnd,
         (_, READ_COMMITTED) => Isolation::ReadCommitted,
@@ -220,7 +221,7 @@ fn parts(request: &FetchRequest, version: i16, max_bytes: i32, allowance: Option
     };
     let max_bytes = request
         .max_bytes
-        .min(max_bytes)
+        .min(guide.replicas.fetch_max_bytes())
         .min(allowance.unwrap_or(i32::MAX))
         .max(0);
     FetchParts {
@@ -238,7 +239,25 @@ fn parts(request: &FetchRequest, version: i16, max_bytes: i32, allowance: Option
             },
             isolation,
         },
+        owner: SessionOwner {
+            principal: guide.connection.principal.clone(),
+            follows: matches!(asker, Asker::Follower { .. }),
+        },
+        rights: guide.rights.clone(),
         asker,
+    }
+}
+
+fn asker(request: &FetchRequest, version: i16) -> Asker {
+    match follower(request, version) {
+        Some((id, broker_epoch)) => Asker::Follower { id, broker_epoch },
+        None => Asker::Consumer {
+            rack: (!request.rack_id.is_empty()).then(|| Arc::from(&*request.rack_id)),
+            source: match version {
+                ANY_REPLICA_VERSION.. => Source::AnyReplica,
+                _ => Source::Leader,
+            },
+        },
     }
 }
 

@@ -6,10 +6,11 @@ use std::sync::Arc;
 
 use metadata::Image;
 use metadata::image::Topic;
+use model::acl::Operation;
 use model::{BrokerId, ErrorCode, LeaderEpoch, Uuid};
 use wire::Str;
 
-use crate::dispatch::{ConnectionInfo, Node, RequestContext};
+use crate::dispatch::{ConnectionInfo, Node, RequestContext, Rights};
 use crate::metadata::MetadataCache;
 use crate::replicas::{Hosted, Replicas};
 
@@ -19,6 +20,7 @@ pub(crate) struct Guide {
     pub(super) replicas: Arc<Replicas>,
     pub(super) metadata: Arc<MetadataCache>,
     pub(super) connection: Arc<ConnectionInfo>,
+    pub(super) rights: Rights,
     /// The version of the request.
     pub(super) version: i16,
 }
@@ -53,7 +55,26 @@ impl Guide {
             replicas: node.replicas().clone(),
             metadata: node.metadata.clone(),
             connection: context.connection.clone(),
+            rights: node.rights(context),
             version: context.api_version,
+        }
+    }
+
+    /// Whether who asks may do something to a topic. Rules go by names: with an id that has none here nothing may be done.
+    pub(super) fn allows(&self, operation: Operation, topic: Named<'_>) -> Result<(), ErrorCode> {
+        if self.rights.are_unbounded() {
+            return Ok(());
+        }
+        match topic {
+            Named::Name(name) => self.rights.on_topic(operation, name),
+            Named::Id(id) => {
+                // A replica is here before the metadata is shown to anybody.
+                let hosted = self.replicas.topics().by_id(id).map(|topic| topic.name.clone());
+                let name =
+                    hosted.or_else(|| self.metadata.image().topics.by_id(id).map(|it| it.name.clone()));
+                self.rights
+                    .on_topic(operation, &name.ok_or(ErrorCode::UnknownTopicId)?)
+            }
         }
     }
 
@@ -108,6 +129,7 @@ impl Guide {
             replicas: replicas.clone(),
             metadata: Arc::new(MetadataCache::new(Arc::new(image.clone()))),
             connection: RequestContext::for_test(version).connection,
+            rights: Rights::all(),
             version,
         }
     }

@@ -3,10 +3,14 @@
 //! Versions: 2 has isolation levels; 4 the leader epoch the client knows (KIP-320); each of the later named offsets came
 //! with a version: 7 the largest time (KIP-734), 8 the earliest local (KIP-405), 9 the latest tiered (KIP-1005), 11 the
 //! earliest that waits to be tiered (KIP-1023).
+//!
+//! Where we differ from Apache Kafka: who asks as a broker or as a debugging tool is a consumer unless it may act as a broker, and
+//! then needs no right to the topic.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, LeaderEpoch};
 use replication::{FoundOffset, Isolation, OffsetQuery, OffsetsRefused};
 use wire::messages::list_offsets::{
@@ -15,9 +19,11 @@ use wire::messages::list_offsets::{
 };
 
 use super::guide::{Guide, Named};
-use crate::dispatch::{ApiSpec, Charge, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Charge, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::replicas::{Hosted, HostedPartition, Topics, sync_now};
 
+/// `replica_id` of a consumer.
+const CONSUMER: i32 = -1;
 /// `isolation_level` of those who read committed records only.
 const READ_COMMITTED: i8 = 1;
 /// The first version whose clients know that an offset may not be available yet.
@@ -30,6 +36,7 @@ impl Handler for ListOffsets {
     type Request = ListOffsetsRequest;
 
     const SPEC: ApiSpec = ApiSpec::of::<ListOffsetsRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::Topic)]);
 
     fn charge(request: &ListOffsetsRequest) -> Charge {
         match request.replica_id >= 0 {
@@ -47,10 +54,15 @@ impl Handler for ListOffsets {
     }
 }
 
-pub(crate) fn list_offsets(guide: Guide, request: ListOffsetsRequest) -> Reply<ListOffsetsResponse> {
+pub(crate) fn list_offsets(mut guide: Guide, mut request: ListOffsetsRequest) -> Reply<ListOffsetsResponse> {
+    if request.replica_id != CONSUMER && guide.rights.are_a_brokers() {
+        guide.rights = Rights::all();
+    } else {
+        request.replica_id = CONSUMER;
+    }
     let mut asked = request.topics.iter().flat_map(|topic| &topic.partitions);
     let reads = asked.any(|asked| query_of(asked, guide.version).is_some_and(OffsetQuery::reads_records));
-    let owing = owing(&guide.replicas.topics(), guide.version, &request);
+    let owing = owing(&guide.replicas.topics(), &guide, &request);
     if reads || !owing.is_empty() {
         return Reply::blocking(move || {
             // The end of a partition is never told to be before what was acknowledged.
@@ -62,11 +74,13 @@ pub(crate) fn list_offsets(guide: Guide, request: ListOffsetsRequest) -> Reply<L
 }
 
 /// The partitions asked for their end whose watermark is behind what was acknowledged.
-fn owing(topics: &Topics, version: i16, request: &ListOffsetsRequest) -> Vec<Arc<HostedPartition>> {
+fn owing(topics: &Topics, guide: &Guide, request: &ListOffsetsRequest) -> Vec<Arc<HostedPartition>> {
     let looks_at_end =
-        |asked: &&ListOffsetsPartition| query_of(asked, version).is_some_and(OffsetQuery::looks_at_end);
+        |asked: &&ListOffsetsPartition| query_of(asked, guide.version).is_some_and(OffsetQuery::looks_at_end);
     let asked = request.topics.iter().flat_map(|topic| {
-        let hosted = topics.by_name(&topic.name);
+        let hosted = topics
+            .by_name(&topic.name)
+            .filter(|it| guide.rights.sees_topic(&it.name));
         let partitions = topic.partitions.iter().filter(looks_at_end);
         partitions.filter_map(move |asked| hosted?.partitions.get(&asked.partition_index))
     });
@@ -93,15 +107,18 @@ fn query_of(asked: &ListOffsetsPartition, version: i16) -> Option<OffsetQuery> {
 fn answer(guide: &Guide, request: &ListOffsetsRequest) -> ListOffsetsResponse {
     let topics = guide.replicas.topics();
     let isolation = match (request.replica_id, request.isolation_level) {
-        (-1, READ_COMMITTED) => Isolation::ReadCommitted,
-        (-1, _) => Isolation::ReadUncommitted,
+        (CONSUMER, READ_COMMITTED) => Isolation::ReadCommitted,
+        (CONSUMER, _) => Isolation::ReadUncommitted,
         // Brokers and debugging tools see the whole log.
         _ => Isolation::LogEnd,
     };
     let twice = asked_twice(request);
     let answers = request.topics.iter().map(|topic| {
+        let allowed = guide.rights.on_topic(Operation::Describe, &topic.name);
         let partitions = topic.partitions.iter().map(|asked| {
-            let found = if twice.contains(&(&*topic.name, asked.partition_index)) {
+            let found = if let Err(code) = allowed {
+                Err(code)
+            } else if twice.contains(&(&*topic.name, asked.partition_index)) {
                 Err(ErrorCode::InvalidRequest)
             } else {
                 find((&topics, guide), &topic.name, asked, isolation)

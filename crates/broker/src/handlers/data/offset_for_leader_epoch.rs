@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::Image;
+use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, LeaderEpoch};
 use storage::EpochEnd;
 use tokio::time::timeout;
@@ -14,7 +15,7 @@ use wire::messages::offset_for_leader_epoch::{
 };
 
 use super::guide::{Guide, Named};
-use crate::dispatch::{ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 use crate::replicas::{Hosted, Topics};
 
 /// For how long a client that has heard of a newer leader waits until this broker has too: clients ask right after a change, and
@@ -28,6 +29,10 @@ impl Handler for OffsetForLeaderEpoch {
     type Request = OffsetForLeaderEpochRequest;
 
     const SPEC: ApiSpec = ApiSpec::of::<OffsetForLeaderEpochRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Topic),
+        (Operation::ClusterAction, ResourceType::Cluster),
+    ]);
 
     fn charge(request: &OffsetForLeaderEpochRequest) -> Charge {
         match request.replica_id >= 0 {
@@ -47,26 +52,36 @@ impl Handler for OffsetForLeaderEpoch {
 
 /// Answers at once, or when the metadata has reached the epochs that the client knows.
 pub(super) fn when_known(
-    guide: Guide,
+    mut guide: Guide,
     request: OffsetForLeaderEpochRequest,
 ) -> Reply<OffsetForLeaderEpochResponse> {
-    let is_known = |image: &Image, request: &OffsetForLeaderEpochRequest| {
-        request.topics.iter().all(|topic| {
-            let known = image.topics.by_name(&topic.topic);
-            let epoch = |index| Some(known?.partition(index)?.leader_epoch);
-            let mut asked = topic.partitions.iter();
-            asked.all(|it| epoch(it.partition).is_none_or(|epoch| epoch.0 >= it.current_leader_epoch))
-        })
-    };
-    if is_known(&guide.metadata.image(), &request) {
+    if guide.rights.are_a_brokers() {
+        guide.rights = Rights::all();
+    }
+    if is_known(&guide.metadata.image(), &guide.rights, &request) {
         return Reply::Now(offset_for_leader_epoch(&guide, &request));
     }
     let answer = async move {
-        let known = guide.metadata.wait_for(|image| is_known(image, &request));
+        let known = guide
+            .metadata
+            .wait_for(|image| is_known(image, &guide.rights, &request));
         let _ = timeout(CATCH_UP, known).await;
         Reply::Now(offset_for_leader_epoch(&guide, &request))
     };
     Reply::of_future(answer, Keeps::Request)
+}
+
+fn is_known(image: &Image, rights: &Rights, request: &OffsetForLeaderEpochRequest) -> bool {
+    request.topics.iter().all(|topic| {
+        // To be kept waiting would tell that it exists.
+        let known = image
+            .topics
+            .by_name(&topic.topic)
+            .filter(|it| rights.sees_topic(&it.name));
+        let epoch = |index| Some(known?.partition(index)?.leader_epoch);
+        let mut asked = topic.partitions.iter();
+        asked.all(|it| epoch(it.partition).is_none_or(|epoch| epoch.0 >= it.current_leader_epoch))
+    })
 }
 
 pub(super) fn offset_for_leader_epoch(
@@ -75,11 +90,17 @@ pub(super) fn offset_for_leader_epoch(
 ) -> OffsetForLeaderEpochResponse {
     let topics = guide.replicas.topics();
     let answers = request.topics.iter().map(|topic| {
+        let allowed = guide.rights.on_topic(Operation::Describe, &topic.topic);
         let partitions = topic.partitions.iter();
         OffsetForLeaderTopicResult {
             topic: topic.topic.clone(),
             partitions: partitions
-                .map(|asked| answer(asked, find((&topics, guide), &topic.topic, asked)))
+                .map(|asked| {
+                    answer(
+                        asked,
+                        allowed.and_then(|()| find((&topics, guide), &topic.topic, asked)),
+                    )
+                })
                 .collect(),
         }
     });

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use coordinator::ProducerIdentity;
+use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, Uuid, is_internal};
 use replication::{Accepted, Acks, AppendRefused};
 use storage::{AppendError, JudgedBatches};
@@ -27,12 +28,12 @@ use wire::messages::produce::{
 use wire::records::{Attributes, BatchHeader, Codec};
 
 use answer::{appended, failed, has_error, not_appended, refuse_all, with_ends, with_leaders};
-use enlisting::{Answers, JOINING_VERSION, Questions, transaction_of};
+use enlisting::{Answers, JOINING_VERSION, Questions, may_transact, transaction_of};
 
 use super::guide::{Guide, Named};
 
 use crate::dispatch::{
-    ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
+    Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
 };
 use crate::replicas::{Hosted, HostedPartition, HostedTopic, ProduceToken, Sequence, Topics, Waits};
 
@@ -57,6 +58,10 @@ impl Handler for Produce {
     const SPEC: ApiSpec = ApiSpec::of::<ProduceRequest>(Place::InlineWhileFast)
         .pipelined()
         .advertised_from(0);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Write, ResourceType::Topic),
+        (Operation::Write, ResourceType::TransactionalId),
+    ]);
 
     fn charge(_: &ProduceRequest) -> Charge {
         Charge::Produced
@@ -64,10 +69,18 @@ impl Handler for Produce {
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: ProduceRequest) -> Reply<ProduceResponse> {
         let guide = Guide::of(node, context);
+        if !guide.rights.are_unbounded() && !may_transact(&guide.rights, &request) {
+            return match Acks::from_number(request.acks) {
+                Some(Acks::None) => Reply::Close("a produce with acks=0 failed"),
+                _ => Reply::Now(refuse_all(&request, |_| {
+                    ErrorCode::TransactionalIdAuthorizationFailed
+                })),
+            };
+        }
         if Answers::are_waived(node, guide.version) {
             return append(guide, request, Answers::Waived);
         }
-        if let Some(questions) = Questions::of(node, guide.version, &request) {
+        if let Some(questions) = Questions::of(&guide, &request) {
             let node = node.clone();
             let answer = async move {
                 let answers = questions.ask(&node).await;
@@ -86,7 +99,7 @@ pub(super) fn produce(guide: Guide, request: ProduceRequest) -> Reply<ProduceRes
 
 fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<ProduceResponse> {
     let Some(acks) = Acks::from_number(request.acks) else {
-        return Reply::Now(refuse_all(&request, ErrorCode::InvalidRequiredAcks));
+        return Reply::Now(refuse_allowed(&request, &guide, ErrorCode::InvalidRequiredAcks));
     };
     if let Some(held) = guide.replicas.held_writes() {
         return after_handover(held, guide, acks, request);
@@ -118,6 +131,14 @@ fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<Pro
     }))
 }
 
+/// Refuses with `code` what is not refused for want of rights.
+fn refuse_allowed(request: &ProduceRequest, guide: &Guide, code: ErrorCode) -> ProduceResponse {
+    refuse_all(request, |topic| {
+        let named = named(guide.version, &topic.name, topic.topic_id);
+        guide.allows(Operation::Write, named).err().unwrap_or(code)
+    })
+}
+
 /// Others are about to lead: once they do, the client is told who.
 fn after_handover(
     held: impl Future<Output = ()> + Send + 'static,
@@ -130,7 +151,7 @@ fn after_handover(
         match acks {
             Acks::None => Reply::Close("a produce with acks=0 came while others took over"),
             _ => Reply::Now(with_leaders(
-                refuse_all(&request, ErrorCode::NotLeaderOrFollower),
+                refuse_allowed(&request, &guide, ErrorCode::NotLeaderOrFollower),
                 &guide,
             )),
         }
@@ -155,6 +176,9 @@ struct Append {
     /// The first partition that is left to a request handler, and with it all behind it: appends happen in their order.
     left_from: Option<usize>,
 }
+
+/// A topic as it is named, and as it is here.
+type Found<'t> = (Named<'t>, Option<&'t HostedTopic>);
 
 /// Why a partition was not appended to, before its replica was asked.
 struct Refusal {
@@ -200,7 +224,7 @@ impl Append {
         self.unpacked_max = usize::MAX;
         self.slots = 0;
         for (topic, answer) in data.iter().zip(&mut response.responses) {
-            let found = find(topics, self.guide.version, topic);
+            let found = self.writable(topics, topic);
             for (partition, answer) in topic.partition_data.iter().zip(&mut answer.partition_responses) {
                 if self.slots < left_from {
                     self.slots += 1;
@@ -211,8 +235,13 @@ impl Append {
         }
     }
 
-    fn topic(&mut self, topics: &Topics, topic: &TopicProduceData) -> TopicProduceResponse {
+    fn writable<'t>(&self, topics: &'t Topics, topic: &'t TopicProduceData) -> Result<Found<'t>, ErrorCode> {
         let found = find(topics, self.guide.version, topic);
+        self.guide.allows(Operation::Write, found.0).map(|()| found)
+    }
+
+    fn topic(&mut self, topics: &Topics, topic: &TopicProduceData) -> TopicProduceResponse {
+        let found = self.writable(topics, topic);
         let partitions = topic.partition_data.iter();
         TopicProduceResponse {
             topic_id: topic.topic_id,
@@ -227,7 +256,7 @@ impl Append {
 
     fn partition(
         &mut self,
-        topic: (Named<'_>, Option<&HostedTopic>),
+        topic: Result<Found<'_>, ErrorCode>,
         data: &PartitionProduceData,
     ) -> PartitionProduceResponse {
         let slot = self.slots;
@@ -307,9 +336,10 @@ impl Append {
 
     fn partition_of<'t>(
         &self,
-        (named, topic): (Named<'_>, Option<&'t HostedTopic>),
+        found: Result<Found<'t>, ErrorCode>,
         index: i32,
     ) -> Result<&'t Arc<HostedPartition>, Refusal> {
+        let (named, topic) = found?;
         let Some((topic, hosted)) = topic.and_then(|topic| Some((topic, topic.partitions.get(&index)?)))
         else {
             return Err(self.guide.missing(named, index).into());
@@ -428,11 +458,7 @@ fn sequence_of(header: &BatchHeader) -> Option<Sequence> {
     })
 }
 
-fn find<'t>(
-    topics: &'t Topics,
-    version: i16,
-    topic: &'t TopicProduceData,
-) -> (Named<'t>, Option<&'t HostedTopic>) {
+fn find<'t>(topics: &'t Topics, version: i16, topic: &'t TopicProduceData) -> Found<'t> {
     let named = named(version, &topic.name, topic.topic_id);
     let found = match named {
         Named::Name(name) => topics.by_name(name),

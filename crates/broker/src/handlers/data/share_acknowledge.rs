@@ -9,6 +9,7 @@
 
 use std::sync::Arc;
 
+use model::acl::{Operation, ResourceType};
 use share::{PartitionId, SessionError, Step};
 use wire::messages::share_acknowledge::{
     LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
@@ -17,7 +18,7 @@ use wire::messages::share_acknowledge::{
 
 use super::guide::Guide;
 use super::sharing::{Directions, Noted, Outcomes, Said, by_topic, member};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::share_partitions::{GroupSettings, Refusal};
 
 /// See the module.
@@ -27,15 +28,19 @@ impl Handler for ShareAcknowledge {
     type Request = ShareAcknowledgeRequest;
 
     const SPEC: ApiSpec = ApiSpec::of::<ShareAcknowledgeRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Read, ResourceType::Group),
+        (Operation::Read, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
         request: ShareAcknowledgeRequest,
     ) -> Reply<ShareAcknowledgeResponse> {
-        match note(node, &request) {
+        let guide = Guide::of(node, context);
+        match note(node, &guide, &request) {
             Ok((noted, lock_ms)) => {
-                let guide = Guide::of(node, context);
                 let answer = async move { Reply::Now(response(noted.outcomes().await, lock_ms, &guide)) };
                 Reply::of_future(answer, Keeps::Request)
             }
@@ -49,8 +54,13 @@ impl Handler for ShareAcknowledge {
 }
 
 /// Yields the duration of a lock too.
-fn note(node: &Node, request: &ShareAcknowledgeRequest) -> Result<(Noted, i64), Refusal> {
-    let member = member(node, request.group_id.as_ref(), request.member_id.as_ref())?;
+fn note(node: &Node, guide: &Guide, request: &ShareAcknowledgeRequest) -> Result<(Noted, i64), Refusal> {
+    let member = member(
+        node,
+        &guide.rights,
+        request.group_id.as_ref(),
+        request.member_id.as_ref(),
+    )?;
     let rules = GroupSettings::of(node, &member.group).rules;
     let mut said = Said::new(request.is_renew_ack);
     for topic in &request.topics {
@@ -66,6 +76,7 @@ fn note(node: &Node, request: &ShareAcknowledgeRequest) -> Result<(Noted, i64), 
             );
         }
     }
+    said.keep_to_rights(guide);
     let noted = match Step::from_epoch(request.share_session_epoch) {
         // Only a fetch opens a session.
         Step::Open => return Err(SessionError::Epoch(0).into()),

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use share::{AcquireMode, Ask, Member, PartitionId, Step};
 use storage::FirstBatch;
 use wire::messages::share_fetch::{
@@ -20,8 +21,10 @@ use wire::messages::share_fetch::{
 
 use super::fetch::MAX_WAIT_MS;
 use super::guide::Guide;
-use super::sharing::{Directions, Noted, Outcomes, Said, by_topic, invalid, member};
-use crate::dispatch::{ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, steady_ms};
+use super::sharing::{Directions, Noted, Outcomes, Said, by_topic, invalid, member, readable};
+use crate::dispatch::{
+    Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, steady_ms,
+};
 use crate::replicas::Reads;
 use crate::share_partitions::{Delivery, GroupSettings, Refusal, ShareLimits, SharePartitions, ShareRound};
 
@@ -32,6 +35,10 @@ impl Handler for ShareFetch {
     type Request = ShareFetchRequest;
 
     const SPEC: ApiSpec = ApiSpec::of::<ShareFetchRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Read, ResourceType::Group),
+        (Operation::Read, ResourceType::Topic),
+    ]);
 
     fn charge(_: &ShareFetchRequest) -> Charge {
         Charge::Fetched
@@ -146,12 +153,19 @@ fn begin(
     request: &ShareFetchRequest,
     limits: ShareLimits,
 ) -> Result<(Noted, Option<ShareRound>, Answer), Refusal> {
-    let member = member(node, request.group_id.as_ref(), request.member_id.as_ref())?;
+    let guide = Guide::of(node, context);
+    let member = member(
+        node,
+        &guide.rights,
+        request.group_id.as_ref(),
+        request.member_id.as_ref(),
+    )?;
     let ask = ask(request, &member)?;
-    let (named, said) = read_partitions(request);
+    let (named, mut said) = read_partitions(request);
+    said.keep_to_rights(&guide);
     let settings = GroupSettings::of(node, &member.group);
     let mut answer = Answer {
-        guide: Guide::of(node, context),
+        guide,
         lock_ms: settings.rules.lock_ms,
         named: BTreeSet::new(),
         acknowledged: Vec::new(),
@@ -176,7 +190,14 @@ fn begin(
         return Ok((noted, None, answer));
     }
     answer.named = named;
-    let round = ShareRound::new(node, (&member.group, settings), (ask, limits), turn, &partitions);
+    let round = ShareRound::new(
+        node,
+        (&member.group, settings),
+        (ask, limits),
+        turn,
+        &partitions,
+        readable(&answer.guide),
+    );
     Ok((noted, Some(round), answer))
 }
 

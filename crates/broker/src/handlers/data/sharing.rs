@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use model::acl::Operation;
 use model::{BrokerId, ErrorCode, LeaderEpoch, Uuid};
 use share::{Acknowledgement, Member, PartitionId, Rules, SessionError, Verdict};
 use wire::Str;
 
 use super::guide::{Guide, Named, Place};
-use crate::dispatch::Node;
+use crate::dispatch::{Node, Rights};
 use crate::share_partitions::{Durable, Refusal, SharePartitions};
 
 /// The longest id of a member: a UUID with its dashes.
@@ -17,19 +18,46 @@ const MEMBER_ID_MAX: usize = 36;
 const VERDICTS_MAX: usize = 1_000_000;
 
 /// Who asks. The names are copied: they outlive the request.
-pub(super) fn member(node: &Node, group: Option<&Str>, id: Option<&Str>) -> Result<Member, Refusal> {
+pub(super) fn member(
+    node: &Node,
+    rights: &Rights,
+    group: Option<&Str>,
+    id: Option<&Str>,
+) -> Result<Member, Refusal> {
     if !crate::handlers::share::is_enabled(node) {
         let why = "share groups are off in this cluster: share.version is 0";
         return Err(Refusal::new(ErrorCode::UnsupportedVersion, why));
     }
     let group = group.filter(|group| group.len() <= coordinator::GroupConfig::MAX_GROUP_ID_BYTES);
     let group = group.ok_or_else(|| invalid("the request has to name a group, in 1024 bytes at most"))?;
+    rights.on_group(Operation::Read, group).map_err(wordless)?;
     let id = id.filter(|id| (1..=MEMBER_ID_MAX).contains(&id.len()));
     let id = id.ok_or_else(|| invalid("the id of a member has 1 to 36 characters"))?;
     Ok(Member {
         group: Arc::from(&**group),
         id: Arc::from(&**id),
     })
+}
+
+/// Says of partition after partition whether who asks may read it. The rules are asked once for those of a topic that follow
+/// one another.
+pub(super) fn readable(guide: &Guide) -> impl FnMut(PartitionId) -> Result<(), Refusal> {
+    let mut last: Option<(Uuid, Result<(), ErrorCode>)> = None;
+    move |id| {
+        let allowed = match last {
+            Some((topic_id, allowed)) if topic_id == id.topic_id => allowed,
+            _ => guide.allows(Operation::Read, Named::Id(id.topic_id)),
+        };
+        last = Some((id.topic_id, allowed));
+        allowed.map_err(|code| match code {
+            ErrorCode::UnknownTopicId => Refusal::NOT_LEADER,
+            code => wordless(code),
+        })
+    }
+}
+
+fn wordless(code: ErrorCode) -> Refusal {
+    Refusal { code, message: None }
 }
 
 pub(super) fn invalid(why: &str) -> Refusal {
@@ -98,6 +126,16 @@ impl Said {
             }
         }
         Ok(())
+    }
+
+    /// Refuses what is said of topics that may not be read.
+    pub(super) fn keep_to_rights(&mut self, guide: &Guide) {
+        let mut may_read = readable(guide);
+        for (id, said) in self.partitions.iter_mut().filter(|(_, said)| said.is_ok()) {
+            if let Err(why) = may_read(*id) {
+                *said = Err(why);
+            }
+        }
     }
 
     /// Has the share partitions take note.

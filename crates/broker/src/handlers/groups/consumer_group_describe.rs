@@ -9,14 +9,14 @@ use std::sync::Arc;
 use coordinator::{DescribedConsumer, PartitionId, by_topic};
 use metadata::Image;
 use model::ErrorCode;
+use model::acl::{Operation, Resource, ResourceType};
 use wire::messages::consumer_group_describe::{
     Assignment, ConsumerGroupDescribeRequest as Request, ConsumerGroupDescribeResponse as Response,
     DescribedGroup, Member, TopicPartitions,
 };
 
-use super::describe_groups::ALL_OPERATIONS;
-use super::{code, message, serves_consumer_groups, text};
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use super::{HAS_HIDDEN_TOPICS, code, message, serves_consumer_groups, text};
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::distinct;
 
 /// The handler.
@@ -25,13 +25,17 @@ pub struct ConsumerGroupDescribe;
 impl Handler for ConsumerGroupDescribe {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Group),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
-    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let mut budget = AnswerBudget::default();
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.group_ids.iter()).map(|id| {
-            let described = match describe(node, id, &mut budget) {
+            let described = match describe(node, &rights, id, &mut budget) {
                 Ok(group) if request.include_authorized_operations => DescribedGroup {
-                    authorized_operations: ALL_OPERATIONS,
+                    authorized_operations: rights.operations(Resource::group(id)),
                     ..group
                 },
                 Ok(group) => group,
@@ -55,12 +59,16 @@ impl Handler for ConsumerGroupDescribe {
 
 fn describe(
     node: &Node,
+    rights: &Rights,
     id: &str,
     budget: &mut AnswerBudget,
 ) -> Result<DescribedGroup, (ErrorCode, Option<String>)> {
     if !serves_consumer_groups(node) {
         return Err((ErrorCode::UnsupportedVersion, None));
     }
+    rights
+        .on_group(Operation::Describe, id)
+        .map_err(|code| (code, None))?;
     if id.is_empty() {
         return Err((ErrorCode::InvalidGroupId, None));
     }
@@ -77,6 +85,13 @@ fn describe(
             .map_err(|full| (full.code(), Some(full.to_string())))?;
         members.push(member(&image, described, budget));
     }
+    let assignments = members
+        .iter()
+        .flat_map(|it| [&it.assignment, &it.target_assignment]);
+    let topics = assignments.flat_map(|it| &it.topic_partitions);
+    rights
+        .on_all_topics(topics.map(|it| &*it.topic_name))
+        .map_err(|code| (code, Some(HAS_HIDDEN_TOPICS.to_owned())))?;
     Ok(DescribedGroup {
         group_state: group.state.into(),
         group_epoch: group.epoch,

@@ -1,11 +1,15 @@
 //! `ConsumerGroupHeartbeat` (KIP-848): a member joins, is alive, says what it reads, or leaves; and is told what it may read.
 //!
 //! - v0: a member may ask for an id. v1 (KIP-1082): it brings its own; and may subscribe by a regular expression.
+//!
+//! Where we differ from Apache Kafka: a regular expression gives each member the topics that this member may describe, as soon as
+//! the rules change; there it is those of whichever member came when it was matched, every ten minutes.
 
 use std::sync::Arc;
 
-use coordinator::{Answer, ConsumerHeartbeat, Membership, by_topic};
+use coordinator::{Answer, ConsumerHeartbeat, Membership, Sight, Viewer, by_topic};
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::Str;
 use wire::messages::consumer_group_heartbeat::{
     Assignment, ConsumerGroupHeartbeatRequest as Request, ConsumerGroupHeartbeatResponse as Response,
@@ -13,9 +17,10 @@ use wire::messages::consumer_group_heartbeat::{
 };
 
 use super::{
-    MISMATCH, ask, code, first_made, is_blank, message, own, own_names, own_some, serves_consumer_groups,
+    MISMATCH, ask, code, first_made, is_blank, may_subscribe, message, own, own_names, own_some,
+    serves_consumer_groups,
 };
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::pattern;
 use crate::storage_dirs::random_uuid;
 
@@ -26,9 +31,13 @@ impl Handler for ConsumerGroupHeartbeat {
     type Request = Request;
     // It compiles patterns, and an assignment may be as large as the cluster.
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Read, ResourceType::Group),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, mut request: Request) -> Reply<Response> {
-        if let Some(refusal) = refusal(node, context.api_version, &request) {
+        if let Some(refusal) = refusal(node, context, &request) {
             return Reply::Now(refusal);
         }
         if request.member_id.is_empty() {
@@ -37,7 +46,7 @@ impl Handler for ConsumerGroupHeartbeat {
             };
             request.member_id = id.to_string().into();
         }
-        let heartbeat = to_domain(context, &request);
+        let heartbeat = to_domain(node, context, &request);
         let (group, member) = (request.group_id, request.member_id);
         ask(
             node,
@@ -54,11 +63,16 @@ impl Handler for ConsumerGroupHeartbeat {
 }
 
 /// What is refused without a look at the group.
-fn refusal(node: &Node, version: i16, request: &Request) -> Option<Response> {
+fn refusal(node: &Node, context: &RequestContext, request: &Request) -> Option<Response> {
     if !serves_consumer_groups(node) {
         return Some(refused(ErrorCode::UnsupportedVersion, None));
     }
-    if let Some(mistake) = mistake(version, request) {
+    let rights = node.rights(context);
+    let is_member = rights.on_group(Operation::Read, &request.group_id);
+    if let Err(error) = is_member.and_then(|()| may_subscribe(&rights, &request.subscribed_topic_names)) {
+        return Some(refused(error, None));
+    }
+    if let Some(mistake) = mistake(context.api_version, request) {
         return Some(refused(ErrorCode::InvalidRequest, Some(mistake.into())));
     }
     let assignors = || node.config.consumer_groups.assignors.iter().map(|it| it.name());
@@ -118,7 +132,23 @@ fn mistake(version: i16, request: &Request) -> Option<&'static str> {
     first_made(&mistakes)
 }
 
-fn to_domain(context: &RequestContext, request: &Request) -> ConsumerHeartbeat {
+impl Sight for Rights {
+    fn sees(&self, topic: &str) -> bool {
+        self.sees_topic(topic)
+    }
+}
+
+/// Who a member is to the rules, where there are any.
+fn viewer(node: &Node, context: &RequestContext) -> Option<Viewer> {
+    node.config.authorizer.is_some().then(|| Viewer {
+        who: format!("{} {}", context.connection.peer.ip(), context.principal()).into(),
+        // Before the rights, which are then at least as new.
+        rules_version: node.metadata.acls_changed().0,
+        sight: Arc::new(node.rights(&context.detached())),
+    })
+}
+
+fn to_domain(node: &Node, context: &RequestContext, request: &Request) -> ConsumerHeartbeat {
     let owned = |topics: &Vec<TopicPartitions>| {
         topics
             .iter()
@@ -136,6 +166,7 @@ fn to_domain(context: &RequestContext, request: &Request) -> ConsumerHeartbeat {
         rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout| *timeout != -1),
         topics: own_names(&request.subscribed_topic_names),
         pattern: own_some(&request.subscribed_topic_regex),
+        viewer: viewer(node, context),
         assignor: own_some(&request.server_assignor),
         owned: request.topic_partitions.as_ref().map(owned),
     }

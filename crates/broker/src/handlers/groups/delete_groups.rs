@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use coordinator::{Answer, Errand, GroupError};
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 
 use super::{MISMATCH, code, own};
 use crate::coordinators::{Waiter, ask_group};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::distinct;
 use crate::handlers::share::see_through;
 
@@ -24,15 +25,17 @@ pub struct DeleteGroups;
 impl Handler for DeleteGroups {
     type Request = DeleteGroupsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DeleteGroupsRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[(Operation::Delete, ResourceType::Group)]);
 
     fn handle(
         node: &Arc<Node>,
-        _context: &RequestContext,
+        context: &RequestContext,
         request: DeleteGroupsRequest,
     ) -> Reply<DeleteGroupsResponse> {
+        let rights = node.rights(context);
         // All at once: those of one shard share its syncs.
         let asked: Vec<_> = distinct(request.groups_names.iter())
-            .map(|group| (group.clone(), delete(node, group)))
+            .map(|group| (group.clone(), delete(node, &rights, group)))
             .collect();
         let node = node.clone();
         let answers = async move {
@@ -63,7 +66,8 @@ impl Handler for DeleteGroups {
     }
 }
 
-fn delete(node: &Node, group: &Str) -> Result<oneshot::Receiver<Answer>, ErrorCode> {
+fn delete(node: &Node, rights: &Rights, group: &Str) -> Result<oneshot::Receiver<Answer>, ErrorCode> {
+    rights.on_group(Operation::Delete, group)?;
     let (sender, receiver) = oneshot::channel();
     // A connection that is gone waits for nothing.
     let waiter = Waiter::new(move |answer| drop(sender.send(answer)));

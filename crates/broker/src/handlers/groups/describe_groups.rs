@@ -8,18 +8,15 @@
 use std::sync::Arc;
 
 use model::ErrorCode;
+use model::acl::{Operation, Resource, ResourceType};
 use wire::Str;
 use wire::messages::describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
 };
 
 use super::text;
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::handlers::distinct;
-
-/// Read, delete, describe, describe configs, alter configs: all there is to do with a group. Nobody is refused
-/// anything yet.
-pub(in crate::handlers) const ALL_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// What the texts of one member take, about.
 const MEMBER_TEXT: usize = 200;
@@ -30,17 +27,25 @@ pub struct DescribeGroups;
 impl Handler for DescribeGroups {
     type Request = DescribeGroupsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DescribeGroupsRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::Group)]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
         request: DescribeGroupsRequest,
     ) -> Reply<DescribeGroupsResponse> {
-        let mut budget = AnswerBudget::default();
+        let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.groups.iter()).map(|group_id| {
+            if let Err(error) = rights.on_group(Operation::Describe, group_id) {
+                return DescribedGroup {
+                    error_code: error.code(),
+                    group_id: group_id.clone(),
+                    ..DescribedGroup::default()
+                };
+            }
             let mut described = describe(node, context.api_version, group_id.clone(), &mut budget);
             if request.include_authorized_operations && described.error_code == ErrorCode::None.code() {
-                described.authorized_operations = ALL_OPERATIONS;
+                described.authorized_operations = rights.operations(Resource::group(group_id));
             }
             described
         });

@@ -2,19 +2,21 @@
 //!
 //! - v1: transactional ids too. v4 (KIP-699): several keys. v6 (KIP-932): share partitions.
 //!
-//! The first question makes the coordinators' topic. Kafka answers COORDINATOR_NOT_AVAILABLE meanwhile; here the answer waits
+//! The first question that may be asked makes the coordinators' topic, by this node's rights.
+//! Kafka answers COORDINATOR_NOT_AVAILABLE meanwhile; here the answer waits
 //! until the topic serves.
 
 use std::sync::Arc;
 
 use coordinator::ShareKey;
 use metadata::Image;
+use model::acl::{Operation, ResourceType};
 use model::{CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE, partition_for_id};
 use wire::Str;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
 use crate::cluster::{auto_create, refusal};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 
 /// The type of key that names a group.
 const GROUP: i8 = 0;
@@ -33,29 +35,51 @@ fn topic_of(key_type: i8, version: i16) -> Option<&'static str> {
     }
 }
 
+/// Whether the coordinator of a key may be asked for. Those of share partitions only brokers have to do with.
+fn allowed(rights: &Rights, key_type: i8, key: &str) -> Result<(), ErrorCode> {
+    match key_type {
+        GROUP => rights.on_group(Operation::Describe, key),
+        TRANSACTION => rights.on_transaction(Operation::Describe, key),
+        _ => rights.on_cluster(Operation::ClusterAction),
+    }
+}
+
 /// The handler.
 pub struct FindCoordinator;
 
 impl Handler for FindCoordinator {
     type Request = FindCoordinatorRequest;
     const SPEC: ApiSpec = ApiSpec::of::<FindCoordinatorRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Group),
+        (Operation::Describe, ResourceType::TransactionalId),
+        (Operation::ClusterAction, ResourceType::Cluster),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
         request: FindCoordinatorRequest,
     ) -> Reply<FindCoordinatorResponse> {
-        let image = node.metadata.image();
+        let (image, rights) = (node.metadata.image(), node.rights(context));
+        let keys = match context.api_version {
+            ..4 => std::slice::from_ref(&request.key),
+            _ => request.coordinator_keys.as_slice(),
+        };
         let Some(topic) = topic_of(request.key_type, context.api_version)
             .filter(|topic| image.topics.by_name(topic).is_none())
+            .filter(|_| {
+                keys.iter()
+                    .any(|key| allowed(&rights, request.key_type, key).is_ok())
+            })
         else {
-            return Reply::Now(respond(&image, context, &request));
+            return Reply::Now(respond(&image, context, &rights, &request));
         };
         let (node, context) = (Arc::clone(node), context.clone());
         let answer = async move {
             // Whether it was made shows in the image; if not, the client asks again, and may tell why it waits.
-            let not_made = auto_create(&node, &[topic.into()]).await;
-            let mut response = respond(&node.metadata.image(), &context, &request);
+            let not_made = auto_create(&node, None, &[topic.into()]).await;
+            let mut response = respond(&node.metadata.image(), &context, &rights, &request);
             if let Some(reason) = refusal(&not_made, topic) {
                 explain(&mut response, &reason);
             }
@@ -68,35 +92,34 @@ impl Handler for FindCoordinator {
 fn respond(
     image: &Image,
     context: &RequestContext,
+    rights: &Rights,
     request: &FindCoordinatorRequest,
 ) -> FindCoordinatorResponse {
     if context.api_version >= 4 {
-        let found =
-            request
-                .coordinator_keys
-                .iter()
-                .map(|key| match find(image, context, request.key_type, key) {
-                    Ok((node_id, host, port)) => Coordinator {
-                        key: key.clone(),
-                        node_id,
-                        host,
-                        port,
-                        ..Coordinator::default()
-                    },
-                    Err(error) => Coordinator {
-                        key: key.clone(),
-                        node_id: -1,
-                        port: -1,
-                        error_code: error.code(),
-                        ..Coordinator::default()
-                    },
-                });
+        let found = request.coordinator_keys.iter().map(|key| {
+            match find(image, context, rights, request.key_type, key) {
+                Ok((node_id, host, port)) => Coordinator {
+                    key: key.clone(),
+                    node_id,
+                    host,
+                    port,
+                    ..Coordinator::default()
+                },
+                Err(error) => Coordinator {
+                    key: key.clone(),
+                    node_id: -1,
+                    port: -1,
+                    error_code: error.code(),
+                    ..Coordinator::default()
+                },
+            }
+        });
         return FindCoordinatorResponse {
             coordinators: found.collect(),
             ..FindCoordinatorResponse::default()
         };
     }
-    match find(image, context, request.key_type, &request.key) {
+    match find(image, context, rights, request.key_type, &request.key) {
         Ok((node_id, host, port)) => FindCoordinatorResponse {
             error_message: Some(ErrorCode::None.name().into()),
             node_id,
@@ -134,10 +157,12 @@ fn explain(response: &mut FindCoordinatorResponse, reason: &str) {
 fn find(
     image: &Image,
     context: &RequestContext,
+    rights: &Rights,
     key_type: i8,
     key: &str,
 ) -> Result<(i32, Str, i32), ErrorCode> {
     let topic = topic_of(key_type, context.api_version).ok_or(ErrorCode::InvalidRequest)?;
+    allowed(rights, key_type, key)?;
     // As it is hashed, however its number was written.
     let share = (key_type == SHARE).then(|| key.parse::<ShareKey>().map(|key| key.to_string()));
     let share = share.transpose().map_err(|_| ErrorCode::InvalidRequest)?;
@@ -209,7 +234,8 @@ mod tests {
     fn a_coordinator_is_named_only_while_it_leads_and_serves() {
         let context = RequestContext::for_test(4);
         let found = |image: &Image| {
-            find(image, &context, GROUP, "g").map(|(id, host, port)| (id, host.to_string(), port))
+            find(image, &context, &Rights::all(), GROUP, "g")
+                .map(|(id, host, port)| (id, host.to_string(), port))
         };
         assert_eq!(found(&image(1, false)), Ok((1, "here".to_owned(), 9092)));
         let unavailable = Err(ErrorCode::CoordinatorNotAvailable);
@@ -218,7 +244,7 @@ mod tests {
         assert_eq!(found(&image(7, false)), unavailable, "a leader nobody knows");
         assert_eq!(found(&image(1, true)), unavailable, "a fenced leader");
         assert_eq!(
-            find(&image(1, false), &context, 2, "t"),
+            find(&image(1, false), &context, &Rights::all(), 2, "t"),
             Err(ErrorCode::InvalidRequest)
         );
     }
@@ -231,12 +257,22 @@ mod tests {
             ..FindCoordinatorRequest::default()
         };
         let code = ErrorCode::CoordinatorNotAvailable.code();
-        let old = respond(&Image::default(), &RequestContext::for_test(3), &request);
+        let old = respond(
+            &Image::default(),
+            &RequestContext::for_test(3),
+            &Rights::all(),
+            &request,
+        );
         assert_eq!(
             (old.error_code, old.node_id, old.port, old.coordinators.len()),
             (code, -1, -1, 0)
         );
-        let new = respond(&Image::default(), &RequestContext::for_test(4), &request);
+        let new = respond(
+            &Image::default(),
+            &RequestContext::for_test(4),
+            &Rights::all(),
+            &request,
+        );
         let found = &new.coordinators[0];
         assert_eq!(
             (new.error_code, found.error_code, found.node_id, found.port),

@@ -8,11 +8,12 @@
 use std::sync::Arc;
 
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 
 use super::{code, own, own_some};
 use crate::coordinators::Unavailable;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct Heartbeat;
@@ -20,8 +21,16 @@ pub struct Heartbeat;
 impl Handler for Heartbeat {
     type Request = HeartbeatRequest;
     const SPEC: ApiSpec = ApiSpec::of::<HeartbeatRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(node: &Arc<Node>, _: &RequestContext, request: HeartbeatRequest) -> Reply<HeartbeatResponse> {
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: HeartbeatRequest,
+    ) -> Reply<HeartbeatResponse> {
+        if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
+            return Reply::Now(response(error));
+        }
         let heartbeat = coordinator::Heartbeat {
             group: own(&request.group_id),
             generation: request.generation_id,
@@ -36,9 +45,13 @@ impl Handler for Heartbeat {
             Err(Unavailable::Loading) => ErrorCode::None,
             Err(unavailable) => unavailable.code(),
         };
-        Reply::Now(HeartbeatResponse {
-            error_code: error.code(),
-            ..HeartbeatResponse::default()
-        })
+        Reply::Now(response(error))
+    }
+}
+
+fn response(error: ErrorCode) -> HeartbeatResponse {
+    HeartbeatResponse {
+        error_code: error.code(),
+        ..HeartbeatResponse::default()
     }
 }

@@ -13,10 +13,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use coordinator::{Answer, Joined, Newcomers, Protocol, Rejoins};
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
 
 use super::{MISMATCH, ask, code, own, own_some, text};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// So much of the client's own name stands in a member's id.
 const PREFIX_BYTES_MAX: usize = 255;
@@ -27,6 +28,7 @@ pub struct JoinGroup;
 impl Handler for JoinGroup {
     type Request = JoinGroupRequest;
     const SPEC: ApiSpec = ApiSpec::of::<JoinGroupRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
     fn handle(
         node: &Arc<Node>,
@@ -34,6 +36,9 @@ impl Handler for JoinGroup {
         request: JoinGroupRequest,
     ) -> Reply<JoinGroupResponse> {
         let version = context.api_version;
+        if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
+            return Reply::Now(refused(version, error, ""));
+        }
         let Some(unique) = random_uuid() else {
             return Reply::Now(refused(
                 version,

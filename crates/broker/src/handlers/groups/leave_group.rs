@@ -7,10 +7,11 @@ use std::sync::Arc;
 
 use coordinator::{Answer, LeavingMember, LeftMember};
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
 
 use super::{MISMATCH, ask, code, own, own_some, text};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct LeaveGroup;
@@ -18,12 +19,16 @@ pub struct LeaveGroup;
 impl Handler for LeaveGroup {
     type Request = LeaveGroupRequest;
     const SPEC: ApiSpec = ApiSpec::of::<LeaveGroupRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
         request: LeaveGroupRequest,
     ) -> Reply<LeaveGroupResponse> {
+        if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
+            return Reply::Now(refused(error));
+        }
         let version = context.api_version;
         let members = if version <= 2 {
             vec![LeavingMember {

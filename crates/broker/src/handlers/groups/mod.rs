@@ -26,7 +26,7 @@ use tokio::sync::oneshot;
 use wire::Str;
 
 use crate::coordinators::Waiter;
-use crate::dispatch::{Keeps, Node, Reply};
+use crate::dispatch::{Keeps, Node, Reply, Rights};
 
 /// The error code of a refusal.
 pub(crate) fn code(error: GroupError) -> ErrorCode {
@@ -134,6 +134,11 @@ pub(in crate::handlers) fn own_names(names: &Option<Vec<Str>>) -> Option<Arc<Top
     Some(Arc::new(names.as_ref()?.iter().map(own).collect()))
 }
 
+/// Whether a heartbeat may subscribe to the topics that it names.
+pub(in crate::handlers) fn may_subscribe(rights: &Rights, names: &Option<Vec<Str>>) -> Result<(), ErrorCode> {
+    rights.on_all_topics(names.iter().flatten().map(|name| &**name))
+}
+
 pub(in crate::handlers) fn is_blank(text: &Str) -> bool {
     text.trim().is_empty()
 }
@@ -148,6 +153,10 @@ pub(in crate::handlers) fn first_made(mistakes: &[(bool, &'static str)]) -> Opti
 pub(in crate::handlers) fn text(text: &Arc<str>) -> Str {
     Str::from(&**text)
 }
+
+/// Apache Kafka's words for a group that is not described, because of a topic that its members have (CVE-2026-41115).
+pub(in crate::handlers) const HAS_HIDDEN_TOPICS: &str =
+    "The group has described topic(s) that the client is not authorized to describe.";
 
 /// What a shard answers to another request than it was asked: an error of ours.
 pub(in crate::handlers) const MISMATCH: ErrorCode = ErrorCode::UnknownServerError;

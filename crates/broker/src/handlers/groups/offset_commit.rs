@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use coordinator::{Answer, CommitOffsets, GroupError, OffsetToCommit};
 use metadata::Image;
+use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, Uuid};
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
@@ -19,7 +20,7 @@ use wire::messages::offset_commit::{
 };
 
 use super::{MISMATCH, ask, code, own, own_some};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 
 /// The handler.
 pub struct OffsetCommit;
@@ -27,6 +28,10 @@ pub struct OffsetCommit;
 impl Handler for OffsetCommit {
     type Request = OffsetCommitRequest;
     const SPEC: ApiSpec = ApiSpec::of::<OffsetCommitRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Read, ResourceType::Group),
+        (Operation::Read, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
@@ -34,12 +39,23 @@ impl Handler for OffsetCommit {
         request: OffsetCommitRequest,
     ) -> Reply<OffsetCommitResponse> {
         let version = context.api_version;
-        let image = node.metadata.image();
+        let (image, rights) = (node.metadata.image(), node.rights(context));
+        let admitted = rights
+            .on_group(Operation::Read, &request.group_id)
+            .map(|()| &rights);
         let mut offsets = Offered::default();
         let judged: Vec<_> = request
             .topics
             .iter()
-            .map(|topic| judge_topic(&image, TopicNames::of(version >= 10), topic, &mut offsets))
+            .map(|topic| {
+                judge_topic(
+                    &image,
+                    admitted,
+                    TopicNames::of(version >= 10),
+                    topic,
+                    &mut offsets,
+                )
+            })
             .collect();
         if offsets.is_empty() {
             return Reply::Now(respond(judged, |_| ErrorCode::None));
@@ -125,8 +141,10 @@ impl TopicNames {
     }
 }
 
+/// `admitted` is the rights of who may commit for the group at all, or else the error of every partition.
 pub(in crate::handlers) fn judge_topic(
     image: &Image,
+    admitted: Result<&Rights, ErrorCode>,
     names: TopicNames,
     topic: &OffsetCommitRequestTopic,
     offsets: &mut Offered,
@@ -142,7 +160,13 @@ pub(in crate::handlers) fn judge_topic(
     } else {
         ErrorCode::UnknownTopicOrPartition
     };
+    let allowed = admitted.and_then(|rights| match found {
+        Some(found) => rights.on_topic(Operation::Read, &found.name),
+        None if by_id => Err(unknown),
+        None => rights.on_topic(Operation::Read, &topic.name),
+    });
     let judge = |asked: &OffsetCommitRequestPartition| {
+        allowed?;
         let topic = found.ok_or(unknown)?;
         topic
             .partition(asked.partition_index)

@@ -7,13 +7,14 @@ use std::sync::Arc;
 use coordinator::{Answer, DeleteOffsets, SubscribedTopic};
 use metadata::Image;
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse, OffsetDeleteResponsePartition,
     OffsetDeleteResponseTopic,
 };
 
 use super::{MISMATCH, ask, code, own};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 
 /// The handler.
 pub struct OffsetDelete;
@@ -21,14 +22,25 @@ pub struct OffsetDelete;
 impl Handler for OffsetDelete {
     type Request = OffsetDeleteRequest;
     const SPEC: ApiSpec = ApiSpec::of::<OffsetDeleteRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Delete, ResourceType::Group),
+        (Operation::Read, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
-        _context: &RequestContext,
+        context: &RequestContext,
         request: OffsetDeleteRequest,
     ) -> Reply<OffsetDeleteResponse> {
-        let image = node.metadata.image();
-        let judged: Vec<_> = request.topics.iter().map(|topic| judge(&image, topic)).collect();
+        let (image, rights) = (node.metadata.image(), node.rights(context));
+        if let Err(error) = rights.on_group(Operation::Delete, &request.group_id) {
+            return Reply::Now(refused(error));
+        }
+        let judged: Vec<_> = request
+            .topics
+            .iter()
+            .map(|topic| judge(&image, &rights, topic))
+            .collect();
         let topics = request.topics.iter().zip(&judged);
         let delete = DeleteOffsets {
             group: own(&request.group_id),
@@ -53,8 +65,9 @@ impl Handler for OffsetDelete {
 /// The answer for a topic, and its partitions that exist: for them the group has the word.
 type Judged = (OffsetDeleteResponseTopic, Vec<i32>);
 
-fn judge(image: &Image, topic: &OffsetDeleteRequestTopic) -> Judged {
-    let found = image.topics.by_name(&topic.name);
+fn judge(image: &Image, rights: &Rights, topic: &OffsetDeleteRequestTopic) -> Judged {
+    let refused = rights.on_topic(Operation::Read, &topic.name).err();
+    let found = image.topics.by_name(&topic.name).filter(|_| refused.is_none());
     let mut known = Vec::new();
     let partitions = topic.partitions.iter().map(|asked| {
         let index = asked.partition_index;
@@ -64,7 +77,7 @@ fn judge(image: &Image, topic: &OffsetDeleteRequestTopic) -> Judged {
             partition_index: index,
             error_code: match is_there {
                 true => ErrorCode::None.code(),
-                false => ErrorCode::UnknownTopicOrPartition.code(),
+                false => refused.unwrap_or(ErrorCode::UnknownTopicOrPartition).code(),
             },
         }
     });

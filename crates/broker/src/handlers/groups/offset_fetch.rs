@@ -16,6 +16,7 @@ use coordinator::{
     WriteError,
 };
 use metadata::Image;
+use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, Uuid};
 use tokio::sync::oneshot;
 use wire::Str;
@@ -28,7 +29,7 @@ use wire::messages::offset_fetch::{
 use super::{MISMATCH, code, own, own_some, text};
 use crate::coordinators::Waiter;
 use crate::dispatch::{
-    AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext,
+    Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
 
 /// The handler.
@@ -37,6 +38,10 @@ pub struct OffsetFetch;
 impl Handler for OffsetFetch {
     type Request = OffsetFetchRequest;
     const SPEC: ApiSpec = ApiSpec::of::<OffsetFetchRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Group),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
@@ -61,6 +66,7 @@ impl Handler for OffsetFetch {
         let asking = Asking {
             node: node.clone(),
             image: node.metadata.image(),
+            rights: node.rights(context),
             version,
             stability,
             left: groups.into_iter(),
@@ -80,6 +86,7 @@ impl Handler for OffsetFetch {
 struct Asking {
     node: Arc<Node>,
     image: Arc<Image>,
+    rights: Rights,
     version: i16,
     stability: Stability,
     left: IntoIter<OffsetFetchRequestGroup>,
@@ -116,11 +123,13 @@ impl Asking {
 
     /// Asks a group's shard.
     fn ask(&self, group: &OffsetFetchRequestGroup) -> Result<oneshot::Receiver<Answer>, ErrorCode> {
+        self.rights.on_group(Operation::Describe, &group.group_id)?;
         self.budget.check().map_err(AnswerFull::code)?;
         let mut seen = BTreeSet::new();
         let topics = group.topics.as_ref().map(|topics| {
             let known = topics
                 .iter()
+                .filter(|topic| self.name_of(topic).is_ok_and(|name| self.rights.sees_topic(name)))
                 .filter_map(|topic| name_topic(&self.image, self.by_id(), topic, &mut seen));
             known.collect::<Vec<_>>()
         });
@@ -144,6 +153,15 @@ impl Asking {
         self.version >= 10
     }
 
+    /// The name that the rules go by.
+    fn name_of<'a>(&'a self, topic: &'a OffsetFetchRequestTopics) -> Result<&'a str, ErrorCode> {
+        if !self.by_id() {
+            return Ok(&*topic.name);
+        }
+        let found = self.image.topics.by_id(topic.topic_id);
+        found.map(|found| &*found.name).ok_or(ErrorCode::UnknownTopicId)
+    }
+
     fn take(&mut self, group: &OffsetFetchRequestGroup, answer: Answer) {
         let response = match answer {
             Answer::Fetch(Ok(topics)) => self.found(group, &topics),
@@ -163,18 +181,21 @@ impl Asking {
     }
 
     fn found(&self, group: &OffsetFetchRequestGroup, topics: &[FetchedTopic]) -> OffsetFetchResponseGroup {
-        let named = match group.topics {
+        let mut named: Vec<OffsetFetchResponseTopics> = match group.topics {
             Some(_) => topics.iter().map(shown).collect(),
             None => shown_as_present(&self.image, self.by_id(), topics),
         };
-        let unknown = group.topics.iter().flatten().filter(|topic| {
-            let is_known = || self.image.topics.by_id(topic.topic_id).is_some();
-            self.by_id() && !is_known()
+        named.retain(|topic| self.rights.sees_topic(&topic.name));
+        let refused = group.topics.iter().flatten().filter_map(|topic| {
+            let name = self.name_of(topic);
+            let error = name
+                .and_then(|name| self.rights.on_topic(Operation::Describe, name))
+                .err()?;
+            Some(refused_topic(topic, error))
         });
-        let unknown = unknown.map(|topic| refused_topic(topic, ErrorCode::UnknownTopicId));
         OffsetFetchResponseGroup {
             group_id: group.group_id.clone(),
-            topics: named.into_iter().chain(unknown).collect(),
+            topics: named.into_iter().chain(refused).collect(),
             ..OffsetFetchResponseGroup::default()
         }
     }

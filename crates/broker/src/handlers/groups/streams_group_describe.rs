@@ -9,16 +9,18 @@ use coordinator::{
     DescribedStreamsGroup, DescribedWorker, InternalTopic, Pairs, Role, TaskId, TaskOffsets, by_subtopology,
 };
 use model::ErrorCode;
+use model::acl::{Operation, Resource, ResourceType};
 use wire::Str;
 use wire::messages::streams_group_describe::{
     Assignment, DescribedGroup, Endpoint, KeyValue, Member, StreamsGroupDescribeRequest as Request,
     StreamsGroupDescribeResponse as Response, Subtopology, TaskIds, TaskOffset, TopicInfo, Topology,
 };
 
-use super::describe_groups::ALL_OPERATIONS;
 use super::streams_group_topology_description_update::read;
 use super::{code, message, serves_streams_groups, text};
-use crate::dispatch::{AnswerBudget, AnswerFull, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{
+    Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights,
+};
 use crate::handlers::distinct;
 
 /// What became of a description that was asked for.
@@ -29,6 +31,10 @@ const UNPACKED: usize = 32;
 /// What a task takes in an answer at most, where it is the only one of its subtopology.
 const TASK_BYTES: usize = 128;
 
+/// Apache Kafka's words.
+const USES_HIDDEN_TOPICS: &str =
+    "The described group uses topics that the client is not authorized to describe.";
+
 type Refusal = (ErrorCode, Option<String>);
 
 /// The handler.
@@ -37,15 +43,21 @@ pub struct StreamsGroupDescribe;
 impl Handler for StreamsGroupDescribe {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Group),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        let mut budget = AnswerBudget::default();
+        let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.group_ids.iter()).map(|id| {
             let mut described =
-                describe(node, &request, id, &mut budget).unwrap_or_else(|(error, why)| DescribedGroup {
-                    error_code: error.code(),
-                    error_message: why.map(Into::into),
-                    ..DescribedGroup::default()
+                describe(node, &rights, &request, id, &mut budget).unwrap_or_else(|(error, why)| {
+                    DescribedGroup {
+                        error_code: error.code(),
+                        error_message: why.map(Into::into),
+                        ..DescribedGroup::default()
+                    }
                 });
             described.group_id = id.clone();
             described.assignor_name.take_if(|_| context.api_version < 1);
@@ -60,6 +72,7 @@ impl Handler for StreamsGroupDescribe {
 
 fn describe(
     node: &Node,
+    rights: &Rights,
     request: &Request,
     id: &str,
     budget: &mut AnswerBudget,
@@ -67,6 +80,9 @@ fn describe(
     if !serves_streams_groups(node) {
         return Err((ErrorCode::UnsupportedVersion, None));
     }
+    rights
+        .on_group(Operation::Describe, id)
+        .map_err(|code| (code, None))?;
     if id.is_empty() {
         return Err((ErrorCode::InvalidGroupId, None));
     }
@@ -77,6 +93,9 @@ fn describe(
         .look(id, |shard, _| shard.describe_streams(id))
         .map_err(|unavailable| (unavailable.code(), None))?
         .map_err(|error| (code(error), Some(message(id, error))))?;
+    rights
+        .on_all_topics(group.topology.topics().map(|name| &**name))
+        .map_err(|code| (code, Some(USES_HIDDEN_TOPICS.to_owned())))?;
     let mut described = DescribedGroup {
         group_state: group.state.into(),
         group_epoch: group.epoch,
@@ -94,7 +113,7 @@ fn describe(
     }
     budget.take(std::slice::from_ref(&described), group.topology.bytes());
     if request.include_authorized_operations {
-        described.authorized_operations = ALL_OPERATIONS;
+        described.authorized_operations = rights.operations(Resource::group(id));
     }
     if request.include_topology_description {
         budget.take(group.description.as_deref().unwrap_or_default(), UNPACKED);

@@ -1,5 +1,5 @@
 //! `StreamsGroupHeartbeat` (KIP-1071): a thread of a streams application joins with its topology, is alive, or leaves; and is
-//! told its tasks. Internal topics that are missing are made before it is answered.
+//! told its tasks. Internal topics that are missing are made before it is answered, if it may make them.
 //!
 //! - v1: a member is told the acceptable lag, which tags it lacks, and whether to describe its topology.
 
@@ -13,6 +13,7 @@ use coordinator::{
     StreamsHeartbeat, Subtopology, TaskOffsets, Tasks, Topology,
 };
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::messages::streams_group_heartbeat::{
     self as said, StreamsGroupHeartbeatRequest as Request, StreamsGroupHeartbeatResponse as Response,
 };
@@ -20,7 +21,7 @@ use wire::messages::streams_group_heartbeat::{
 use super::{
     MISMATCH, ask_and_go_on, code, first_made, is_blank, message, own, own_some, serves_streams_groups,
 };
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 
 /// More tasks than a whole group has room for.
 pub(crate) const MAX_TASKS: usize = 200_000;
@@ -35,10 +36,19 @@ impl Handler for StreamsGroupHeartbeat {
     type Request = Request;
     // It checks topologies, and assigns small groups.
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Read, ResourceType::Group),
+        (Operation::Describe, ResourceType::Topic),
+        (Operation::Create, ResourceType::Topic),
+        (Operation::Create, ResourceType::Cluster),
+    ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if !serves_streams_groups(node) {
             return refused(ErrorCode::UnsupportedVersion, None);
+        }
+        if let Err(error) = allowed(&node.rights(context), &request) {
+            return refused(error, None);
         }
         if let Some(mistake) = mistake(&request).or_else(|| burden(&request)) {
             return refused(ErrorCode::InvalidRequest, Some(mistake.into()));
@@ -49,14 +59,14 @@ impl Handler for StreamsGroupHeartbeat {
         };
         let heartbeat = to_domain(context, &request, topology);
         let (group, member) = (request.group_id, request.member_id);
-        let (own_node, version) = (node.clone(), context.api_version);
+        let (own_node, context) = (node.clone(), context.clone());
         ask_and_go_on(
             node,
             &heartbeat.group,
             |shard, now, waiter| shard.streams_heartbeat(now, &heartbeat, waiter),
             move |told| match told {
                 Ok(Answer::Tasks(Ok(membership))) => {
-                    answer::accepted(own_node, version, (group, member), membership)
+                    answer::accepted(own_node, context, (group, member), membership)
                 }
                 // Apache Kafka's tests know these words.
                 Ok(Answer::Tasks(Err(GroupError::UnknownMember))) => {
@@ -69,6 +79,23 @@ impl Handler for StreamsGroupHeartbeat {
             },
         )
     }
+}
+
+/// Names that no topology may have are left to [`checked`].
+fn allowed(rights: &Rights, request: &Request) -> Result<(), ErrorCode> {
+    rights.on_group(Operation::Read, &request.group_id)?;
+    let parts = request.topology.iter().flat_map(|it| &it.subtopologies);
+    let names = parts.flat_map(|part| {
+        let internal = part
+            .repartition_source_topics
+            .iter()
+            .chain(&part.state_changelog_topics);
+        let plain = part.source_topics.iter().chain(&part.repartition_sink_topics);
+        plain.chain(internal.map(|it| &it.name)).map(|name| &**name)
+    });
+    rights.on_all_topics(
+        names.filter(|name| !model::is_internal(name) && model::validate_topic_name(name).is_ok()),
+    )
 }
 
 /// Apache Kafka's tests know these words.

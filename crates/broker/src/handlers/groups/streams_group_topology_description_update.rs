@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use coordinator::DescribeTopology;
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::internal::{from_versioned_bytes, to_versioned_bytes};
 use wire::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest as Request,
@@ -14,7 +15,7 @@ use wire::messages::streams_group_topology_description_update::{
 };
 
 use super::{code, message, own, serves_streams_groups};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 
 /// The handler.
 pub struct StreamsGroupTopologyDescriptionUpdate;
@@ -22,9 +23,12 @@ pub struct StreamsGroupTopologyDescriptionUpdate;
 impl Handler for StreamsGroupTopologyDescriptionUpdate {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let (error, why) = keep(node, &request).err().unwrap_or((ErrorCode::None, None));
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        let (error, why) = keep(node, &node.rights(context), &request)
+            .err()
+            .unwrap_or((ErrorCode::None, None));
         Reply::Now(Response {
             error_code: error.code(),
             error_message: why.map(Into::into),
@@ -33,10 +37,13 @@ impl Handler for StreamsGroupTopologyDescriptionUpdate {
     }
 }
 
-fn keep(node: &Node, request: &Request) -> Result<(), (ErrorCode, Option<String>)> {
+fn keep(node: &Node, rights: &Rights, request: &Request) -> Result<(), (ErrorCode, Option<String>)> {
     if !serves_streams_groups(node) {
         return Err((ErrorCode::UnsupportedVersion, None));
     }
+    rights
+        .on_group(Operation::Read, &request.group_id)
+        .map_err(|code| (code, None))?;
     if !node.config.streams_groups.keeps_descriptions {
         let why = "The broker has no streams group topology description plugin configured.";
         return Err((ErrorCode::UnsupportedVersion, Some(why.into())));

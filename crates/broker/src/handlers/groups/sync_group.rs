@@ -9,10 +9,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use coordinator::Answer;
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use super::{MISMATCH, ask, code, own, own_some, text};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct SyncGroup;
@@ -20,6 +21,7 @@ pub struct SyncGroup;
 impl Handler for SyncGroup {
     type Request = SyncGroupRequest;
     const SPEC: ApiSpec = ApiSpec::of::<SyncGroupRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
     fn handle(
         node: &Arc<Node>,
@@ -29,6 +31,9 @@ impl Handler for SyncGroup {
         let says_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
         if context.api_version >= 5 && !says_protocol {
             return Reply::Now(refused(ErrorCode::InconsistentGroupProtocol));
+        }
+        if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
+            return Reply::Now(refused(error));
         }
         let assignments = request.assignments.iter().map(|assignment| {
             (

@@ -1,5 +1,7 @@
 //! `AlterShareGroupOffsets` (KIP-932): a share group that nobody is in begins anew at other offsets, and forgets what it knew of
 //! the records behind them. A group that is not there is made.
+//!
+//! Where we differ from Apache Kafka: who may not read a topic is not told its id.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,6 +9,7 @@ use std::sync::Arc;
 use coordinator::PartitionId;
 use metadata::Image;
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest as Request, AlterShareGroupOffsetsRequestTopic as AskedTopic,
     AlterShareGroupOffsetsResponse as Response, AlterShareGroupOffsetsResponsePartition as Partition,
@@ -14,9 +17,9 @@ use wire::messages::alter_share_group_offsets::{
 };
 
 use super::states::to_fields;
-use super::{change_offsets, errand_of, see_through};
+use super::{change_offsets, errand_of, judge, see_through, worded};
 use crate::coordinators::StateRefused;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::groups::own;
 
 /// The handler.
@@ -25,11 +28,15 @@ pub struct AlterShareGroupOffsets;
 impl Handler for AlterShareGroupOffsets {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Read, ResourceType::Group),
+        (Operation::Read, ResourceType::Topic),
+    ]);
 
-    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         change_offsets(
             node,
-            alter(node.clone(), request),
+            alter(node.clone(), node.rights(context), request),
             |error_code, error_message, responses| Response {
                 error_code,
                 error_message,
@@ -40,11 +47,16 @@ impl Handler for AlterShareGroupOffsets {
     }
 }
 
-async fn alter(node: Arc<Node>, request: Request) -> Result<Vec<Topic>, StateRefused> {
+async fn alter(node: Arc<Node>, rights: Rights, request: Request) -> Result<Vec<Topic>, StateRefused> {
     let group = own(&request.group_id);
+    judge(&node, &rights, Operation::Read, &group).map_err(worded)?;
     let image = node.metadata.image();
+    let (topics, forbidden): (Vec<&AskedTopic>, Vec<&AskedTopic>) = request
+        .topics
+        .iter()
+        .partition(|topic| rights.on_topic(Operation::Read, &topic.topic_name).is_ok());
     let mut offsets = BTreeMap::new();
-    for topic in &request.topics {
+    for topic in &topics {
         for asked in &topic.partitions {
             offsets
                 .extend(find(&image, topic, asked.partition_index).map(|found| (found, asked.start_offset)));
@@ -55,11 +67,22 @@ async fn alter(node: Arc<Node>, request: Request) -> Result<Vec<Topic>, StateRef
     })
     .await?;
     let refused = see_through(&node, errand).await?;
-    Ok(request
-        .topics
-        .iter()
-        .map(|topic| answer(&image, topic, &refused))
-        .collect())
+    let answers = topics.into_iter().map(|topic| answer(&image, topic, &refused));
+    Ok(forbidden.into_iter().map(not_allowed).chain(answers).collect())
+}
+
+fn not_allowed(asked: &AskedTopic) -> Topic {
+    let why = worded(ErrorCode::TopicAuthorizationFailed);
+    let partitions = asked.partitions.iter().map(|it| Partition {
+        partition_index: it.partition_index,
+        error_code: why.code.code(),
+        error_message: why.message.clone(),
+    });
+    Topic {
+        topic_name: asked.topic_name.clone(),
+        partitions: partitions.collect(),
+        ..Topic::default()
+    }
 }
 
 fn find(image: &Image, asked: &AskedTopic, index: i32) -> Option<PartitionId> {

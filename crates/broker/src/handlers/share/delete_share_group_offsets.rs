@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, Uuid};
 use wire::Str;
 use wire::messages::delete_share_group_offsets::{
@@ -12,9 +13,9 @@ use wire::messages::delete_share_group_offsets::{
 };
 
 use super::states::to_fields;
-use super::{change_offsets, errand_of, see_through};
+use super::{change_offsets, errand_of, judge, see_through, worded};
 use crate::coordinators::StateRefused;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::distinct;
 use crate::handlers::groups::own;
 
@@ -24,11 +25,15 @@ pub struct DeleteShareGroupOffsets;
 impl Handler for DeleteShareGroupOffsets {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Delete, ResourceType::Group),
+        (Operation::Read, ResourceType::Topic),
+    ]);
 
-    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         change_offsets(
             node,
-            delete(node.clone(), request),
+            delete(node.clone(), node.rights(context), request),
             |error_code, error_message, responses| Response {
                 error_code,
                 error_message,
@@ -39,9 +44,12 @@ impl Handler for DeleteShareGroupOffsets {
     }
 }
 
-async fn delete(node: Arc<Node>, request: Request) -> Result<Vec<Topic>, StateRefused> {
+async fn delete(node: Arc<Node>, rights: Rights, request: Request) -> Result<Vec<Topic>, StateRefused> {
     let group = own(&request.group_id);
-    let named = named(&node, &request);
+    judge(&node, &rights, Operation::Delete, &group).map_err(worded)?;
+    let (named, forbidden): (Vec<_>, Vec<_>) = named(&node, &request)
+        .into_iter()
+        .partition(|(name, _)| rights.on_topic(Operation::Read, name).is_ok());
     let topics: BTreeSet<Uuid> = named.iter().filter_map(|(_, id)| *id).collect();
     let errand = errand_of(&node, &group, |shard, now, waiter| {
         shard.delete_share_offsets(now, &group, &topics, waiter)
@@ -67,7 +75,14 @@ async fn delete(node: Arc<Node>, request: Request) -> Result<Vec<Topic>, StateRe
             error_message,
         }
     };
-    Ok(named.into_iter().map(answer).collect())
+    let why = worded(ErrorCode::TopicAuthorizationFailed);
+    let refused = forbidden.into_iter().map(|(topic_name, _)| Topic {
+        topic_name,
+        error_code: why.code.code(),
+        error_message: why.message.clone(),
+        ..Topic::default()
+    });
+    Ok(refused.chain(named.into_iter().map(answer)).collect())
 }
 
 /// The topics of a request, each once, with the ids of those that exist.

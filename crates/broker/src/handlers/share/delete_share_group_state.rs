@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
-use coordinator::{PartitionId, StateRequest};
+use coordinator::{PartitionId, ShareState, StateRequest};
+use model::acl::Operation;
 use wire::Str;
 use wire::messages::delete_share_group_state::{
     DeleteShareGroupStateRequest as Request, DeleteShareGroupStateResponse as Response, DeleteStateData,
     DeleteStateResult, PartitionData, PartitionResult,
 };
 
-use super::states::{from_fields, nest, serve, to_fields};
+use super::states::{from_fields, kept_out, nest, serve, to_fields};
 use crate::coordinators::{StateApi, Told};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct DeleteShareGroupState;
@@ -19,28 +20,37 @@ pub struct DeleteShareGroupState;
 impl Handler for DeleteShareGroupState {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(request: Request) -> Option<Response> {
+        Some(respond(kept_out(asked(&request))))
+    }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let asked = request.topics.iter().flat_map(|topic| {
-            let partitions = topic.partitions.iter();
-            let delete =
-                |it: &PartitionData| StateRequest::AsOf(it.group_log_end, StateRequest::Delete.into());
-            partitions.map(move |it| ((topic.topic_id, it.partition), delete(it)))
-        });
-        serve(node, &request.group_id, asked, |told| {
-            let partition = |partition, answer| {
-                let (error_code, error_message, _) = to_fields(answer);
-                PartitionResult {
-                    partition,
-                    error_code,
-                    error_message,
-                }
-            };
-            let topic = |topic_id, partitions| DeleteStateResult { topic_id, partitions };
-            Response {
-                results: nest(told, partition, topic),
-            }
-        })
+        serve(node, &request.group_id, asked(&request), respond)
+    }
+}
+
+fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)> {
+    request.topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        let delete = |it: &PartitionData| StateRequest::AsOf(it.group_log_end, StateRequest::Delete.into());
+        partitions.map(move |it| ((topic.topic_id, it.partition), delete(it)))
+    })
+}
+
+fn respond(told: Told<Arc<ShareState>>) -> Response {
+    let partition = |partition, answer| {
+        let (error_code, error_message, _) = to_fields(answer);
+        PartitionResult {
+            partition,
+            error_code,
+            error_message,
+        }
+    };
+    let topic = |topic_id, partitions| DeleteStateResult { topic_id, partitions };
+    Response {
+        results: nest(told, partition, topic),
     }
 }
 

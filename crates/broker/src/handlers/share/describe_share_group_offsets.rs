@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use coordinator::{NOT_BEGUN, PartitionId, ShareState};
 use metadata::Image;
+use model::acl::{Operation, ResourceType};
 use model::{BrokerId, ErrorCode};
 use wire::Str;
 use wire::messages::describe_share_group_offsets::{
@@ -20,12 +21,14 @@ use wire::messages::describe_share_group_offsets::{
 };
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 
-use super::judge;
 use super::read_share_group_state_summary::ReadShareGroupStateSummary;
 use super::states::{from_fields, nest, to_fields};
+use super::{judge, worded};
 use crate::cluster::ask_broker;
 use crate::coordinators::{StateRefused, Told, ask_all};
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{
+    Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
+};
 use crate::handlers::data::list_offsets::ListOffsets;
 use crate::handlers::groups::{own, text};
 use crate::peers::Lane;
@@ -36,21 +39,28 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const LATEST: i64 = -1;
 const CONSUMER: i32 = -1;
 
+/// Topics, each with partitions.
+type Named = Vec<(Str, Vec<i32>)>;
+
 /// The handler.
 pub struct DescribeShareGroupOffsets;
 
 impl Handler for DescribeShareGroupOffsets {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Group),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
-    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let own = node.clone();
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        let (own, rights) = (node.clone(), node.rights(context));
         let answer = node.share_errands().look(async move {
             let (mut budget, mut seen, mut groups) = (AnswerBudget::default(), BTreeSet::new(), Vec::new());
             for asked in request.groups {
                 if seen.insert(asked.group_id.clone()) {
                     let (error_code, error_message, topics) =
-                        to_fields(describe(&own, &asked, &mut budget).await);
+                        to_fields(describe(&own, &rights, &asked, &mut budget).await);
                     groups.push(Group {
                         group_id: asked.group_id,
                         topics,
@@ -72,20 +82,24 @@ impl Handler for DescribeShareGroupOffsets {
 
 async fn describe(
     node: &Arc<Node>,
+    rights: &Rights,
     asked: &AskedGroup,
     budget: &mut AnswerBudget,
 ) -> Result<Vec<Topic>, StateRefused> {
     let group = own(&asked.group_id);
-    judge(node, &group)?;
+    judge(node, rights, Operation::Describe, &group)?;
     budget.check().map_err(|full| full.code())?;
     let image = node.metadata.image();
-    let named: Vec<(Str, Vec<i32>)> = match &asked.topics {
+    let (named, forbidden): (Named, Named) = match &asked.topics {
         Some(topics) => topics
             .iter()
             .map(|it| (it.topic_name.clone(), it.partitions.clone()))
-            .collect(),
-        None => initialized(node, &image, &group)?,
+            .partition(|(name, _)| rights.on_topic(Operation::Describe, name).is_ok()),
+        None => (initialized(node, rights, &image, &group)?, Vec::new()),
     };
+    for (_, indexes) in &forbidden {
+        budget.take(indexes, size_of::<Partition>());
+    }
     let id_of = |name: &str| {
         image
             .topics
@@ -125,19 +139,38 @@ async fn describe(
             topic_id,
         }
     };
-    Ok(named.into_iter().map(topic).collect())
+    let refused = forbidden.into_iter().map(not_allowed);
+    Ok(named.into_iter().map(topic).chain(refused).collect())
 }
 
-/// All partitions that a group has state of. One that is no share group has none.
-fn initialized(node: &Node, image: &Image, group: &str) -> Result<Vec<(Str, Vec<i32>)>, ErrorCode> {
+fn not_allowed((topic_name, indexes): (Str, Vec<i32>)) -> Topic {
+    let why = worded(ErrorCode::TopicAuthorizationFailed);
+    let partitions = indexes.into_iter().map(|partition_index| Partition {
+        partition_index,
+        start_offset: -1,
+        lag: -1,
+        error_code: why.code.code(),
+        error_message: why.message.clone(),
+        ..Partition::default()
+    });
+    Topic {
+        topic_name,
+        partitions: partitions.collect(),
+        ..Topic::default()
+    }
+}
+
+/// All partitions that a group has state of, as far as they may be seen. One that is no share group has none.
+fn initialized(node: &Node, rights: &Rights, image: &Image, group: &str) -> Result<Named, ErrorCode> {
     let described = node.groups().look(group, |shard, _| shard.describe_shares(group));
     let described = described.map_err(|unavailable| unavailable.code())?;
     let topics = described.iter().flat_map(|group| &group.partitions.initialized);
     let named = topics.filter_map(|(id, it)| {
-        Some((
-            text(&image.topics.by_id(*id)?.name),
-            it.partitions.iter().copied().collect(),
-        ))
+        let topic = image
+            .topics
+            .by_id(*id)
+            .filter(|topic| rights.sees_topic(&topic.name))?;
+        Some((text(&topic.name), it.partitions.iter().copied().collect()))
     });
     Ok(named.collect())
 }

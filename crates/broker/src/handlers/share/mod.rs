@@ -18,11 +18,13 @@ use std::sync::Arc;
 
 use coordinator::{Answer, Errand, GroupError, GroupShard, Now, PartitionId, Step};
 use model::ErrorCode;
+use model::acl::Operation;
 use wire::Str;
 
 use super::groups::{MISMATCH, code, message};
+use super::permissions::{GROUP_REFUSED, TOPIC_REFUSED};
 use crate::coordinators::{StateRefused, Waiter, ask_group, carry_out};
-use crate::dispatch::{Keeps, Node, Reply};
+use crate::dispatch::{Keeps, Node, Reply, Rights};
 
 /// The cluster's `share.version`: 1 is share groups, 2 their dead-letter topics.
 pub(crate) fn level(node: &Node) -> i16 {
@@ -43,11 +45,27 @@ fn refusal(group: &str, error: GroupError) -> StateRefused {
 }
 
 /// What is refused without a look at the group.
-fn judge(node: &Node, group: &str) -> Result<(), StateRefused> {
-    match (is_enabled(node), group) {
-        (false, _) => Err(ErrorCode::UnsupportedVersion.into()),
-        (true, "") => Err(ErrorCode::InvalidGroupId.into()),
-        (true, _) => Ok(()),
+fn judge(node: &Node, rights: &Rights, operation: Operation, group: &str) -> Result<(), ErrorCode> {
+    if !is_enabled(node) {
+        return Err(ErrorCode::UnsupportedVersion);
+    }
+    rights.on_group(operation, group)?;
+    match group {
+        "" => Err(ErrorCode::InvalidGroupId),
+        _ => Ok(()),
+    }
+}
+
+/// A refusal about offsets, which has words where a right is lacking.
+fn worded(code: ErrorCode) -> StateRefused {
+    let words = match code {
+        ErrorCode::GroupAuthorizationFailed => Some(GROUP_REFUSED),
+        ErrorCode::TopicAuthorizationFailed => Some(TOPIC_REFUSED),
+        _ => None,
+    };
+    StateRefused {
+        code,
+        message: words.map(Str::from_static),
     }
 }
 
@@ -69,7 +87,6 @@ async fn errand_of(
     group: &str,
     decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
 ) -> Result<Option<Errand>, StateRefused> {
-    judge(node, group)?;
     match ask_group(node, group, decide).await? {
         Answer::Errand(errand) => errand.map_err(|error| refusal(group, error)),
         _ => Err(MISMATCH.into()),

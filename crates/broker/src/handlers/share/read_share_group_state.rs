@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use coordinator::{PartitionId, ShareState, StateBatch, StateRequest};
+use model::acl::Operation;
 use wire::Str;
 use wire::messages::read_share_group_state::{
     PartitionData, PartitionResult, ReadShareGroupStateRequest as Request,
     ReadShareGroupStateResponse as Response, ReadStateData, ReadStateResult, StateBatch as WireBatch,
 };
 
-use super::states::{from_fields, nest, serve, to_fields};
+use super::states::{from_fields, kept_out, nest, serve, to_fields};
 use crate::coordinators::{StateApi, Told};
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct ReadShareGroupState;
@@ -19,39 +20,49 @@ pub struct ReadShareGroupState;
 impl Handler for ReadShareGroupState {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(request: Request) -> Option<Response> {
+        Some(respond(kept_out(asked(&request))))
+    }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let asked = request.topics.iter().flat_map(|topic| {
-            let partitions = topic.partitions.iter();
-            partitions.map(|it| {
-                (
-                    (topic.topic_id, it.partition),
-                    StateRequest::Read {
-                        leader_epoch: it.leader_epoch,
-                    },
-                )
-            })
-        });
-        serve(node, &request.group_id, asked, |told| {
-            let mut budget = AnswerBudget::default();
-            let partition = |partition, answer: Result<Arc<ShareState>, _>| {
-                let room = budget.check().map_err(|full| full.code().into());
-                let (error_code, error_message, state) = to_fields(room.and(answer));
-                budget.take(&state.batches, 0);
-                PartitionResult {
-                    partition,
-                    error_code,
-                    error_message,
-                    state_epoch: state.state_epoch,
-                    start_offset: state.start_offset,
-                    state_batches: state.batches.iter().map(to_wire).collect(),
-                }
-            };
-            let topic = |topic_id, partitions| ReadStateResult { topic_id, partitions };
-            Response {
-                results: nest(told, partition, topic),
-            }
+        serve(node, &request.group_id, asked(&request), respond)
+    }
+}
+
+fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)> {
+    request.topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        partitions.map(|it| {
+            (
+                (topic.topic_id, it.partition),
+                StateRequest::Read {
+                    leader_epoch: it.leader_epoch,
+                },
+            )
         })
+    })
+}
+
+fn respond(told: Told<Arc<ShareState>>) -> Response {
+    let mut budget = AnswerBudget::default();
+    let partition = |partition, answer: Result<Arc<ShareState>, _>| {
+        let room = budget.check().map_err(|full| full.code().into());
+        let (error_code, error_message, state) = to_fields(room.and(answer));
+        budget.take(&state.batches, 0);
+        PartitionResult {
+            partition,
+            error_code,
+            error_message,
+            state_epoch: state.state_epoch,
+            start_offset: state.start_offset,
+            state_batches: state.batches.iter().map(to_wire).collect(),
+        }
+    };
+    let topic = |topic_id, partitions| ReadStateResult { topic_id, partitions };
+    Response {
+        results: nest(told, partition, topic),
     }
 }
 

@@ -5,15 +5,16 @@
 use std::sync::Arc;
 
 use coordinator::{PartitionId, ShareState, StateRequest};
+use model::acl::Operation;
 use wire::Str;
 use wire::messages::read_share_group_state_summary::{
     PartitionData, PartitionResult, ReadShareGroupStateSummaryRequest as Request,
     ReadShareGroupStateSummaryResponse as Response, ReadStateSummaryData, ReadStateSummaryResult,
 };
 
-use super::states::{from_fields, nest, serve, to_fields};
+use super::states::{from_fields, kept_out, nest, serve, to_fields};
 use crate::coordinators::{StateApi, Told};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct ReadShareGroupStateSummary;
@@ -21,30 +22,40 @@ pub struct ReadShareGroupStateSummary;
 impl Handler for ReadShareGroupStateSummary {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(request: Request) -> Option<Response> {
+        Some(respond(kept_out(asked(&request))))
+    }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let asked = request.topics.iter().flat_map(|topic| {
-            let partitions = topic.partitions.iter();
-            partitions.map(|it| ((topic.topic_id, it.partition), StateRequest::Summary))
-        });
-        serve(node, &request.group_id, asked, |told| {
-            let partition = |partition, answer: Result<Arc<ShareState>, _>| {
-                let (error_code, error_message, state) = to_fields(answer);
-                PartitionResult {
-                    partition,
-                    error_code,
-                    error_message,
-                    state_epoch: state.state_epoch,
-                    leader_epoch: state.leader_epoch,
-                    start_offset: state.start_offset,
-                    delivery_complete_count: state.delivery_complete_count,
-                }
-            };
-            let topic = |topic_id, partitions| ReadStateSummaryResult { topic_id, partitions };
-            Response {
-                results: nest(told, partition, topic),
-            }
-        })
+        serve(node, &request.group_id, asked(&request), respond)
+    }
+}
+
+fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)> {
+    request.topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        partitions.map(|it| ((topic.topic_id, it.partition), StateRequest::Summary))
+    })
+}
+
+fn respond(told: Told<Arc<ShareState>>) -> Response {
+    let partition = |partition, answer: Result<Arc<ShareState>, _>| {
+        let (error_code, error_message, state) = to_fields(answer);
+        PartitionResult {
+            partition,
+            error_code,
+            error_message,
+            state_epoch: state.state_epoch,
+            leader_epoch: state.leader_epoch,
+            start_offset: state.start_offset,
+            delivery_complete_count: state.delivery_complete_count,
+        }
+    };
+    let topic = |topic_id, partitions| ReadStateSummaryResult { topic_id, partitions };
+    Response {
+        results: nest(told, partition, topic),
     }
 }
 

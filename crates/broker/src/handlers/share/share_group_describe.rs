@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use coordinator::{DescribedConsumer, SHARE_ASSIGNOR, by_topic};
 use metadata::Image;
+use model::acl::{Operation, Resource, ResourceType};
 use wire::messages::share_group_describe::{
     Assignment, DescribedGroup, Member, ShareGroupDescribeRequest as Request,
     ShareGroupDescribeResponse as Response, TopicPartitions,
@@ -13,10 +14,9 @@ use wire::messages::share_group_describe::{
 
 use super::{judge, refusal};
 use crate::coordinators::StateRefused;
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::distinct;
-use crate::handlers::groups::describe_groups::ALL_OPERATIONS;
-use crate::handlers::groups::text;
+use crate::handlers::groups::{HAS_HIDDEN_TOPICS, text};
 
 /// The handler.
 pub struct ShareGroupDescribe;
@@ -24,17 +24,22 @@ pub struct ShareGroupDescribe;
 impl Handler for ShareGroupDescribe {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Group),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
-    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let mut budget = AnswerBudget::default();
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.group_ids.iter()).map(|id| {
-            let mut described = describe(node, id, &mut budget).unwrap_or_else(|refused| DescribedGroup {
-                error_code: refused.code.code(),
-                error_message: refused.message,
-                ..DescribedGroup::default()
-            });
+            let mut described =
+                describe(node, &rights, id, &mut budget).unwrap_or_else(|refused| DescribedGroup {
+                    error_code: refused.code.code(),
+                    error_message: refused.message,
+                    ..DescribedGroup::default()
+                });
             if request.include_authorized_operations && described.error_code == 0 {
-                described.authorized_operations = ALL_OPERATIONS;
+                described.authorized_operations = rights.operations(Resource::group(id));
             }
             described.group_id = id.clone();
             described
@@ -46,8 +51,13 @@ impl Handler for ShareGroupDescribe {
     }
 }
 
-fn describe(node: &Node, id: &str, budget: &mut AnswerBudget) -> Result<DescribedGroup, StateRefused> {
-    judge(node, id)?;
+fn describe(
+    node: &Node,
+    rights: &Rights,
+    id: &str,
+    budget: &mut AnswerBudget,
+) -> Result<DescribedGroup, StateRefused> {
+    judge(node, rights, Operation::Describe, id)?;
     let group = node
         .groups()
         .look(id, |shard, _| shard.describe_shares(id))
@@ -59,6 +69,12 @@ fn describe(node: &Node, id: &str, budget: &mut AnswerBudget) -> Result<Describe
         budget.check().map_err(|full| full.code())?;
         members.push(member(&image, described, budget));
     }
+    let topics = members.iter().flat_map(|it| &it.assignment.topic_partitions);
+    let seen = rights.on_all_topics(topics.map(|it| &*it.topic_name));
+    seen.map_err(|code| StateRefused {
+        code,
+        message: Some(HAS_HIDDEN_TOPICS.into()),
+    })?;
     Ok(DescribedGroup {
         group_state: group.state.into(),
         group_epoch: group.epoch,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use coordinator::{Answer, Membership, ShareHeartbeat, by_topic};
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::Str;
 use wire::messages::share_group_heartbeat::{
     Assignment, ShareGroupHeartbeatRequest as Request, ShareGroupHeartbeatResponse as Response,
@@ -12,8 +13,8 @@ use wire::messages::share_group_heartbeat::{
 
 use super::{is_enabled, refusal};
 use crate::coordinators::StateRefused;
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
-use crate::handlers::groups::{MISMATCH, ask, first_made, is_blank, own, own_names, own_some};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::groups::{MISMATCH, ask, first_made, is_blank, may_subscribe, own, own_names, own_some};
 
 /// The longest member id: a UUID with its dashes.
 pub(crate) const MEMBER_ID_MAX: usize = 36;
@@ -25,10 +26,19 @@ impl Handler for ShareGroupHeartbeat {
     type Request = Request;
     // It assigns, and an assignment may be as large as the cluster.
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Read, ResourceType::Group),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if !is_enabled(node) {
             return Reply::Now(refused(ErrorCode::UnsupportedVersion.into()));
+        }
+        let rights = node.rights(context);
+        let is_member = rights.on_group(Operation::Read, &request.group_id);
+        if let Err(error) = is_member.and_then(|()| may_subscribe(&rights, &request.subscribed_topic_names)) {
+            return Reply::Now(refused(error.into()));
         }
         if let Some(mistake) = mistake(&request) {
             return Reply::Now(refused(StateRefused {

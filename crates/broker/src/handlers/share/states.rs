@@ -12,7 +12,7 @@ use wire::Str;
 
 use crate::coordinators::{StateRefused, Told, Waiter};
 use crate::dispatch::{Keeps, Node, Reply};
-use crate::handlers::groups;
+use crate::handlers::{CLUSTER_REFUSED, groups};
 
 /// Brings each request to the shard of its share partition, all at once, and makes a response when all are answered.
 pub(super) fn serve<R: Send + 'static>(
@@ -59,6 +59,18 @@ pub(super) fn serve<R: Send + 'static>(
         Reply::Now(respond(told))
     };
     Reply::of_future(answer, Keeps::Request)
+}
+
+/// What is told to who is no broker.
+pub(super) fn kept_out(asked: impl Iterator<Item = (PartitionId, StateRequest)>) -> Told<Arc<ShareState>> {
+    let refused = StateRefused {
+        code: ErrorCode::ClusterAuthorizationFailed,
+        message: Some(Str::from_static(CLUSTER_REFUSED)),
+    };
+    let asked = asked.take(coordinator::GroupConfig::MAX_SHARE_PARTITIONS);
+    asked
+        .map(|(partition, _)| (partition, Err(refused.clone())))
+        .collect()
 }
 
 fn refusal(error: ShareStateError) -> StateRefused {

@@ -5,16 +5,17 @@
 
 use std::sync::Arc;
 
-use coordinator::{PartitionId, StateBatch, StateChange, StateRequest};
+use coordinator::{PartitionId, ShareState, StateBatch, StateChange, StateRequest};
+use model::acl::Operation;
 use wire::Str;
 use wire::messages::write_share_group_state::{
     PartitionData, PartitionResult, StateBatch as WireBatch, WriteShareGroupStateRequest as Request,
     WriteShareGroupStateResponse as Response, WriteStateData, WriteStateResult,
 };
 
-use super::states::{from_fields, nest, serve, to_fields};
+use super::states::{from_fields, kept_out, nest, serve, to_fields};
 use crate::coordinators::{StateApi, Told};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct WriteShareGroupState;
@@ -22,26 +23,36 @@ pub struct WriteShareGroupState;
 impl Handler for WriteShareGroupState {
     type Request = Request;
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast).pipelined();
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(request: Request) -> Option<Response> {
+        Some(respond(kept_out(asked(&request))))
+    }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let asked = request.topics.iter().flat_map(|topic| {
-            let partitions = topic.partitions.iter();
-            partitions.map(|it| ((topic.topic_id, it.partition), to_domain(it)))
-        });
-        serve(node, &request.group_id, asked, |told| {
-            let partition = |partition, answer| {
-                let (error_code, error_message, _) = to_fields(answer);
-                PartitionResult {
-                    partition,
-                    error_code,
-                    error_message,
-                }
-            };
-            let topic = |topic_id, partitions| WriteStateResult { topic_id, partitions };
-            Response {
-                results: nest(told, partition, topic),
-            }
-        })
+        serve(node, &request.group_id, asked(&request), respond)
+    }
+}
+
+fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)> {
+    request.topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        partitions.map(|it| ((topic.topic_id, it.partition), to_domain(it)))
+    })
+}
+
+fn respond(told: Told<Arc<ShareState>>) -> Response {
+    let partition = |partition, answer| {
+        let (error_code, error_message, _) = to_fields(answer);
+        PartitionResult {
+            partition,
+            error_code,
+            error_message,
+        }
+    };
+    let topic = |topic_id, partitions| WriteStateResult { topic_id, partitions };
+    Response {
+        results: nest(told, partition, topic),
     }
 }
 

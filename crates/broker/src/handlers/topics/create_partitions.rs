@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use controller::{CreatePartitions as Command, Mode, create_partitions};
+use model::acl::{Operation, ResourceType};
 use model::{BrokerId, ErrorCode};
 use tokio::sync::oneshot;
 use wire::messages::create_partitions::{
@@ -12,8 +13,8 @@ use wire::messages::create_partitions::{
     CreatePartitionsTopicResult,
 };
 
-use super::{controller_code, deadline_ms, quota};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use super::{DUPLICATE, controller_code, deadline_ms, quota, take_refused};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 
 /// The handler.
 pub struct CreatePartitions;
@@ -21,11 +22,12 @@ pub struct CreatePartitions;
 impl Handler for CreatePartitions {
     type Request = CreatePartitionsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<CreatePartitionsRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Each(&[(Operation::Alter, ResourceType::Topic)]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
-        request: CreatePartitionsRequest,
+        mut request: CreatePartitionsRequest,
     ) -> Reply<CreatePartitionsResponse> {
         let admitted = match quota::admit(node, context, Self::SPEC.key) {
             Ok(admitted) => admitted,
@@ -38,6 +40,7 @@ impl Handler for CreatePartitions {
                 });
             }
         };
+        let forbidden = take_forbidden(&node.rights(context), &mut request);
         let (sender, receiver) = oneshot::channel();
         let mode = if request.validate_only {
             Mode::ValidateOnly
@@ -53,7 +56,7 @@ impl Handler for CreatePartitions {
             move |reply| drop(sender.send(reply)),
         );
         Reply::after(receiver, Keeps::Request, move |reply| {
-            let results = match reply {
+            let mut results: Vec<CreatePartitionsTopicResult> = match reply {
                 Ok(results) => results
                     .into_iter()
                     .map(|(name, result)| match result {
@@ -66,12 +69,26 @@ impl Handler for CreatePartitions {
                     request.topics.iter().map(|topic| refused(&topic.name)).collect()
                 }
             };
+            results.extend(forbidden);
             Reply::Now(CreatePartitionsResponse {
                 throttle_time_ms: admitted.pause(),
                 results,
             })
         })
     }
+}
+
+/// Takes the topics out that may not be altered, and yields their answers.
+fn take_forbidden(
+    rights: &Rights,
+    request: &mut CreatePartitionsRequest,
+) -> Vec<CreatePartitionsTopicResult> {
+    let may = |name: &str| rights.on_topic(Operation::Alter, name).is_ok();
+    let refused = take_refused(&mut request.topics, |topic| &topic.name, may).into_iter();
+    let words = |error: ErrorCode| (error == ErrorCode::InvalidRequest).then(|| DUPLICATE.to_owned());
+    refused
+        .map(|(name, error)| outcome(&name, error, words(error)))
+        .collect()
 }
 
 fn commands(request: &CreatePartitionsRequest) -> Vec<Command> {

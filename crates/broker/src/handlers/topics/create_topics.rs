@@ -11,6 +11,7 @@ use std::sync::Arc;
 use ::metadata::Image;
 use ::metadata::image::Settings;
 use controller::{CreateTopic, CreateTopicsReply, CreatedTopic, Mode, TopicError, create_topics};
+use model::acl::{Operation, Resource, ResourceType};
 use model::config::{ConfigKey, topic_keys};
 use model::{BrokerId, ErrorCode};
 use tokio::sync::oneshot;
@@ -18,10 +19,10 @@ use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
 };
 
-use super::{controller_code, deadline_ms, quota};
+use super::{DUPLICATE, controller_code, deadline_ms, quota, take_refused};
 use crate::config::{Layers, NodeConfig};
 use crate::dispatch::{
-    AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext,
+    Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
 
 /// What the texts of one setting take, about.
@@ -33,11 +34,16 @@ pub struct CreateTopics;
 impl Handler for CreateTopics {
     type Request = CreateTopicsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<CreateTopicsRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Create, ResourceType::Cluster),
+        (Operation::Create, ResourceType::Topic),
+        (Operation::DescribeConfigs, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
-        request: CreateTopicsRequest,
+        mut request: CreateTopicsRequest,
     ) -> Reply<CreateTopicsResponse> {
         let admitted = match quota::admit(node, context, Self::SPEC.key) {
             Ok(admitted) => admitted,
@@ -50,6 +56,8 @@ impl Handler for CreateTopics {
                 });
             }
         };
+        let rights = node.rights(context);
+        let forbidden = take_forbidden(&rights, &mut request);
         let (sender, receiver) = oneshot::channel();
         let mode = if request.validate_only {
             Mode::ValidateOnly
@@ -68,7 +76,7 @@ impl Handler for CreateTopics {
         // Every setting of every topic: not on a network thread.
         Reply::after(receiver, Keeps::Request, move |reply| {
             Reply::blocking(move || {
-                let topics = match reply {
+                let mut topics = match reply {
                     Ok(results) => respond(&cache.image(), &config, &request.topics, results),
                     Err(error) => request
                         .topics
@@ -76,13 +84,46 @@ impl Handler for CreateTopics {
                         .map(|topic| refused(topic, controller_code(error), None))
                         .collect(),
                 };
-                log(mode, &topics);
+                log(&rights, mode, &topics);
+                hide_settings(&rights, &mut topics);
+                topics.extend(forbidden);
                 CreateTopicsResponse {
                     throttle_time_ms: admitted.pause(),
                     topics,
                 }
             })
         })
+    }
+}
+
+/// Takes the topics out that may not be made, and yields their answers.
+fn take_forbidden(rights: &Rights, request: &mut CreateTopicsRequest) -> Vec<CreatableTopicResult> {
+    let may = |name: &str| rights.may_create_topic(name);
+    let refused = take_refused(&mut request.topics, |topic| &topic.name, may).into_iter();
+    let results = refused.map(|(name, error)| CreatableTopicResult {
+        name,
+        error_code: error.code(),
+        error_message: Some(match error {
+            ErrorCode::InvalidRequest => DUPLICATE.into(),
+            _ => "Authorization failed.".into(),
+        }),
+        ..CreatableTopicResult::default()
+    });
+    results.collect()
+}
+
+/// Who may make a topic may not therefore see what it is like.
+fn hide_settings(rights: &Rights, topics: &mut [CreatableTopicResult]) {
+    for topic in topics.iter_mut().filter(|topic| topic.error_code == 0) {
+        if !rights.could(Operation::DescribeConfigs, Resource::topic(&topic.name)) {
+            *topic = CreatableTopicResult {
+                name: topic.name.clone(),
+                topic_id: topic.topic_id,
+                error_message: None,
+                topic_config_error_code: ErrorCode::TopicAuthorizationFailed.code(),
+                ..CreatableTopicResult::default()
+            };
+        }
     }
 }
 
@@ -185,11 +226,12 @@ fn refused(topic: &CreatableTopic, error: ErrorCode, message: Option<String>) ->
     }
 }
 
-fn log(mode: Mode, topics: &[CreatableTopicResult]) {
+fn log(rights: &Rights, mode: Mode, topics: &[CreatableTopicResult]) {
     for topic in topics
         .iter()
         .filter(|topic| mode == Mode::Commit && topic.error_code == 0)
     {
         tracing::info!(topic = &*topic.name, id = %topic.topic_id, partitions = topic.num_partitions, "topic made");
+        rights.did(format_args!("made the topic {}", &*topic.name));
     }
 }

@@ -3,16 +3,20 @@
 //! - v5 (KIP-599): a message with each error. Where `delete.topic.enable` is off, every topic is refused: with
 //!   TOPIC_DELETION_DISABLED, which clients know from v3 on.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use controller::{DeletedTopic, TopicReference, delete_topics};
+use ::metadata::Image;
+use controller::{Context, Decision, DeletedTopic, TopicReference, delete_topics};
+use model::acl::{Operation, Resource, ResourceType};
 use model::{ErrorCode, Uuid};
 use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
 
 use super::{controller_code, deadline_ms, quota};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::permissions::TOPIC_REFUSED;
 
 /// The handler.
 pub struct DeleteTopics;
@@ -20,6 +24,11 @@ pub struct DeleteTopics;
 impl Handler for DeleteTopics {
     type Request = DeleteTopicsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DeleteTopicsRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Delete, ResourceType::Cluster),
+        (Operation::Delete, ResourceType::Topic),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
@@ -47,16 +56,17 @@ impl Handler for DeleteTopics {
         };
         let (sender, receiver) = oneshot::channel();
         let commands = topics.clone();
-        let payer = admitted.clone();
+        let rights = node.rights(context);
+        let (payer, asker) = (admitted.clone(), rights.clone());
         node.controller.submit(
             deadline_ms(request.timeout_ms),
-            move |context, _| payer.charge(context, delete_topics(context, &commands)),
+            move |context, _| payer.charge(context, decide(context, &asker, commands)),
             // A connection that is gone waits for nothing.
             move |reply| drop(sender.send(reply)),
         );
         Reply::after(receiver, Keeps::Request, move |reply| {
             let response = match reply {
-                Ok(results) => respond(results),
+                Ok(decided) => respond(&rights, decided),
                 Err(error) => all_refused(&topics, controller_code(error), &error.to_string()),
             };
             Reply::Now(DeleteTopicsResponse {
@@ -87,7 +97,52 @@ fn references(version: i16, request: &DeleteTopicsRequest) -> Vec<TopicReference
         .collect()
 }
 
-fn respond(results: Vec<DeletedTopic>) -> DeleteTopicsResponse {
+/// What became of the topics, and those that may not be deleted, as their answers name them.
+type Decided = (Vec<DeletedTopic>, Vec<TopicReference>);
+
+/// The rules are asked where the deletion is decided: they go by names, and only there is it certain which an id has.
+fn decide(context: &Context<'_>, rights: &Rights, mut topics: Vec<TopicReference>) -> Decision<Decided> {
+    let mut forbidden = Vec::new();
+    if !rights.could(Operation::Delete, Resource::CLUSTER) {
+        let mut answered = BTreeSet::new();
+        topics.retain(|topic| {
+            let Some(shown) = refusal(context.image, rights, topic) else {
+                return true;
+            };
+            if answered.insert((topic.name.clone(), topic.id)) {
+                forbidden.push(shown);
+            }
+            false
+        });
+    }
+    let Decision { records, reply } = delete_topics(context, &topics);
+    Decision {
+        records,
+        reply: (reply, forbidden),
+    }
+}
+
+/// How a topic is named in its refusal. Nothing where it may be deleted, or is refused for another reason.
+fn refusal(image: &Image, rights: &Rights, topic: &TopicReference) -> Option<TopicReference> {
+    let may = |operation: Operation, name: &str| rights.on_topic(operation, name).is_ok();
+    match (&topic.name, topic.id.is_zero()) {
+        (Some(name), true) => {
+            let is_gone = image.topics.by_name(name).is_none();
+            let goes_on = may(Operation::Describe, name) && (is_gone || may(Operation::Delete, name));
+            (!goes_on).then(|| topic.clone())
+        }
+        (None, false) => {
+            let name = &image.topics.by_id(topic.id)?.name;
+            (!may(Operation::Delete, name)).then(|| TopicReference {
+                name: rights.sees_topic(name).then(|| name.clone()),
+                id: topic.id,
+            })
+        }
+        _ => None,
+    }
+}
+
+fn respond(rights: &Rights, (results, forbidden): Decided) -> DeleteTopicsResponse {
     let result = |topic: DeletedTopic| {
         let reference = TopicReference {
             name: topic.name,
@@ -96,14 +151,19 @@ fn respond(results: Vec<DeletedTopic>) -> DeleteTopicsResponse {
         match topic.result {
             Ok(()) => {
                 tracing::info!(topic = reference.name.as_deref(), id = %reference.id, "topic deleted");
+                rights.did(format_args!(
+                    "deleted the topic {}",
+                    reference.name.as_deref().unwrap_or_default()
+                ));
                 outcome(&reference, ErrorCode::None, None)
             }
             Err(error) => outcome(&reference, error.code(), Some(&error.to_string())),
         }
     };
+    let refused = all_refused(&forbidden, ErrorCode::TopicAuthorizationFailed, TOPIC_REFUSED);
     DeleteTopicsResponse {
         throttle_time_ms: 0,
-        responses: results.into_iter().map(result).collect(),
+        responses: results.into_iter().map(result).chain(refused.responses).collect(),
     }
 }
 

@@ -8,12 +8,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use model::ErrorCode;
+use model::acl::Operation;
 use wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
     DescribeLogDirsTopic,
 };
 
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::replicas::DirContent;
 
 /// The handler.
@@ -23,6 +24,14 @@ impl Handler for DescribeLogDirs {
     type Request = DescribeLogDirsRequest;
     // It asks the file systems for their room.
     const SPEC: ApiSpec = ApiSpec::of::<DescribeLogDirsRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Cluster(Operation::Describe);
+
+    fn refusal(_: DescribeLogDirsRequest) -> Option<DescribeLogDirsResponse> {
+        Some(DescribeLogDirsResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            ..DescribeLogDirsResponse::default()
+        })
+    }
 
     fn handle(
         node: &Arc<Node>,

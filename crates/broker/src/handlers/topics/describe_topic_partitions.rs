@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use ::metadata::image::{Partition, Topic};
+use model::acl::{Operation, Resource, ResourceType};
 use model::{ErrorCode, is_internal, validate_topic_name};
 use wire::Str;
 use wire::messages::describe_topic_partitions::{
@@ -14,8 +15,8 @@ use wire::messages::describe_topic_partitions::{
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 
-use super::{ALL_TOPIC_OPERATIONS, View, ids};
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use super::{View, ids};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 
 /// The handler.
 pub struct DescribeTopicPartitions;
@@ -23,24 +24,37 @@ pub struct DescribeTopicPartitions;
 impl Handler for DescribeTopicPartitions {
     type Request = DescribeTopicPartitionsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DescribeTopicPartitionsRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::Topic)]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
         request: DescribeTopicPartitionsRequest,
     ) -> Reply<DescribeTopicPartitionsResponse> {
-        let image = node.metadata.image();
-        let view = View {
-            image: &image,
-            listener: &context.listener().name,
+        let (image, rights) = (node.metadata.image(), node.rights(context));
+        let (connection, limit) = (
+            context.connection.clone(),
+            node.config.fetch.max_request_partition_size_limit,
+        );
+        // Topics that are hidden fill no page: there may be all of them to go through.
+        let is_long = request.topics.is_empty() && !rights.are_unbounded();
+        let answer = move || {
+            let view = View {
+                image: &image,
+                listener: &connection.listener.name,
+            };
+            describe(&view, &rights, &request, limit)
         };
-        let limit = node.config.fetch.max_request_partition_size_limit;
-        Reply::Now(describe(&view, &request, limit))
+        match is_long {
+            true => Reply::blocking(answer),
+            false => Reply::Now(answer()),
+        }
     }
 }
 
 fn describe(
     view: &View<'_>,
+    rights: &Rights,
     request: &DescribeTopicPartitionsRequest,
     limit: usize,
 ) -> DescribeTopicPartitionsResponse {
@@ -63,6 +77,7 @@ fn describe(
         .max(1);
     let mut page = Page {
         view,
+        rights,
         left: asked.min(limit.max(1)),
         answer: DescribeTopicPartitionsResponse::default(),
     };
@@ -73,7 +88,7 @@ fn describe(
     };
     if request.topics.is_empty() {
         for topic in view.image.topics.starting_at(from) {
-            if !page.take(topic, first_partition(&topic.name)) {
+            if rights.sees_topic(&topic.name) && !page.take(topic, first_partition(&topic.name)) {
                 break;
             }
         }
@@ -82,7 +97,11 @@ fn describe(
     let mut names: Vec<&Str> = request.topics.iter().map(|topic| &topic.name).collect();
     names.sort_unstable();
     names.dedup();
-    for name in names.into_iter().filter(|name| ***name >= *from) {
+    let (names, forbidden): (Vec<&Str>, Vec<&Str>) = names
+        .into_iter()
+        .filter(|name| ***name >= *from)
+        .partition(|name| rights.on_topic(Operation::Describe, name).is_ok());
+    for name in names {
         let goes_on = match view.image.topics.by_name(name) {
             Some(topic) => page.take(topic, first_partition(name)),
             None => page.take_unknown(name),
@@ -91,12 +110,20 @@ fn describe(
             break;
         }
     }
+    let refused = forbidden
+        .into_iter()
+        .map(|name| DescribeTopicPartitionsResponseTopic {
+            is_internal: false,
+            ..without_partitions(name, ErrorCode::TopicAuthorizationFailed)
+        });
+    page.answer.topics.extend(refused);
     page.answer
 }
 
 /// An answer under construction.
 struct Page<'a> {
     view: &'a View<'a>,
+    rights: &'a Rights,
     left: usize,
     answer: DescribeTopicPartitionsResponse,
 }
@@ -120,7 +147,7 @@ impl Page<'_> {
             topic_id: topic.id,
             is_internal: is_internal(&topic.name),
             partitions,
-            topic_authorized_operations: ALL_TOPIC_OPERATIONS,
+            topic_authorized_operations: self.rights.operations(Resource::topic(&topic.name)),
         });
         rest.next()
             .is_none_or(|(index, _)| self.ends_before(&topic.name, *index))
@@ -137,7 +164,7 @@ impl Page<'_> {
             ErrorCode::InvalidTopicException
         };
         self.answer.topics.push(DescribeTopicPartitionsResponseTopic {
-            topic_authorized_operations: ALL_TOPIC_OPERATIONS,
+            topic_authorized_operations: self.rights.operations(Resource::topic(name)),
             ..without_partitions(name, error)
         });
         true

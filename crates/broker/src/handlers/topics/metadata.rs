@@ -6,6 +6,8 @@
 //! - A topic that does not exist is made where broker and client allow it (`auto.create.topics.enable`). Kafka answers
 //!   that such a topic is unknown, and expects the question again; here the answer waits until the topic is led, so that
 //!   the first produce succeeds (cases 10, 11).
+//! - What the client may not describe is left out of all topics, and refused where it is named, whether it exists or not. A
+//!   topic is made only for who may make it, and in its name.
 //! - Each topic is answered once however often it is asked for, and with an error once the answer is as large as one may
 //!   be (bad input 39).
 
@@ -13,6 +15,7 @@ use std::sync::Arc;
 
 use ::metadata::Image;
 use ::metadata::image::{Broker, Partition, Topic};
+use model::acl::{Operation, Resource, ResourceType};
 use model::{BrokerId, ErrorCode, Uuid, is_internal, validate_topic_name};
 use wire::Str;
 use wire::messages::metadata::{
@@ -20,10 +23,11 @@ use wire::messages::metadata::{
     MetadataResponsePartition, MetadataResponseTopic,
 };
 
-use super::{ALL_TOPIC_OPERATIONS, View};
+use super::View;
 use crate::cluster::{auto_create, may_be_asked_for};
-use crate::dispatch::{AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::cluster::describe_cluster::ALL_OPERATIONS;
+use crate::dispatch::{
+    Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
+};
 use crate::handlers::distinct;
 
 /// The most partitions that are told of on a network thread: about a millisecond.
@@ -38,6 +42,12 @@ pub struct Metadata;
 impl Handler for Metadata {
     type Request = MetadataRequest;
     const SPEC: ApiSpec = ApiSpec::of::<MetadataRequest>(Place::Inline);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::Topic),
+        (Operation::Create, ResourceType::Topic),
+        (Operation::Create, ResourceType::Cluster),
+        (Operation::Describe, ResourceType::Cluster),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
@@ -48,17 +58,19 @@ impl Handler for Metadata {
             version: context.api_version,
             listener: context.listener().name.clone(),
             cluster_id: node.cluster_id.clone(),
+            rights: node.rights(context),
+            auto_create: node.config.topics.auto_create,
             request,
         };
         let image = node.metadata.image();
-        let missing = question.to_make(&image, node.config.topics.auto_create);
+        let missing = question.to_make(&image);
         if missing.is_empty() {
             return question.reply(image);
         }
-        let node = node.clone();
+        let (node, context) = (node.clone(), context.clone());
         let answer = async move {
             // Whether the topics were made shows in the image.
-            auto_create(&node, &missing).await;
+            auto_create(&node, Some(&context), &missing).await;
             question.reply(node.metadata.image())
         };
         Reply::of_future(answer, Keeps::Request)
@@ -70,6 +82,9 @@ struct Question {
     version: i16,
     listener: String,
     cluster_id: Arc<str>,
+    rights: Rights,
+    /// `auto.create.topics.enable`.
+    auto_create: bool,
     request: MetadataRequest,
 }
 
@@ -80,11 +95,15 @@ impl Question {
         (self.version > 0 || !topics.is_empty()).then_some(topics)
     }
 
-    /// The topics that do not exist and may be made.
-    fn to_make(&self, image: &Image, auto_create: bool) -> Vec<Arc<str>> {
+    /// Whether topics are to be made that do not exist.
+    fn makes_topics(&self) -> bool {
         // Before version 4 the client cannot say.
-        let allowed = auto_create && (self.version < 4 || self.request.allow_auto_topic_creation);
-        if !allowed || self.is_wrong() {
+        self.auto_create && (self.version < 4 || self.request.allow_auto_topic_creation)
+    }
+
+    /// The topics that do not exist and may be made.
+    fn to_make(&self, image: &Image) -> Vec<Arc<str>> {
+        if !self.makes_topics() || self.is_wrong() {
             return Vec::new();
         }
         let topics = self.topics().unwrap_or_default().iter();
@@ -93,6 +112,11 @@ impl Question {
             .filter_map(|topic| topic.name.as_ref());
         distinct(names)
             .filter(|name| may_be_asked_for(name) && image.topics.by_name(name).is_none())
+            .filter(|name| {
+                // A refusal is audited once, when it is answered.
+                let could = |resource: Resource<'_>| self.rights.could(Operation::Create, resource);
+                self.rights.sees_topic(name) && (could(Resource::CLUSTER) || could(Resource::topic(name)))
+            })
             .map(|name| Arc::from(&**name))
             .collect()
     }
@@ -149,6 +173,7 @@ impl Question {
             None => image
                 .topics
                 .iter()
+                .filter(|topic| self.rights.sees_topic(&topic.name))
                 .map(|topic| self.describe(&view, topic, &mut budget))
                 .collect(),
             Some(topics) => {
@@ -161,14 +186,13 @@ impl Question {
                     .collect()
             }
         };
-        let asked = self.request.include_cluster_authorized_operations;
         MetadataResponse {
             throttle_time_ms: 0,
             brokers,
             cluster_id: Some(self.cluster_id.as_ref().into()),
             controller_id,
             topics,
-            cluster_authorized_operations: if asked { ALL_OPERATIONS } else { i32::MIN },
+            cluster_authorized_operations: self.cluster_operations(),
             error_code: 0,
         }
     }
@@ -180,20 +204,46 @@ impl Question {
         name: Option<&Str>,
         budget: &mut AnswerBudget,
     ) -> MetadataResponseTopic {
-        if let Some(topic) = lookup(view.image, id, name) {
+        let (found, by_name) = (lookup(view.image, id, name), name.filter(|_| id.is_zero()));
+        // Neither the id of a name is told, nor the name of an id.
+        let forbidden = || MetadataResponseTopic {
+            error_code: ErrorCode::TopicAuthorizationFailed.code(),
+            name: by_name.cloned(),
+            topic_id: id,
+            ..MetadataResponseTopic::default()
+        };
+        let meant = found.map(|topic| &*topic.name).or(by_name.map(|name| &**name));
+        if meant.is_some_and(|name| self.rights.on_topic(Operation::Describe, name).is_err()) {
+            return forbidden();
+        }
+        if let Some(topic) = found {
             return self.describe(view, topic, budget);
         }
+        match by_name {
+            Some(name) if self.makes_topics() && !self.rights.may_create_topic(name) => {
+                MetadataResponseTopic {
+                    is_internal: is_internal(name),
+                    ..forbidden()
+                }
+            }
+            _ => self.unknown(view.image, id, name),
+        }
+    }
+
+    fn unknown(&self, image: &Image, id: Uuid, name: Option<&Str>) -> MetadataResponseTopic {
+        let collides = |name: &str| {
+            let other = image.topics.colliding_with(name);
+            other.is_some_and(|other| self.rights.sees_topic(other))
+        };
         let (error, name) = match name {
             _ if !id.is_zero() => (ErrorCode::UnknownTopicId, None),
             None => (ErrorCode::InvalidRequest, None),
-            Some(name)
-                if validate_topic_name(name).is_err() || view.image.topics.colliding_with(name).is_some() =>
-            {
+            Some(name) if validate_topic_name(name).is_err() || collides(name) => {
                 (ErrorCode::InvalidTopicException, Some(name.clone()))
             }
             Some(name) => (ErrorCode::UnknownTopicOrPartition, Some(name.clone())),
         };
-        let operations = name.as_ref().map(|_| self.topic_operations());
+        let operations = name.as_ref().map(|name| self.topic_operations(name));
         MetadataResponseTopic {
             error_code: error.code(),
             is_internal: name.as_deref().is_some_and(is_internal),
@@ -226,16 +276,25 @@ impl Question {
             topic_id: topic.id,
             is_internal: is_internal(&topic.name),
             partitions,
-            topic_authorized_operations: self.topic_operations(),
+            topic_authorized_operations: self.topic_operations(&topic.name),
         }
     }
 
     /// What the client may do with a topic, where it asks.
-    fn topic_operations(&self) -> i32 {
+    fn topic_operations(&self, name: &str) -> i32 {
         match self.request.include_topic_authorized_operations {
-            true => ALL_TOPIC_OPERATIONS,
+            true => self.rights.operations(Resource::topic(name)),
             false => i32::MIN,
         }
+    }
+
+    /// The same of the cluster: nothing, for who may not describe it.
+    fn cluster_operations(&self) -> i32 {
+        if !self.request.include_cluster_authorized_operations {
+            return i32::MIN;
+        }
+        let allowed = self.rights.on_cluster(Operation::Describe);
+        allowed.map_or(0, |()| self.rights.operations(Resource::CLUSTER))
     }
 
     fn partition(&self, view: &View<'_>, index: i32, partition: &Partition) -> MetadataResponsePartition {
@@ -349,6 +408,8 @@ mod tests {
                 version: 12,
                 listener: "PLAINTEXT".to_owned(),
                 cluster_id: "cluster".into(),
+                rights: Rights::all(),
+                auto_create: false,
                 request,
             };
             question.reply(image.clone())

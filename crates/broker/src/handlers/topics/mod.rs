@@ -8,16 +8,39 @@ pub mod describe_topic_partitions;
 pub mod metadata;
 pub(crate) mod quota;
 
+use std::collections::BTreeMap;
+
 use ::metadata::Image;
 use ::metadata::image::{Broker, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition};
 use model::{BrokerId, ErrorCode};
+use wire::Str;
 
 use crate::controller::ControllerError;
 use crate::dispatch::steady_ms;
 
-/// What may be done to a topic (KIP-430), a bit for each operation's number: read 3, write 4, create 5, delete 6, alter 7,
-/// describe 8, describe configs 10, alter configs 11. Without an authorizer, everything.
-const ALL_TOPIC_OPERATIONS: i32 = 1 << 3 | 1 << 4 | 1 << 5 | 1 << 6 | 1 << 7 | 1 << 8 | 1 << 10 | 1 << 11;
+/// What is said of a topic that a request names twice, whoever asks.
+const DUPLICATE: &str = "Duplicate topic name.";
+
+/// Takes the topics out of a request that its sender has no right to. Yields their names, each once, with the error.
+fn take_refused<T>(
+    topics: &mut Vec<T>,
+    name: fn(&T) -> &Str,
+    may: impl Fn(&str) -> bool,
+) -> BTreeMap<Str, ErrorCode> {
+    let mut refused = BTreeMap::new();
+    topics.retain(|topic| {
+        let name = name(topic);
+        if may(name) {
+            return true;
+        }
+        refused
+            .entry(name.clone())
+            .and_modify(|error| *error = ErrorCode::InvalidRequest)
+            .or_insert(ErrorCode::TopicAuthorizationFailed);
+        false
+    });
+    refused
+}
 
 /// What a client is told when the controller did not carry out a command.
 pub(in crate::handlers) fn controller_code(error: ControllerError) -> ErrorCode {

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use coordinator::{AddPartitions, TransactionVersion};
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
-use super::{ask, identity, offsets_partition};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use super::{ask, identity, may_commit, offsets_partition};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct AddOffsetsToTxn;
@@ -16,6 +17,10 @@ pub struct AddOffsetsToTxn;
 impl Handler for AddOffsetsToTxn {
     type Request = AddOffsetsToTxnRequest;
     const SPEC: ApiSpec = ApiSpec::of::<AddOffsetsToTxnRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Write, ResourceType::TransactionalId),
+        (Operation::Read, ResourceType::Group),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
@@ -26,6 +31,13 @@ impl Handler for AddOffsetsToTxn {
             error_code: code.code(),
             ..AddOffsetsToTxnResponse::default()
         };
+        if let Err(code) = may_commit(
+            &node.rights(context),
+            &request.transactional_id,
+            &request.group_id,
+        ) {
+            return Reply::Now(answer(code));
+        }
         if request.transactional_id.is_empty() {
             return Reply::Now(answer(ErrorCode::InvalidRequest));
         }

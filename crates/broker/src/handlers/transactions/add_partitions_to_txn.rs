@@ -4,13 +4,16 @@
 //! - v4 (KIP-890): brokers ask for many, to add them or only to know whether they belong to it; v5 answers the latter with
 //!   TRANSACTION_ABORTABLE, which was INVALID_TXN_STATE before.
 //!
-//! Where one partition does not exist, none is added. What brokers ask is decided as it comes, while earlier answers still wait
+//! Where one partition does not exist, or is not for the producer to write to, none is added.
+//! What brokers ask is decided as it comes, while earlier answers still wait
 //! for the log: one connection carries the questions of many producers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use coordinator::{AddPartitions, TransactionAnswer, TransactionVersion};
-use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
+use model::{ErrorCode, is_internal};
 use tokio::sync::oneshot;
 use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
@@ -19,7 +22,7 @@ use wire::messages::add_partitions_to_txn::{
 };
 
 use super::{Refused, answer_of, identity, submit};
-use crate::dispatch::{ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 
 /// The handler.
 pub struct AddPartitionsToTxn;
@@ -27,6 +30,11 @@ pub struct AddPartitionsToTxn;
 impl Handler for AddPartitionsToTxn {
     type Request = AddPartitionsToTxnRequest;
     const SPEC: ApiSpec = ApiSpec::of::<AddPartitionsToTxnRequest>(Place::InlineWhileFast).pipelined();
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Write, ResourceType::TransactionalId),
+        (Operation::Write, ResourceType::Topic),
+        (Operation::ClusterAction, ResourceType::Cluster),
+    ]);
 
     fn charge(request: &AddPartitionsToTxnRequest) -> Charge {
         match !request.transactions.is_empty() {
@@ -40,14 +48,20 @@ impl Handler for AddPartitionsToTxn {
         context: &RequestContext,
         request: AddPartitionsToTxnRequest,
     ) -> Reply<AddPartitionsToTxnResponse> {
-        let version = context.api_version;
+        let (version, rights) = (context.api_version, node.rights(context));
         if version < 4 {
-            return add_own(node.clone(), version, request);
+            return add_own(node.clone(), rights, version, request);
+        }
+        if let Err(code) = rights.on_cluster(Operation::ClusterAction) {
+            return Reply::Now(AddPartitionsToTxnResponse {
+                error_code: code.code(),
+                ..AddPartitionsToTxnResponse::default()
+            });
         }
         let begun = request
             .transactions
             .iter()
-            .map(|transaction| add(node, version, transaction));
+            .map(|transaction| add(node, version, transaction, &BTreeSet::new()));
         let begun: Vec<Adding> = begun.collect();
         let answer = async move {
             let mut results = Vec::new();
@@ -69,6 +83,7 @@ impl Handler for AddPartitionsToTxn {
 /// A producer's request keeps its turn: records behind it count on their partitions being in.
 fn add_own(
     node: Arc<Node>,
+    rights: Rights,
     version: i16,
     request: AddPartitionsToTxnRequest,
 ) -> Reply<AddPartitionsToTxnResponse> {
@@ -80,12 +95,23 @@ fn add_own(
         topics: request.v3_and_below_topics,
     };
     let answer = async move {
+        let adding = add_allowed(&node, &rights, version, &own);
         Reply::Now(AddPartitionsToTxnResponse {
-            results_by_topic_v3_and_below: add(&node, version, &own).results(version, &own.topics).await,
+            results_by_topic_v3_and_below: adding.results(version, &own.topics).await,
             ..AddPartitionsToTxnResponse::default()
         })
     };
     Reply::of_future(answer, Keeps::Turn)
+}
+
+fn add_allowed(node: &Node, rights: &Rights, version: i16, own: &AddPartitionsToTxnTransaction) -> Adding {
+    if let Err(code) = rights.on_transaction(Operation::Write, &own.transactional_id) {
+        return Adding::Answered(answer(&own.topics, |_, _| code));
+    }
+    // Markers would be written there, whatever the rules say.
+    let is_forbidden = |name: &&str| is_internal(name) || rights.on_topic(Operation::Write, name).is_err();
+    let names = own.topics.iter().map(|topic| &*topic.name);
+    add(node, version, own, &names.filter(is_forbidden).collect())
 }
 
 /// One transaction of a request, once it is decided on.
@@ -109,7 +135,12 @@ impl Adding {
     }
 }
 
-fn add(node: &Node, version: i16, transaction: &AddPartitionsToTxnTransaction) -> Adding {
+fn add(
+    node: &Node,
+    version: i16,
+    transaction: &AddPartitionsToTxnTransaction,
+    forbidden: &BTreeSet<&str>,
+) -> Adding {
     let topics = &transaction.topics;
     let id = &*transaction.transactional_id;
     if id.is_empty() {
@@ -122,6 +153,7 @@ fn add(node: &Node, version: i16, transaction: &AddPartitionsToTxnTransaction) -
             found.is_some_and(|found| found.partition(index).is_some())
         };
         let judged = |topic: &str, index| match is_there(topic, index) {
+            _ if forbidden.contains(topic) => ErrorCode::TopicAuthorizationFailed,
             true => ErrorCode::OperationNotAttempted,
             false => ErrorCode::UnknownTopicOrPartition,
         };
@@ -129,7 +161,7 @@ fn add(node: &Node, version: i16, transaction: &AddPartitionsToTxnTransaction) -
             let mut partitions = topic.partitions.iter();
             partitions.all(|index| is_there(&topic.name, *index))
         };
-        (!topics.iter().all(all)).then(|| answer(topics, judged))
+        (!forbidden.is_empty() || !topics.iter().all(all)).then(|| answer(topics, judged))
     };
     if let Some(unknown) = unknown {
         return Adding::Answered(unknown);

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use coordinator::Transaction;
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use wire::Str;
 use wire::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
 };
 
-use crate::dispatch::{ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::distinct;
 
 /// The handler.
@@ -19,25 +20,23 @@ pub struct DescribeTransactions;
 impl Handler for DescribeTransactions {
     type Request = DescribeTransactionsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<DescribeTransactionsRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Describe, ResourceType::TransactionalId),
+        (Operation::Describe, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
-        _: &RequestContext,
+        context: &RequestContext,
         request: DescribeTransactionsRequest,
     ) -> Reply<DescribeTransactionsResponse> {
+        let rights = node.rights(context);
         let describe = |id: &Str| {
-            let described = node
-                .transactions()
-                .look(id, |shard, _| shard.describe(id).map(describe));
-            let state = match described {
-                _ if id.is_empty() => Err(ErrorCode::InvalidRequest),
-                Ok(state) => state.ok_or(ErrorCode::TransactionalIdNotFound),
-                Err(unavailable) => Err(unavailable.code()),
-            };
-            let state = state.unwrap_or_else(|error| TransactionState {
+            let mut state = find(node, &rights, id).unwrap_or_else(|error| TransactionState {
                 error_code: error.code(),
                 ..TransactionState::default()
             });
+            state.topics.retain(|it| rights.sees_topic(&it.topic));
             TransactionState {
                 transactional_id: id.clone(),
                 ..state
@@ -47,6 +46,18 @@ impl Handler for DescribeTransactions {
             transaction_states: distinct(request.transactional_ids.iter()).map(describe).collect(),
             ..DescribeTransactionsResponse::default()
         })
+    }
+}
+
+fn find(node: &Node, rights: &Rights, id: &str) -> Result<TransactionState, ErrorCode> {
+    rights.on_transaction(Operation::Describe, id)?;
+    match node
+        .transactions()
+        .look(id, |shard, _| shard.describe(id).map(describe))
+    {
+        _ if id.is_empty() => Err(ErrorCode::InvalidRequest),
+        Ok(state) => state.ok_or(ErrorCode::TransactionalIdNotFound),
+        Err(unavailable) => Err(unavailable.code()),
     }
 }
 

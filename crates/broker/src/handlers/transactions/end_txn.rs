@@ -5,10 +5,11 @@
 use std::sync::Arc;
 
 use coordinator::{EndTransaction, ProducerIdentity, TransactionError, TransactionVersion};
+use model::acl::{Operation, ResourceType};
 use wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 
 use super::{Refused, ask, fresh_id, identity};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// The handler.
 pub struct EndTxn;
@@ -16,8 +17,18 @@ pub struct EndTxn;
 impl Handler for EndTxn {
     type Request = EndTxnRequest;
     const SPEC: ApiSpec = ApiSpec::of::<EndTxnRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[(Operation::Write, ResourceType::TransactionalId)]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: EndTxnRequest) -> Reply<EndTxnResponse> {
+        if let Err(code) = node
+            .rights(context)
+            .on_transaction(Operation::Write, &request.transactional_id)
+        {
+            return Reply::Now(EndTxnResponse {
+                error_code: code.code(),
+                ..EndTxnResponse::default()
+            });
+        }
         let version = context.api_version;
         let end = EndTransaction {
             id: (&*request.transactional_id).into(),

@@ -106,6 +106,10 @@ async fn ask(
     let Ok(answer) = answer else {
         return all(ErrorCode::NetworkException);
     };
+    // It is this broker that lacks a right, not the producer.
+    if answer.error_code == ErrorCode::ClusterAuthorizationFailed.code() {
+        return all(ErrorCode::InvalidTxnState);
+    }
     let results = answer.results_by_transaction.iter();
     let results = results.flat_map(|result| &result.topic_results);
     let codes: Vec<ErrorCode> = results

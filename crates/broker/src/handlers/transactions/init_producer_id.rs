@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use coordinator::{InitProducer, ProducerIdentity, TransactionError};
 use model::ErrorCode;
+use model::acl::{Operation, Resource, ResourceType};
 use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
 use super::{Refused, ask, fresh_id, identity};
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 use crate::replicas::Taken;
 
 /// See the module.
@@ -22,12 +23,20 @@ impl Handler for InitProducerId {
     type Request = InitProducerIdRequest;
 
     const SPEC: ApiSpec = ApiSpec::of::<InitProducerIdRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Write, ResourceType::TransactionalId),
+        (Operation::IdempotentWrite, ResourceType::Cluster),
+        (Operation::Write, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
         context: &RequestContext,
         request: InitProducerIdRequest,
     ) -> Reply<InitProducerIdResponse> {
+        if let Err(code) = allowed(&node.rights(context), request.transactional_id.as_deref()) {
+            return Reply::Now(answer(Err(code)));
+        }
         // Both or neither: an epoch belongs to an id.
         if (request.producer_id == -1) != (request.producer_epoch == -1) {
             return Reply::Now(answer(Err(ErrorCode::InvalidRequest)));
@@ -61,6 +70,16 @@ impl Handler for InitProducerId {
             Reply::Now(answer(initialized.map_err(|refused| refused.code(version, 4))))
         };
         Reply::of_future(answer, Keeps::Request)
+    }
+}
+
+/// Who may write to any topic may do so idempotently (KIP-679, rule 149).
+fn allowed(rights: &Rights, transactional_id: Option<&str>) -> Result<(), ErrorCode> {
+    match transactional_id {
+        Some(id) => rights.on_transaction(Operation::Write, id),
+        None if rights.could(Operation::IdempotentWrite, Resource::CLUSTER) => Ok(()),
+        None if rights.may_some(Operation::Write, ResourceType::Topic) => Ok(()),
+        None => Err(ErrorCode::ClusterAuthorizationFailed),
     }
 }
 

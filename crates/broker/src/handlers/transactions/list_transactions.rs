@@ -2,6 +2,7 @@
 //!
 //! - v1 (KIP-994): only transactions that have been open for so long. v2 (KIP-1152): only ids that match a pattern.
 //! - Our own brokers are also told which partitions were searched: one that is not served just now is passed over in silence.
+//!   They abort transactions on that word, so it is not given where the rules hide any of what was found.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,13 +10,14 @@ use std::time::{Duration, Instant};
 
 use coordinator::{Transaction, TransactionState as State};
 use model::ErrorCode;
+use model::acl::{Operation, Resource, ResourceType};
 use wire::Str;
 use wire::messages::list_transactions::{
     ListTransactionsRequest, ListTransactionsResponse, SearchedPartition, TransactionState,
 };
 
 use crate::dispatch::{
-    AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, now_ms, steady_ms,
+    Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, now_ms, steady_ms,
 };
 use crate::pattern::whole;
 
@@ -28,25 +30,22 @@ pub struct ListTransactions;
 impl Handler for ListTransactions {
     type Request = ListTransactionsRequest;
     const SPEC: ApiSpec = ApiSpec::of::<ListTransactionsRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::TransactionalId)]);
 
     fn handle(
         node: &Arc<Node>,
-        _: &RequestContext,
+        context: &RequestContext,
         request: ListTransactionsRequest,
     ) -> Reply<ListTransactionsResponse> {
-        let failed = |error: ErrorCode| {
-            Reply::Now(ListTransactionsResponse {
-                error_code: error.code(),
-                ..ListTransactionsResponse::default()
-            })
-        };
         let pattern = request.transactional_id_pattern.as_deref();
         let pattern = match pattern.filter(|pattern| !pattern.is_empty()).map(whole) {
             Some(None) => return failed(ErrorCode::InvalidRegularExpression),
             pattern => pattern.flatten(),
         };
         let filter = Filter::of(&request);
-        let mut searched = Vec::new();
+        let rights = node.rights(context);
+        let vouches = request.asks_for_searched && rights.see_insides();
+        let (mut searched, mut topics) = (Vec::new(), BTreeSet::<Arc<str>>::new());
         let found = node
             .transactions()
             .look_at_each(|(partition_index, epoch), shard| {
@@ -55,16 +54,23 @@ impl Handler for ListTransactions {
                     leader_epoch: epoch.0,
                 });
                 let found = shard.list().filter(|(_, known)| filter.takes(known));
-                found
-                    .map(|(id, known)| (id.clone(), known.producer.id, known.state))
-                    .collect::<Vec<_>>()
+                let found = found.map(|(id, known)| {
+                    if vouches {
+                        topics.extend(known.partitions.iter().map(|(topic, _)| topic.clone()));
+                    }
+                    (id.clone(), known.producer.id, known.state)
+                });
+                found.collect::<Vec<_>>()
             });
         let found = match found {
             Ok(found) => found.into_iter().flatten(),
             Err(unavailable) => return failed(unavailable.code()),
         };
         // Who may have been replaced does not know what has begun since.
-        if !request.asks_for_searched || node.metadata.may_be_deposed(steady_ms()) {
+        if !vouches
+            || node.metadata.may_be_deposed(steady_ms())
+            || !topics.iter().all(|it| rights.sees_topic(it))
+        {
             searched.clear();
         }
         // Outside of the shards' locks, which network threads take.
@@ -73,7 +79,9 @@ impl Handler for ListTransactions {
             if budget.check().is_err() || pattern.is_some() && began.elapsed() > MATCHING_MAX {
                 return failed(ErrorCode::InvalidRequest);
             }
-            if pattern
+            if !rights.could(Operation::Describe, Resource::transactional_id(&id)) {
+                searched.clear();
+            } else if pattern
                 .as_ref()
                 .is_none_or(|pattern| pattern.is_match(id.as_bytes()))
             {
@@ -93,6 +101,13 @@ impl Handler for ListTransactions {
             ..ListTransactionsResponse::default()
         })
     }
+}
+
+fn failed(error: ErrorCode) -> Reply<ListTransactionsResponse> {
+    Reply::Now(ListTransactionsResponse {
+        error_code: error.code(),
+        ..ListTransactionsResponse::default()
+    })
 }
 
 struct Filter {

@@ -16,11 +16,12 @@ use std::sync::Arc;
 use coordinator::{
     Now, Outcome, ProducerIdentity, TransactionAnswer, TransactionError, TransactionShard, WriteError,
 };
+use model::acl::Operation;
 use model::{CONSUMER_OFFSETS, ErrorCode, ProducerEpoch, ProducerId, partition_for_id};
 use tokio::sync::oneshot;
 
 use crate::coordinators::Waiter;
-use crate::dispatch::Node;
+use crate::dispatch::{Node, Rights};
 use crate::replicas::Taken;
 pub(in crate::handlers) use enlist::{Enlisted, enlist};
 
@@ -105,6 +106,12 @@ async fn fresh_id(node: &Node) -> Result<ProducerId, Refused> {
     };
     // Every client asks again after this error.
     id.ok_or(Refused::Code(ErrorCode::CoordinatorLoadInProgress))
+}
+
+/// Whether offsets of a group may be committed in a transaction.
+fn may_commit(rights: &Rights, transactional_id: &str, group: &str) -> Result<(), ErrorCode> {
+    rights.on_transaction(Operation::Write, transactional_id)?;
+    rights.on_group(Operation::Read, group)
 }
 
 fn identity(id: i64, epoch: i16) -> ProducerIdentity {

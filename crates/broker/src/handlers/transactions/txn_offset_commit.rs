@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use coordinator::{Answer, CommitOffsets, GroupError};
 use model::ErrorCode;
+use model::acl::{Operation, ResourceType};
 use tokio::sync::oneshot;
 use wire::messages::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::txn_offset_commit::{
@@ -15,9 +16,9 @@ use wire::messages::txn_offset_commit::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 
-use super::{Enlisted, enlist, identity, offsets_partition};
+use super::{Enlisted, enlist, identity, may_commit, offsets_partition};
 use crate::coordinators::Waiter;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::groups::offset_commit::{Judged, Offered, TopicNames, judge_topic};
 use crate::handlers::groups::{code, own, own_some};
 use crate::replicas::Verification;
@@ -28,6 +29,11 @@ pub struct TxnOffsetCommit;
 impl Handler for TxnOffsetCommit {
     type Request = TxnOffsetCommitRequest;
     const SPEC: ApiSpec = ApiSpec::of::<TxnOffsetCommitRequest>(Place::InlineWhileFast);
+    const ACCESS: Access = Access::Each(&[
+        (Operation::Write, ResourceType::TransactionalId),
+        (Operation::Read, ResourceType::Group),
+        (Operation::Read, ResourceType::Topic),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
@@ -37,11 +43,13 @@ impl Handler for TxnOffsetCommit {
         let version = context.api_version;
         let mut offsets = Offered::default();
         let judged: Vec<Judged> = {
-            let image = node.metadata.image();
+            let (image, rights) = (node.metadata.image(), node.rights(context));
+            let admitted =
+                may_commit(&rights, &request.transactional_id, &request.group_id).map(|()| &rights);
             let names = TopicNames::of(version >= 6);
             let topics = request.topics.iter().map(as_commit);
             topics
-                .map(|topic| judge_topic(&image, names, &topic, &mut offsets))
+                .map(|topic| judge_topic(&image, admitted, names, &topic, &mut offsets))
                 .collect()
         };
         if offsets.is_empty() {

@@ -1,11 +1,14 @@
 //! WriteTxnMarkers (key 27): a coordinator has transactions ended in partitions that this broker leads. Each is answered when
 //! its marker is as durable as records with acks=all, or with REQUEST_TIMED_OUT. Markers are appended as they come, while
 //! earlier ones of the connection still wait.
+//!
+//! Who may alter the cluster may send them too: that is how tools abort a transaction that hangs (KIP-664).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use coordinator::{Answer, GroupError, ProducerIdentity, TransactionVersion, WriteError};
+use model::acl::{Operation, Resource, ResourceType};
 use model::{CONSUMER_OFFSETS, ErrorCode};
 use replication::ProduceOutcome;
 use storage::Origin;
@@ -18,7 +21,9 @@ use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
 
 use super::identity;
 use crate::coordinators::Waiter;
-use crate::dispatch::{ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms};
+use crate::dispatch::{
+    Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
+};
 use crate::handlers::groups;
 use crate::replicas::{Hosted, HostedPartition};
 
@@ -32,12 +37,25 @@ pub struct WriteTxnMarkers;
 impl Handler for WriteTxnMarkers {
     type Request = WriteTxnMarkersRequest;
     const SPEC: ApiSpec = ApiSpec::of::<WriteTxnMarkersRequest>(Place::InlineWhileFast).pipelined();
+    const ACCESS: Access = Access::Each(&[
+        (Operation::ClusterAction, ResourceType::Cluster),
+        (Operation::Alter, ResourceType::Cluster),
+    ]);
 
     fn handle(
         node: &Arc<Node>,
-        _: &RequestContext,
+        context: &RequestContext,
         request: WriteTxnMarkersRequest,
     ) -> Reply<WriteTxnMarkersResponse> {
+        let rights = node.rights(context);
+        if !rights.could(Operation::Alter, Resource::CLUSTER)
+            && let Err(code) = rights.on_cluster(Operation::ClusterAction)
+        {
+            let markers = request.markers.iter().map(|marker| refused(marker, code));
+            return Reply::Now(WriteTxnMarkersResponse {
+                markers: markers.collect(),
+            });
+        }
         let mut waiting = Vec::new();
         let markers = request
             .markers
@@ -57,6 +75,21 @@ impl Handler for WriteTxnMarkers {
             Reply::Now(response)
         };
         Reply::of_future(answer, Keeps::Request)
+    }
+}
+
+fn refused(marker: &WritableTxnMarker, code: ErrorCode) -> WritableTxnMarkerResult {
+    let partition = |index: &i32| WritableTxnMarkerPartitionResult {
+        partition_index: *index,
+        error_code: code.code(),
+    };
+    let topics = marker.topics.iter().map(|topic| WritableTxnMarkerTopicResult {
+        name: topic.name.clone(),
+        partitions: topic.partition_indexes.iter().map(partition).collect(),
+    });
+    WritableTxnMarkerResult {
+        producer_id: marker.producer_id,
+        topics: topics.collect(),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use model::acl::Operation;
 use model::{BrokerId, ErrorCode, Uuid};
 use replication::Fetched;
 use wire::Records;
@@ -36,8 +37,14 @@ pub(super) fn response(answer: FetchAnswer, guide: &Guide) -> FetchResponse {
         };
         let mut data = match result {
             Ok(fetched) => found(key.partition, fetched),
-            Err(PartitionError::Unknown | PartitionError::UnknownId) => {
-                failed(key.partition, guide.missing(named, key.partition))
+            Err(PartitionError::Unknown) => failed(key.partition, guide.missing(named, key.partition)),
+            // The round knew no name to ask the rules for.
+            Err(PartitionError::UnknownId) => {
+                let refused = guide.allows(Operation::Read, named).err();
+                failed(
+                    key.partition,
+                    refused.unwrap_or_else(|| guide.missing(named, key.partition)),
+                )
             }
             Err(error) => failed(key.partition, error.code()),
         };
@@ -120,7 +127,10 @@ fn found(index: i32, fetched: Fetched) -> PartitionData {
 fn failed(index: i32, code: ErrorCode) -> PartitionData {
     let is_unknown = matches!(
         code,
-        ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId | ErrorCode::InvalidTopicException
+        ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::UnknownTopicId
+            | ErrorCode::InvalidTopicException
+            | ErrorCode::TopicAuthorizationFailed
     );
     PartitionData {
         partition_index: index,

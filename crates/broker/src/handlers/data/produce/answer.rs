@@ -6,7 +6,7 @@ use model::ErrorCode;
 use replication::{Accepted, AppendRefused, ProduceOutcome};
 use wire::messages::produce::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, ProduceRequest,
-    ProduceResponse, TopicProduceResponse,
+    ProduceResponse, TopicProduceData, TopicProduceResponse,
 };
 
 use super::named;
@@ -122,15 +122,18 @@ pub(super) fn with_leaders(mut response: ProduceResponse, guide: &Guide) -> Prod
     response
 }
 
-pub(super) fn refuse_all(request: &ProduceRequest, code: ErrorCode) -> ProduceResponse {
-    let topics = request.topic_data.iter().map(|topic| TopicProduceResponse {
-        topic_id: topic.topic_id,
-        name: topic.name.clone(),
-        partition_responses: topic
-            .partition_data
-            .iter()
-            .map(|data| failed(data.index, code))
-            .collect(),
+pub(super) fn refuse_all(
+    request: &ProduceRequest,
+    code_of: impl Fn(&TopicProduceData) -> ErrorCode,
+) -> ProduceResponse {
+    let topics = request.topic_data.iter().map(|topic| {
+        let code = code_of(topic);
+        let partitions = topic.partition_data.iter();
+        TopicProduceResponse {
+            topic_id: topic.topic_id,
+            name: topic.name.clone(),
+            partition_responses: partitions.map(|data| failed(data.index, code)).collect(),
+        }
     });
     ProduceResponse {
         responses: topics.collect(),

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use coordinator::{ProducerIdentity, TransactionPartition};
 use model::ErrorCode;
+use model::acl::{Operation, Resource};
 use wire::Str;
 use wire::messages::produce::{PartitionProduceData, ProduceRequest};
 use wire::records::BatchHeader;
 
 use super::find;
-use crate::dispatch::Node;
+use crate::dispatch::{Node, Rights};
+use crate::handlers::data::guide::Guide;
 use crate::handlers::transactions::{Enlisted, enlist};
 use crate::replicas::{Attempt, Hosted, Verification};
 
@@ -70,15 +72,27 @@ fn producer_of(data: &PartitionProduceData) -> Option<ProducerIdentity> {
     transaction_of(&BatchHeader::parse(&records).ok()?)
 }
 
+/// Whether the transactions that a request writes to are its sender's. That there is one, its batches say: the request may
+/// name none, or one for nothing (CVE-2018-17196).
+pub(super) fn may_transact(rights: &Rights, request: &ProduceRequest) -> bool {
+    let mut partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    let id = request.transactional_id.as_deref();
+    partitions.all(|data| producer_of(data).is_none())
+        || id.is_some_and(|id| rights.on_transaction(Operation::Write, id).is_ok())
+}
+
 impl Questions {
     /// Nothing for nearly all requests: those without a transaction, and those that go on with one.
-    pub(super) fn of(node: &Node, version: i16, request: &ProduceRequest) -> Option<Questions> {
+    pub(super) fn of(guide: &Guide, request: &ProduceRequest) -> Option<Questions> {
         let id = request.transactional_id.clone()?;
-        let topics = node.replicas().topics();
+        let (topics, version) = (guide.replicas.topics(), guide.version);
         let mut asked: Option<Questions> = None;
         let mut place = 0;
         for topic in &request.topic_data {
             let (_, found) = find(&topics, version, topic);
+            // The coordinator believes a broker: what may not be written to must not join.
+            let found =
+                found.filter(|found| guide.rights.could(Operation::Write, Resource::topic(&found.name)));
             for data in &topic.partition_data {
                 let here = place;
                 place += 1;

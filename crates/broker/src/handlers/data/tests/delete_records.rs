@@ -5,6 +5,7 @@ use wire::messages::delete_records::{
 };
 
 use super::*;
+use crate::dispatch::Rights;
 
 fn delete(fixture: &Fixture, topic: &str, partition_index: i32, offset: i64) -> DeleteRecordsPartitionResult {
     let request = DeleteRecordsRequest {
@@ -17,7 +18,12 @@ fn delete(fixture: &Fixture, topic: &str, partition_index: i32, offset: i64) -> 
         }],
         timeout_ms: 10_000,
     };
-    let mut response = answer(delete_records(fixture.replicas(), &fixture.image, &request));
+    let mut response = answer(delete_records(
+        fixture.replicas(),
+        &fixture.image,
+        &Rights::all(),
+        &request,
+    ));
     assert_eq!((response.topics.len(), &*response.topics[0].name), (1, topic));
     response.topics.remove(0).partitions.remove(0)
 }
@@ -110,7 +116,12 @@ fn a_request_for_several_partitions_answers_each_in_its_place() {
         ],
         ..DeleteRecordsRequest::default()
     };
-    let response = answer(delete_records(fixture.replicas(), &fixture.image, &request));
+    let response = answer(delete_records(
+        fixture.replicas(),
+        &fixture.image,
+        &Rights::all(),
+        &request,
+    ));
     let told: Vec<_> = response
         .topics
         .iter()
@@ -146,7 +157,12 @@ fn of_a_partition_that_is_named_again_the_last_offset_counts() {
         }],
         timeout_ms: 10_000,
     };
-    let response = answer(delete_records(fixture.replicas(), &fixture.image, &request));
+    let response = answer(delete_records(
+        fixture.replicas(),
+        &fixture.image,
+        &Rights::all(),
+        &request,
+    ));
     let told: Vec<_> = response.topics[0].partitions.iter().map(outcome).collect();
     assert_eq!(told, [(ErrorCode::None, 2)]);
 }

@@ -10,22 +10,25 @@ use wire::messages::streams_group_heartbeat::{self as told, StreamsGroupHeartbea
 
 use super::super::text;
 use crate::cluster::{Attempt, create};
-use crate::dispatch::{Keeps, Node, Reply, steady_ms};
+use crate::dispatch::{Keeps, Node, Reply, RequestContext, Rights, steady_ms};
 
 /// How soon a member comes again whose topics were just made.
 const SOON_MS: i32 = 100;
 /// And one whose topics are being made for another.
 const MEANWHILE_MS: i32 = 500;
+/// The most topics that a member is told it may not make.
+const NAMED_MAX: usize = 100;
 
 pub(super) fn accepted(
     node: Arc<Node>,
-    version: i16,
+    context: RequestContext,
     (group, member): (Str, Str),
     membership: StreamsMembership,
 ) -> Reply<Response> {
+    let version = context.api_version;
     if !membership.layout.missing.is_empty() {
         let answer = async move {
-            let membership = make_topics(&node, &group, membership).await;
+            let membership = make_topics(&node, &context, &group, membership).await;
             Reply::blocking(move || response(version, member, &membership))
         };
         return Reply::of_future(answer, Keeps::Request);
@@ -38,12 +41,25 @@ pub(super) fn accepted(
 }
 
 /// The group sees them with the next heartbeat. After a failure that comes at the usual time, and tries again.
-async fn make_topics(node: &Arc<Node>, group: &str, mut membership: StreamsMembership) -> StreamsMembership {
+async fn make_topics(
+    node: &Arc<Node>,
+    context: &RequestContext,
+    group: &str,
+    mut membership: StreamsMembership,
+) -> StreamsMembership {
+    // Before an attempt is begun, whose failure would hold for the members that may.
+    if let Some(names) = forbidden(&node.rights(context), &membership.layout.missing) {
+        explain(
+            &mut membership,
+            &format!("Unauthorized to CREATE on topics {names}"),
+        );
+        return membership;
+    }
     let usual_ms = membership.heartbeat_interval_ms;
     let attempt = match node.creations.begin(group, steady_ms()) {
         Some(of_another) => of_another,
         None => {
-            let attempt = make(node, &membership.layout.missing).await;
+            let attempt = make(node, context, &membership.layout.missing).await;
             node.creations
                 .end(group, &attempt, steady_ms().saturating_add(usual_ms.into()));
             attempt
@@ -52,19 +68,33 @@ async fn make_topics(node: &Arc<Node>, group: &str, mut membership: StreamsMembe
     match attempt {
         Attempt::UnderWay => membership.heartbeat_interval_ms = usual_ms.min(MEANWHILE_MS),
         Attempt::Made => membership.heartbeat_interval_ms = usual_ms.min(SOON_MS),
-        Attempt::Failed(reasons) => {
-            for status in membership.statuses.iter_mut().filter(|_| !reasons.is_empty()) {
-                if let Status::MissingInternalTopics(names) = status {
-                    *names += &format!("; Creation failed: {reasons}.");
-                }
-            }
-        }
+        Attempt::Failed(reasons) if reasons.is_empty() => {}
+        Attempt::Failed(reasons) => explain(&mut membership, &format!("Creation failed: {reasons}")),
     }
     membership
 }
 
-async fn make(node: &Arc<Node>, missing: &[InternalTopic]) -> Attempt {
-    let not_made = create(node, missing.iter().map(creatable).collect()).await;
+/// The first of the topics that the member may not make, if there are any.
+fn forbidden(rights: &Rights, missing: &[InternalTopic]) -> Option<String> {
+    let names = missing.iter().map(|it| &*it.name);
+    let names: Vec<&str> = names
+        .filter(|name| !rights.may_create_topic(name))
+        .take(NAMED_MAX)
+        .collect();
+    (!names.is_empty()).then(|| names.join(", "))
+}
+
+/// Says why the topics are still missing.
+fn explain(membership: &mut StreamsMembership, why: &str) {
+    for status in &mut membership.statuses {
+        if let Status::MissingInternalTopics(names) = status {
+            *names += &format!("; {why}.");
+        }
+    }
+}
+
+async fn make(node: &Arc<Node>, context: &RequestContext, missing: &[InternalTopic]) -> Attempt {
+    let not_made = create(node, Some(context), missing.iter().map(creatable).collect()).await;
     let image = node.metadata.image();
     if missing.iter().all(|it| image.topics.by_name(&it.name).is_some()) {
         return Attempt::Made;
