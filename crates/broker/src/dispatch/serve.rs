@@ -8,7 +8,6 @@ use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use bytes::Bytes;
-use model::acl::{Operation, Resource};
 use wire::api::ApiKey;
 use wire::header::{RequestHeader, ResponseHeader};
 use wire::{DecodeError, EncodeError, Message, Reader, Segment, Writer};
@@ -235,14 +234,7 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
         return outcome(head, None, admit::<H>(node, &context, request));
     }
     let charge = match H::charge(&request) {
-        // Anybody can say that it is a node.
-        Charge::Exempt
-            if !node
-                .rights(&context)
-                .could(Operation::ClusterAction, Resource::CLUSTER) =>
-        {
-            Charge::Time
-        }
+        Charge::Exempt if !is_from_broker(node, &context) => Charge::Time,
         charge => charge,
     };
     if charge == Charge::Produced {
@@ -263,6 +255,11 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
         context,
     };
     outcome(head, Some(Box::new(bill)), reply)
+}
+
+/// To say that one is a broker frees nobody of a quota.
+fn is_from_broker(node: &Node, context: &RequestContext) -> bool {
+    context.listener().name == node.config.inter_broker_listener && node.rights(context).are_a_brokers()
 }
 
 /// What a request has used so far, and whose it is.

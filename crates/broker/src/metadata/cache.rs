@@ -18,6 +18,7 @@ pub(crate) struct MetadataCache {
     has_quotas: AtomicBool,
     is_loaded: AtomicBool,
     topics_changed: AtomicI64,
+    acls_changed: AtomicI64,
     /// Until when no controller fences this broker, by the steady clock.
     session_end_ms: AtomicI64,
 }
@@ -30,6 +31,7 @@ impl MetadataCache {
             has_quotas: AtomicBool::new(!image.quotas.is_empty()),
             is_loaded: AtomicBool::new(false),
             topics_changed: AtomicI64::new(image.position.offset.0),
+            acls_changed: AtomicI64::new(image.position.offset.0),
             session_end_ms: AtomicI64::new(i64::MAX),
             image: ArcSwap::new(image),
         }
@@ -58,6 +60,11 @@ impl MetadataCache {
     /// The position of the last image in which a topic came, went or grew.
     pub(crate) fn topics_changed(&self) -> Offset {
         Offset(self.topics_changed.load(Ordering::Acquire))
+    }
+
+    /// The position of the last image in which a rule of access came or went.
+    pub(crate) fn acls_changed(&self) -> Offset {
+        Offset(self.acls_changed.load(Ordering::Acquire))
     }
 
     /// A heartbeat was taken.
@@ -94,6 +101,9 @@ impl MetadataCache {
             .any(|id| size(&before, *id) != size(&image, *id))
         {
             self.topics_changed.store(offset.0, Ordering::Release);
+        }
+        if !delta.acls.is_empty() {
+            self.acls_changed.store(offset.0, Ordering::Release);
         }
         self.reached.send_replace(offset);
     }
