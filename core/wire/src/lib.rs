@@ -12,6 +12,7 @@ mod message;
 pub mod messages;
 mod reader;
 pub mod records;
+mod secrets;
 mod segment;
 pub mod value;
 mod writer;

@@ -90,7 +90,7 @@ pub struct PartitionRecord {
 }
 
 /// A configuration entry was set, or removed by null.
-#[derive(Message, Clone, Debug, PartialEq)]
+#[derive(Message, Clone, PartialEq)]
 #[wire(key = 4, versions = "0", flexible = "0+")]
 pub struct ConfigRecord {
     pub resource_type: i8,
@@ -164,7 +164,7 @@ pub struct DelegationTokenRecord {
 }
 
 /// A user has a SCRAM credential.
-#[derive(Message, Clone, Debug, PartialEq)]
+#[derive(Message, Clone, PartialEq)]
 #[wire(key = 11, versions = "0", flexible = "0+")]
 pub struct UserScramCredentialRecord {
     pub name: Str,

@@ -21,7 +21,7 @@ pub struct AlterConfigsResource {
 }
 
 /// An element of [`AlterConfigsResource::configs`].
-#[derive(Fields, Clone, Debug, PartialEq)]
+#[derive(Fields, Clone, PartialEq)]
 pub struct AlterableConfig {
     pub name: Str,
     #[wire(default = Some(Str::new()))]

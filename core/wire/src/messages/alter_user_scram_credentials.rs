@@ -21,7 +21,7 @@ pub struct ScramCredentialDeletion {
 }
 
 /// An element of [`AlterUserScramCredentialsRequest::upsertions`].
-#[derive(Fields, Clone, Debug, PartialEq)]
+#[derive(Fields, Clone, PartialEq)]
 pub struct ScramCredentialUpsertion {
     pub name: Str,
     pub mechanism: i8,

@@ -25,7 +25,7 @@ pub struct CreatableRenewers {
 }
 
 /// Answers [`CreateDelegationTokenRequest`]: the token.
-#[derive(Message, Clone, Debug, PartialEq)]
+#[derive(Message, Clone, PartialEq)]
 #[wire(versions = "1-3", flexible = "2+")]
 pub struct CreateDelegationTokenResponse {
     pub error_code: i16,

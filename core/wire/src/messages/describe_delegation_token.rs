@@ -30,7 +30,7 @@ pub struct DescribeDelegationTokenResponse {
 }
 
 /// An element of [`DescribeDelegationTokenResponse::tokens`].
-#[derive(Fields, Clone, Debug, PartialEq)]
+#[derive(Fields, Clone, PartialEq)]
 pub struct DescribedDelegationToken {
     pub principal_type: Str,
     pub principal_name: Str,

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use wire_derive::Message;
 
 /// Asks to handle another client's request, forwarded by a broker.
-#[derive(Message, Clone, Debug, PartialEq)]
+#[derive(Message, Clone, PartialEq)]
 #[wire(api = Envelope, versions = "0", flexible = "0+")]
 pub struct EnvelopeRequest {
     pub request_data: Bytes,
@@ -14,7 +14,7 @@ pub struct EnvelopeRequest {
 }
 
 /// Answers [`EnvelopeRequest`]: the response to forward back.
-#[derive(Message, Clone, Debug, PartialEq)]
+#[derive(Message, Clone, PartialEq)]
 #[wire(versions = "0", flexible = "0+")]
 pub struct EnvelopeResponse {
     pub response_data: Option<Bytes>,

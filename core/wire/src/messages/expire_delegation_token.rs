@@ -4,7 +4,7 @@ use bytes::Bytes;
 use wire_derive::Message;
 
 /// Asks to let a delegation token expire.
-#[derive(Message, Clone, Debug, PartialEq)]
+#[derive(Message, Clone, PartialEq)]
 #[wire(api = ExpireDelegationToken, versions = "1-2", flexible = "2+")]
 pub struct ExpireDelegationTokenRequest {
     pub hmac: Bytes,

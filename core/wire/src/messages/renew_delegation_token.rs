@@ -4,7 +4,7 @@ use bytes::Bytes;
 use wire_derive::Message;
 
 /// Asks to let a delegation token live longer.
-#[derive(Message, Clone, Debug, PartialEq)]
+#[derive(Message, Clone, PartialEq)]
 #[wire(api = RenewDelegationToken, versions = "1-2", flexible = "2+")]
 pub struct RenewDelegationTokenRequest {
     pub hmac: Bytes,

@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 use metadata::MetadataRecord;
+use metadata::image::ConfigKind;
+use model::config::is_secret;
 use wire::internal::kinds::{GROUP_RECORDS, RecordKind, SHARE_STATE_RECORDS, TRANSACTION_RECORDS};
 use wire::records::Record;
 
@@ -128,7 +130,53 @@ fn coordinator(kinds: &'static [RecordKind], record: &Record) -> (Option<String>
 fn metadata_record(record: &Record) -> String {
     let value = record.value.clone().unwrap_or_default();
     match MetadataRecord::decode(value) {
-        Ok((version, record)) => record.to_json(version),
+        Ok((version, record)) => without_secrets(record).to_json(version),
         Err(error) => format!("Error at {}, skipping. {error}", record.offset),
+    }
+}
+
+/// Dumps are passed on to who is asked for help: passwords, and the keys by which one could be guessed, stay behind.
+fn without_secrets(mut record: MetadataRecord) -> MetadataRecord {
+    match &mut record {
+        MetadataRecord::UserScramCredential(credential) => {
+            credential.stored_key.clear();
+            credential.server_key.clear();
+        }
+        MetadataRecord::Config(setting)
+            if setting.resource_type == ConfigKind::BROKER.0 && is_secret(&setting.name) =>
+        {
+            setting.value = setting.value.is_some().then(|| "[hidden]".into());
+        }
+        _ => {}
+    }
+    record
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::internal::metadata_log::{ConfigRecord, UserScramCredentialRecord};
+
+    use super::*;
+
+    #[test]
+    fn a_dump_of_the_metadata_has_neither_passwords_nor_keys() {
+        let setting = |name: &str| {
+            let record = ConfigRecord {
+                resource_type: ConfigKind::BROKER.0,
+                resource_name: "1".into(),
+                name: name.into(),
+                value: Some("hunter2".into()),
+            };
+            without_secrets(record.into()).to_json(0)
+        };
+        assert!(!setting("listener.name.x.ssl.key.password").contains("hunter2"));
+        assert!(setting("log.cleanup.policy").contains("hunter2"));
+        let credential = UserScramCredentialRecord {
+            stored_key: "stored".into(),
+            server_key: "server".into(),
+            ..UserScramCredentialRecord::default()
+        };
+        let blank = MetadataRecord::from(UserScramCredentialRecord::default());
+        assert_eq!(without_secrets(credential.into()), blank);
     }
 }
