@@ -12,6 +12,7 @@ mod brokers;
 mod client_quotas;
 mod create_partitions;
 mod create_topics;
+mod delegation_tokens;
 mod delete_topics;
 mod elect_leaders;
 mod error;
@@ -23,6 +24,7 @@ mod min_insync_replicas;
 mod placement;
 mod producer_ids;
 mod registration;
+mod scram_credentials;
 mod sessions;
 mod update_features;
 
@@ -44,6 +46,10 @@ pub use brokers::{BrokerError, fence_expired_brokers, start_broker, stop_broker,
 pub use client_quotas::{CLIENT_ID, IP, QuotaAlteration, QuotaError, USER, alter_client_quotas};
 pub use create_partitions::{CreatePartitions, CreatePartitionsReply, create_partitions};
 pub use create_topics::{CreateTopic, CreateTopicsReply, CreatedTopic, create_topics};
+pub use delegation_tokens::{
+    ChangeToken, CreateToken, TokenError, TokenLifetimes, create_token, expire_token, remove_expired_tokens,
+    renew_token,
+};
 pub use delete_topics::{DeletedTopic, TopicReference, delete_topics};
 pub use elect_leaders::{ElectionError, ElectionResults, ElectionType, balance_leaders, elect_leaders};
 pub use error::TopicError;
@@ -57,6 +63,9 @@ pub use min_insync_replicas::MinInsyncError;
 pub use producer_ids::{PRODUCER_ID_BLOCK, ProducerIdBlock, ProducerIdError, allocate_producer_ids};
 pub use registration::{
     BrokerRegistration, ControllerRegistration, KeptLogs, register_broker, register_controller,
+};
+pub use scram_credentials::{
+    SCRAM_NEEDS, ScramChange, ScramError, ScramResults, ScramWish, alter_scram_credentials,
 };
 pub use sessions::BrokerSessions;
 pub use update_features::{FeatureUpdate, UpdateFeaturesError, UpgradeType, update_features};

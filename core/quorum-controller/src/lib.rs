@@ -10,7 +10,8 @@ mod error;
 use std::collections::VecDeque;
 
 use controller::{
-    BrokerSessions, Context, Decision, Settings, balance_leaders, fence_expired_brokers, unclean_elections,
+    BrokerSessions, Context, Decision, Settings, balance_leaders, fence_expired_brokers,
+    remove_expired_tokens, unclean_elections,
 };
 use metadata::batch::Contents;
 use metadata::{Delta, Image, Replay};
@@ -76,6 +77,8 @@ pub struct Upkeep {
     pub session_timeout_ms: i64,
     /// `leader.imbalance.check.interval.seconds`: how often leaderships go back to where they belong; `None` where they stay.
     pub balance_every_ms: Option<i64>,
+    /// `delegation.token.expiry.check.interval.ms`: how often tokens that have expired are removed.
+    pub tokens_every_ms: i64,
 }
 
 /// How often silent brokers are looked for.
@@ -134,6 +137,7 @@ impl QuorumController {
         }
         if is_tick {
             self.look_after_brokers(now_ms)?;
+            self.look_after_tokens(now_ms)?;
         }
         self.flush(now_ms)
     }
@@ -341,6 +345,7 @@ impl QuorumController {
             },
             looked_ms: now_ms,
             balanced_ms: now_ms,
+            tokens_due_ms: now_ms,
         });
         active.begin(&mut self.member, self.settings.min_insync_replicas, now_ms)
     }
@@ -372,6 +377,26 @@ impl QuorumController {
             && moved.is_none_or(|moved| moved < BALANCED_MAX)
         {
             active.balanced_ms = now_ms;
+        }
+        Ok(())
+    }
+
+    /// Delegation tokens that have expired go. A new controller looks at once: it may not lead for a whole interval.
+    fn look_after_tokens(&mut self, now_ms: i64) -> Result<(), Broken> {
+        if self
+            .active
+            .as_ref()
+            .is_none_or(|active| now_ms < active.tokens_due_ms)
+        {
+            return Ok(());
+        }
+        let has_more = self.decide_alone(now_ms, |turn| remove_expired_tokens(&turn.context, turn.now_ms))?;
+        let pause_ms = match has_more {
+            Some(false) => self.upkeep.tokens_every_ms,
+            Some(true) | None => LOOK_EVERY_MS,
+        };
+        if let Some(active) = &mut self.active {
+            active.tokens_due_ms = now_ms.saturating_add(pause_ms);
         }
         Ok(())
     }
@@ -446,6 +471,7 @@ mod tests {
         let upkeep = Upkeep {
             session_timeout_ms: 9_000,
             balance_every_ms: None,
+            tokens_every_ms: 3_600_000,
         };
         QuorumController::new(opened.open(0).unwrap(), settings, upkeep)
     }

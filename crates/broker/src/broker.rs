@@ -329,6 +329,7 @@ impl Opened {
             member: controller.member.clone(),
             peers,
             creations: Creations::default(),
+            token_index: crate::handlers::users::TokenIndex::default(),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
             metrics,

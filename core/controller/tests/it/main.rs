@@ -10,7 +10,9 @@ mod liveness;
 mod proposals;
 mod quotas;
 mod stage;
+mod tokens;
 mod topics;
+mod users;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -103,6 +103,20 @@ pub struct ScramCredential {
     pub iterations: i32,
 }
 
+impl ScramCredential {
+    /// The record that gives it to a user.
+    pub fn record(&self, mechanism: i8, user: &str) -> MetadataRecord {
+        MetadataRecord::UserScramCredential(UserScramCredentialRecord {
+            name: user.into(),
+            mechanism,
+            salt: self.salt.clone(),
+            stored_key: self.stored_key.clone(),
+            server_key: self.server_key.clone(),
+            iterations: self.iterations,
+        })
+    }
+}
+
 impl std::fmt::Debug for ScramCredential {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ScramCredential")
@@ -150,14 +164,7 @@ impl ScramCredentials {
 
     pub(super) fn write(&self, out: &mut dyn FnMut(MetadataRecord)) {
         for ((mechanism, user), credential) in &self.by_user {
-            out(MetadataRecord::UserScramCredential(UserScramCredentialRecord {
-                name: user.as_ref().into(),
-                mechanism: *mechanism,
-                salt: credential.salt.clone(),
-                stored_key: credential.stored_key.clone(),
-                server_key: credential.server_key.clone(),
-                iterations: credential.iterations,
-            }));
+            out(credential.record(*mechanism, user));
         }
     }
 }
@@ -179,13 +186,48 @@ pub struct DelegationToken {
     pub expiration_timestamp_ms: i64,
 }
 
+impl DelegationToken {
+    /// Whether its time is over.
+    pub fn has_expired(&self, now_ms: i64) -> bool {
+        self.expiration_timestamp_ms.min(self.max_timestamp_ms) < now_ms
+    }
+
+    /// Its owner, who asked for it, and who may renew it.
+    pub fn principals(&self) -> impl Iterator<Item = &str> {
+        let all = [&self.owner, &self.requester].into_iter().chain(&self.renewers);
+        all.map(|principal| &**principal)
+    }
+
+    /// The record that makes a token of this id so.
+    pub fn record(&self, id: &str) -> MetadataRecord {
+        MetadataRecord::DelegationToken(DelegationTokenRecord {
+            owner: self.owner.as_ref().into(),
+            requester: self.requester.as_ref().into(),
+            renewers: self
+                .renewers
+                .iter()
+                .map(|renewer| renewer.as_ref().into())
+                .collect(),
+            issue_timestamp: self.issue_timestamp_ms,
+            max_timestamp: self.max_timestamp_ms,
+            expiration_timestamp: self.expiration_timestamp_ms,
+            token_id: id.into(),
+        })
+    }
+}
+
 /// Delegation tokens by id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DelegationTokens {
-    by_id: BTreeMap<Arc<str>, DelegationToken>,
+    by_id: model::SharedMap<Arc<str>, DelegationToken>,
 }
 
 impl DelegationTokens {
+    /// The token of an id. It may have expired: those are removed only now and then.
+    pub fn get(&self, id: &str) -> Option<&DelegationToken> {
+        self.by_id.get(id)
+    }
+
     /// Every token with its id.
     pub fn iter(&self) -> impl Iterator<Item = (&Arc<str>, &DelegationToken)> {
         self.by_id.iter()
@@ -210,26 +252,14 @@ impl DelegationTokens {
     }
 
     pub(super) fn remove(&mut self, record: &RemoveDelegationTokenRecord, delta: &mut Delta) {
-        if let Some((id, _)) = self.by_id.remove_entry(&*record.token_id) {
+        if let Some((id, _)) = self.by_id.remove(&*record.token_id) {
             delta.delegation_tokens.insert(id);
         }
     }
 
     pub(super) fn write(&self, out: &mut dyn FnMut(MetadataRecord)) {
-        for (id, token) in &self.by_id {
-            out(MetadataRecord::DelegationToken(DelegationTokenRecord {
-                owner: token.owner.as_ref().into(),
-                requester: token.requester.as_ref().into(),
-                renewers: token
-                    .renewers
-                    .iter()
-                    .map(|renewer| renewer.as_ref().into())
-                    .collect(),
-                issue_timestamp: token.issue_timestamp_ms,
-                max_timestamp: token.max_timestamp_ms,
-                expiration_timestamp: token.expiration_timestamp_ms,
-                token_id: id.as_ref().into(),
-            }));
+        for (id, token) in self.by_id.iter() {
+            out(token.record(id));
         }
     }
 }

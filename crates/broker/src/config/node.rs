@@ -12,6 +12,7 @@ use super::scrubber::ScrubberConfig;
 use super::share_groups::ShareGroupsConfig;
 use super::share_partitions::SharePartitionsConfig;
 use super::streams_groups::StreamsGroupsConfig;
+use super::tokens::TokensConfig;
 use super::transactions::TransactionsConfig;
 use crate::dispatch::Versions;
 use model::BrokerId;
@@ -20,7 +21,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Everything a node is told at its start.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct NodeConfig {
     /// The node's number.
     pub node_id: BrokerId,
@@ -74,6 +75,8 @@ pub struct NodeConfig {
     pub share_groups: ShareGroupsConfig,
     /// Transactions.
     pub transactions: TransactionsConfig,
+    /// Delegation tokens.
+    pub tokens: TokensConfig,
     /// Share groups, at the leaders of partitions.
     pub share_partitions: SharePartitionsConfig,
     /// Streams groups.
@@ -88,6 +91,17 @@ pub struct NodeConfig {
     pub metadata_log: MetadataLogConfig,
     /// What was given, for the defaults of topics and for DescribeConfigs.
     pub properties: Properties,
+}
+
+/// Without what was given: that has the secrets.
+impl std::fmt::Debug for NodeConfig {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("NodeConfig")
+            .field("node_id", &self.node_id)
+            .field("roles", &self.roles)
+            .field("log_dirs", &self.log_dirs)
+            .finish_non_exhaustive()
+    }
 }
 
 /// Connections, requests and threads.
@@ -356,6 +370,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         consumer_groups: consumer_groups(reader),
         share_groups: ShareGroupsConfig::read(reader),
         transactions: TransactionsConfig::read(reader),
+        tokens: TokensConfig::read(reader),
         streams_groups: StreamsGroupsConfig::read(reader),
         quotas: quotas(reader),
         share_partitions: SharePartitionsConfig::read(reader),

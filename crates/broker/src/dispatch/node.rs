@@ -9,6 +9,7 @@ use crate::controller::{Controller, QuorumMember};
 use crate::coordinators::{Groups, ShareErrands, ShareStates, Transactions};
 use crate::followers::Followers;
 use crate::halt::Halt;
+use crate::handlers::users::TokenIndex;
 use crate::metadata::MetadataCache;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
@@ -36,6 +37,8 @@ pub struct Node {
     pub(crate) peers: Arc<Peers>,
     /// The internal topics that are asked of the controller for streams groups.
     pub(crate) creations: Creations,
+    /// Which delegation token an HMAC proves.
+    pub(crate) token_index: TokenIndex,
     /// What clients may use.
     pub(crate) quotas: Quotas,
     /// The metrics that clients push.

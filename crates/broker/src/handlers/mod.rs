@@ -10,6 +10,7 @@ pub mod share;
 pub mod telemetry;
 pub mod topics;
 pub mod transactions;
+pub mod users;
 
 use std::collections::BTreeSet;
 
@@ -30,6 +31,12 @@ use share::share_group_describe::ShareGroupDescribe;
 use share::share_group_heartbeat::ShareGroupHeartbeat;
 use share::write_share_group_state::WriteShareGroupState;
 use telemetry::get_telemetry_subscriptions::GetTelemetrySubscriptions;
+use users::alter_user_scram_credentials::AlterUserScramCredentials;
+use users::create_delegation_token::CreateDelegationToken;
+use users::describe_delegation_token::DescribeDelegationToken;
+use users::describe_user_scram_credentials::DescribeUserScramCredentials;
+use users::expire_delegation_token::ExpireDelegationToken;
+use users::renew_delegation_token::RenewDelegationToken;
 
 /// Every API, by ascending key.
 pub static APIS: &[Api] = &[
@@ -62,12 +69,18 @@ pub static APIS: &[Api] = &[
     api::<configs::alter_configs::AlterConfigs>(),                        // 33
     api::<topics::describe_log_dirs::DescribeLogDirs>(),                  // 35
     api::<topics::create_partitions::CreatePartitions>(),                 // 37
+    api::<CreateDelegationToken>(),                                       // 38
+    api::<RenewDelegationToken>(),                                        // 39
+    api::<ExpireDelegationToken>(),                                       // 40
+    api::<DescribeDelegationToken>(),                                     // 41
     api::<groups::delete_groups::DeleteGroups>(),                         // 42
     api::<cluster::elect_leaders::ElectLeaders>(),                        // 43
     api::<configs::incremental_alter_configs::IncrementalAlterConfigs>(), // 44
     api::<groups::offset_delete::OffsetDelete>(),                         // 47
     api::<configs::describe_client_quotas::DescribeClientQuotas>(),       // 48
     api::<configs::alter_client_quotas::AlterClientQuotas>(),             // 49
+    api::<DescribeUserScramCredentials>(),                                // 50
+    api::<AlterUserScramCredentials>(),                                   // 51
     api::<quorum::vote::Vote>(),                                          // 52
     api::<quorum::begin_quorum_epoch::BeginQuorumEpoch>(),                // 53
     api::<quorum::end_quorum_epoch::EndQuorumEpoch>(),                    // 54
@@ -135,9 +148,11 @@ mod tests {
             "DescribeConfigs",
             "AlterConfigs",
             "DescribeLogDirs",
+            "DescribeDelegationToken",
             "DeleteGroups",
             "IncrementalAlterConfigs",
             "DescribeClientQuotas",
+            "DescribeUserScramCredentials",
             "DescribeProducers",
             "DescribeTransactions",
             "ListTransactions",

@@ -21,5 +21,7 @@ mod start;
 mod streams_groups;
 mod support;
 mod telemetry;
+mod tokens;
 mod topics;
 mod transactions;
+mod users;

@@ -7,10 +7,14 @@ broker_keys! {
     "config.providers" List "", ANY, ClusterWide, LATER;
     "connection.failed.authentication.delay.ms" Int "100", at_least(0), ReadOnly, LATER;
     "connections.max.reauth.ms" Long "0", ANY, ReadOnly, LATER;
-    "delegation.token.expiry.check.interval.ms" Long "3600000", at_least(1), ReadOnly, LATER;
-    "delegation.token.expiry.time.ms" Long "86400000", at_least(1), ReadOnly, LATER;
-    "delegation.token.max.lifetime.ms" Long "604800000", at_least(1), ReadOnly, LATER;
-    "delegation.token.secret.key" Password NONE, ANY, ReadOnly, LATER;
+    "delegation.token.expiry.check.interval.ms" Long "3600000", at_least(1), ReadOnly,
+        "How often the active controller removes the delegation tokens that have expired.";
+    "delegation.token.expiry.time.ms" Long "86400000", at_least(1), ReadOnly,
+        "For how long a delegation token holds after it was made or renewed.";
+    "delegation.token.max.lifetime.ms" Long "604800000", at_least(1), ReadOnly,
+        "For how long a delegation token can be renewed, from when it was made.";
+    "delegation.token.secret.key" Password NONE, ANY, ReadOnly,
+        "What delegation tokens are signed with; the same on every node. Without it there are no tokens, and with another one those that were made prove nothing any more.";
     "principal.builder.class" Class "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", ANY, PerBroker, LATER;
     "sasl.client.callback.handler.class" Class NONE, ANY, ReadOnly, LATER;
     "sasl.enabled.mechanisms" List "GSSAPI", ANY, PerBroker, LATER;

@@ -1,0 +1,135 @@
+//! `AlterUserScramCredentials` (KIP-554): users get a password, or lose it; each succeeds or fails alone.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use controller::{ScramChange, ScramError, ScramWish, alter_scram_credentials};
+use metadata::image::ScramCredential;
+use model::ErrorCode;
+use model::acl::Operation;
+use security::credential::{Credential, ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
+use wire::messages::alter_user_scram_credentials::{
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
+    ScramCredentialUpsertion,
+};
+
+use super::decided;
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct AlterUserScramCredentials;
+
+impl Handler for AlterUserScramCredentials {
+    type Request = AlterUserScramCredentialsRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<AlterUserScramCredentialsRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Cluster(Operation::Alter);
+
+    fn refusal(request: AlterUserScramCredentialsRequest) -> Option<AlterUserScramCredentialsResponse> {
+        Some(refused(&request, ErrorCode::ClusterAuthorizationFailed, None))
+    }
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: AlterUserScramCredentialsRequest,
+    ) -> Reply<AlterUserScramCredentialsResponse> {
+        let node = node.clone();
+        // Not by its place: what comes in an Envelope runs where that does.
+        Reply::Blocking(Box::new(move || {
+            let changes = changes(&request);
+            decided(
+                &node,
+                move |context, _| alter_scram_credentials(context, &changes),
+                move |reply| match reply {
+                    Ok(Ok(results)) => response(results.iter().map(|(user, altered)| match altered {
+                        Ok(()) => result(user, ErrorCode::None, None),
+                        Err(error) => result(user, error.code(), Some(&error.to_string())),
+                    })),
+                    Ok(Err(error)) => refused(&request, error.code(), Some(&error.to_string())),
+                    Err(error) => refused(&request, error, None),
+                },
+            )
+        }))
+    }
+}
+
+/// What is kept of a salted password, if it will do.
+pub(crate) fn credential(
+    mechanism: ScramMechanism,
+    salted_password: &[u8],
+    salt: &[u8],
+    iterations: i32,
+) -> Result<ScramCredential, ScramError> {
+    let rounds = checked_iterations(iterations)?;
+    if salted_password.is_empty() {
+        return Err(ScramError::NoPassword);
+    }
+    let made = Credential::of_salted(mechanism, salted_password, salt, rounds);
+    Ok(ScramCredential {
+        salt: made.salt.into(),
+        stored_key: made.stored_key.into(),
+        server_key: made.server_key.into(),
+        iterations,
+    })
+}
+
+/// A number of iterations, if a credential may have it.
+pub(crate) fn checked_iterations(iterations: i32) -> Result<u32, ScramError> {
+    match u32::try_from(iterations).unwrap_or(0) {
+        ..ITERATIONS_MIN => Err(ScramError::TooFewIterations),
+        rounds @ ITERATIONS_MIN..=ITERATIONS_MAX => Ok(rounds),
+        _ => Err(ScramError::TooManyIterations),
+    }
+}
+
+/// Deletions come first, as in Apache Kafka.
+fn changes(request: &AlterUserScramCredentialsRequest) -> Vec<ScramChange> {
+    let deletions = request.deletions.iter().map(|deletion| ScramChange {
+        user: Arc::from(&*deletion.name),
+        wish: known(deletion.mechanism).map(|mechanism| ScramWish::Delete(mechanism.code())),
+    });
+    let upsertions = request.upsertions.iter().map(|upsertion| ScramChange {
+        user: Arc::from(&*upsertion.name),
+        wish: wish(upsertion),
+    });
+    deletions.chain(upsertions).collect()
+}
+
+fn wish(asked: &ScramCredentialUpsertion) -> Result<ScramWish, ScramError> {
+    let mechanism = known(asked.mechanism)?;
+    let made = credential(mechanism, &asked.salted_password, &asked.salt, asked.iterations)?;
+    Ok(ScramWish::Set(asked.mechanism, made))
+}
+
+fn known(mechanism: i8) -> Result<ScramMechanism, ScramError> {
+    ScramMechanism::from_code(mechanism).ok_or(ScramError::Mechanism)
+}
+
+/// The same answer for every user that is named.
+fn refused(
+    request: &AlterUserScramCredentialsRequest,
+    error: ErrorCode,
+    words: Option<&str>,
+) -> AlterUserScramCredentialsResponse {
+    let deleted = request.deletions.iter().map(|deletion| &*deletion.name);
+    let set = request.upsertions.iter().map(|upsertion| &*upsertion.name);
+    let users: BTreeSet<&str> = deleted.chain(set).collect();
+    response(users.into_iter().map(|user| result(user, error, words)))
+}
+
+fn result(user: &str, error: ErrorCode, words: Option<&str>) -> AlterUserScramCredentialsResult {
+    AlterUserScramCredentialsResult {
+        user: user.into(),
+        error_code: error.code(),
+        error_message: words.map(Into::into),
+    }
+}
+
+fn response(
+    results: impl Iterator<Item = AlterUserScramCredentialsResult>,
+) -> AlterUserScramCredentialsResponse {
+    AlterUserScramCredentialsResponse {
+        throttle_time_ms: 0,
+        results: results.collect(),
+    }
+}

@@ -1,0 +1,111 @@
+//! `DescribeUserScramCredentials` (KIP-554): for which mechanisms users have a password, and nothing of that.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use metadata::image::ScramCredentials;
+use model::ErrorCode;
+use model::acl::Operation;
+use security::credential::ScramMechanism;
+use wire::messages::describe_user_scram_credentials::{
+    CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
+    DescribeUserScramCredentialsResult,
+};
+
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// What the words of a result take beside the name, which stands in them once more.
+const TEXT: usize = 100;
+
+/// The handler.
+pub struct DescribeUserScramCredentials;
+
+impl Handler for DescribeUserScramCredentials {
+    type Request = DescribeUserScramCredentialsRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<DescribeUserScramCredentialsRequest>(Place::RequestHandler);
+    const ACCESS: Access = Access::Cluster(Operation::Describe);
+
+    fn refusal(request: DescribeUserScramCredentialsRequest) -> Option<DescribeUserScramCredentialsResponse> {
+        let error_code = ErrorCode::ClusterAuthorizationFailed.code();
+        let result = DescribeUserScramCredentialsResult {
+            error_code,
+            error_message: None,
+            ..DescribeUserScramCredentialsResult::default()
+        };
+        Some(DescribeUserScramCredentialsResponse {
+            throttle_time_ms: 0,
+            error_code,
+            error_message: None,
+            results: vec![result; request.users.map_or(0, |users| users.len())],
+        })
+    }
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: DescribeUserScramCredentialsRequest,
+    ) -> Reply<DescribeUserScramCredentialsResponse> {
+        let image = node.metadata.image();
+        let mut times_named: BTreeMap<&str, usize> = BTreeMap::new();
+        for user in request.users.iter().flatten() {
+            *times_named.entry(&*user.name).or_default() += 1;
+        }
+        if times_named.is_empty() {
+            times_named.extend(image.scram.iter().map(|(_, user, _)| (&**user, 1)));
+        }
+        let (mut budget, mut results) = (AnswerBudget::default(), Vec::new());
+        for (user, times) in times_named {
+            if let Err(full) = budget.check() {
+                return Reply::Now(DescribeUserScramCredentialsResponse {
+                    error_code: full.code().code(),
+                    error_message: Some(full.to_string().into()),
+                    ..DescribeUserScramCredentialsResponse::default()
+                });
+            }
+            let one = described(&image.scram, user, times);
+            budget.take(std::slice::from_ref(&one), TEXT + 2 * user.len());
+            results.push(one);
+        }
+        Reply::Now(DescribeUserScramCredentialsResponse {
+            results,
+            ..DescribeUserScramCredentialsResponse::default()
+        })
+    }
+}
+
+fn described(
+    credentials: &ScramCredentials,
+    user: &str,
+    times_named: usize,
+) -> DescribeUserScramCredentialsResult {
+    let about = DescribeUserScramCredentialsResult {
+        user: user.into(),
+        ..DescribeUserScramCredentialsResult::default()
+    };
+    let info = |mechanism: ScramMechanism| {
+        let mechanism = mechanism.code();
+        let iterations = credentials.of(mechanism, user)?.iterations;
+        Some(CredentialInfo {
+            mechanism,
+            iterations,
+        })
+    };
+    let credential_infos: Vec<_> = ScramMechanism::ALL.into_iter().filter_map(info).collect();
+    let (error, words) = if times_named > 1 {
+        let words = "Cannot describe SCRAM credentials for the same user twice in a single request";
+        (ErrorCode::DuplicateResource, words)
+    } else if credential_infos.is_empty() {
+        let words = "Attempt to describe a user credential that does not exist";
+        (ErrorCode::ResourceNotFound, words)
+    } else {
+        return DescribeUserScramCredentialsResult {
+            credential_infos,
+            ..about
+        };
+    };
+    DescribeUserScramCredentialsResult {
+        error_code: error.code(),
+        error_message: Some(format!("{words}: {user}").into()),
+        ..about
+    }
+}

@@ -1,0 +1,34 @@
+//! How users prove who they are: their SCRAM credentials, and delegation tokens (ADR 0052).
+//!
+//! What has to be hashed is hashed here, off the network threads; the controller decides on what is ready made.
+
+pub mod alter_user_scram_credentials;
+pub mod create_delegation_token;
+pub mod describe_delegation_token;
+pub mod describe_user_scram_credentials;
+pub mod expire_delegation_token;
+pub mod renew_delegation_token;
+mod token_index;
+mod tokens;
+
+use controller::{Context, Decision, Entropy};
+use model::ErrorCode;
+use tokio::sync::oneshot;
+
+use crate::dispatch::{Keeps, Node, Reply};
+use crate::handlers::topics::controller_code;
+
+pub(crate) use token_index::TokenIndex;
+
+/// Has this node's controller decide, and answers with what came of it.
+fn decided<D: Send + 'static, R: 'static>(
+    node: &Node,
+    decide: impl FnOnce(&Context<'_>, Entropy<'_>) -> Decision<D> + Send + 'static,
+    answer: impl FnOnce(Result<D, ErrorCode>) -> R + Send + 'static,
+) -> Reply<R> {
+    let (sender, receiver) = oneshot::channel();
+    // A connection that is gone waits for nothing.
+    let done = move |reply: Result<D, _>| drop(sender.send(reply.map_err(controller_code)));
+    node.controller.submit(None, decide, done);
+    Reply::after(receiver, Keeps::Request, move |reply| Reply::Now(answer(reply)))
+}
