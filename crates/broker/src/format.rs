@@ -12,15 +12,21 @@ use controller::{ChosenLevels, FeatureError, default_levels, format_records};
 use metadata::image::{KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS};
 use model::Uuid;
 use quorum::{FirstVoters, LogError, Voter, write_first_snapshot};
+use security::Secret;
 use storage::{Disk, MetaProperties, OpenError};
 
 use crate::config::{NodeConfig, Roles};
 use crate::storage_dirs::{StorageDirsError, is_formatted, open_dir, paths, random_uuid, remedy};
 
 mod recipe;
+mod scram;
+mod secrets;
+mod secure;
+mod secure_settings;
 mod voters;
 
 pub use recipe::Recipe;
+pub use secure::{ADMIN, Secured, Securing, secure};
 
 /// What to do about directories that are formatted already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,8 +63,8 @@ pub struct FormatOptions {
     pub features: Vec<String>,
     /// Who votes.
     pub initial_controllers: InitialControllers,
-    /// SCRAM credentials to begin with.
-    pub scram: Vec<String>,
+    /// SCRAM credentials to begin with, as `--add-scram` takes them.
+    pub scram: Vec<Secret>,
 }
 
 impl FormatOptions {
@@ -315,9 +321,6 @@ impl Plan {
         }
         let configured = !config.quorum.voters.is_empty();
         check_voters(&options.initial_controllers, configured, config.roles)?;
-        if let Some(argument) = options.scram.first() {
-            check_scram(argument)?;
-        }
         let chosen = chosen_levels(options)?;
         check_kraft_version(&chosen, configured)?;
         let levels = default_levels(options.release_version.as_deref(), &chosen)?;
@@ -326,9 +329,11 @@ impl Plan {
             .iter()
             .find(|(known, _)| *known == level)
             .map_or("", |(_, name)| name);
+        let mut records = format_records(&levels);
+        records.extend(scram::records(&options.scram, level)?);
         Ok(Plan {
             cluster_id: options.cluster_id.clone(),
-            records: format_records(&levels),
+            records,
             release,
             quorum: match &options.initial_controllers {
                 InitialControllers::Given(list) => Quorum::Voters(voters::given(config, list)?),
@@ -439,18 +444,6 @@ fn chosen_levels(options: &FormatOptions) -> Result<ChosenLevels, FormatError> {
         return Err(FormatError::Option(text.to_owned()));
     }
     Ok(chosen)
-}
-
-/// Credentials need the hashes of the security room; until then a wrong form is told apart from what is not there yet.
-fn check_scram(argument: &str) -> Result<(), FormatError> {
-    let text = match argument.split_once('=') {
-        None => format!("Failed to find equals sign in SCRAM argument '{argument}'"),
-        Some(("SCRAM-SHA-256" | "SCRAM-SHA-512", settings)) if settings.starts_with("[name=") => {
-            "--add-scram: this version has no SCRAM authentication yet; leave the flag out".to_owned()
-        }
-        Some(_) => format!("--add-scram {argument}: expected SCRAM-SHA-256=[name=NAME,password=PASSWORD]"),
-    };
-    Err(FormatError::Option(text))
 }
 
 #[cfg(test)]

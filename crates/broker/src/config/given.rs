@@ -64,10 +64,18 @@ impl fmt::Display for Origin {
 }
 
 /// Settings, each with where it was given; the later one holds.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Given {
     settings: BTreeMap<String, (String, Origin)>,
     repeated: Vec<Repeated>,
+}
+
+/// Without values: any may be a secret.
+impl fmt::Debug for Given {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let origins = self.settings.iter().map(|(key, (_, origin))| (key, origin));
+        f.debug_map().entries(origins).finish()
+    }
 }
 
 /// A key that a file has more than once.

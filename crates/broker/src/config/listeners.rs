@@ -3,9 +3,9 @@
 use super::cluster::Roles;
 use super::reader::Mistakes;
 use model::config::ConfigError;
+pub use security::SecurityProtocol;
 use std::collections::BTreeMap;
 use std::fmt;
-pub use security::SecurityProtocol;
 
 /// An address under a listener's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,9 +75,10 @@ pub(super) struct Listeners {
 }
 
 pub(super) fn invalid(key: &str, value: &str, expected: impl Into<String>) -> ConfigError {
+    let is_secret = model::config::named_broker_key(key).is_some_and(|key| key.is_sensitive());
     ConfigError::Invalid {
         key: key.to_owned(),
-        value: value.to_owned(),
+        value: if is_secret { "***" } else { value }.to_owned(),
         expected: expected.into(),
     }
 }

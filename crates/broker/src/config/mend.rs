@@ -11,8 +11,8 @@ use super::given::{Given, Origin, Properties};
 use super::node::NodeConfig;
 use super::review::retired;
 
-/// What begins the lines that are added where the file had none.
-const ADDED: &str = "# Added by `gracchus config check --fix`:";
+/// What keys are to say from now on; `None` takes one out.
+pub type Changes = BTreeMap<String, Option<String>>;
 
 /// A mended file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl Given {
             fixes.extend(found);
         };
         Mended {
-            content: rewrite(content, &fixes),
+            content: rewrite(content, &fixes, "gracchus config check --fix"),
             changes: fixes
                 .iter()
                 .map(|(key, value)| match value {
@@ -142,8 +142,9 @@ fn with_both_uses(properties: &Properties) -> Option<String> {
     (listeners.len() > before).then(|| listeners.join(","))
 }
 
-/// The content of a file, changed where a fix says so. It was read before, so it can be.
-fn rewrite(content: &[u8], fixes: &BTreeMap<String, Option<String>>) -> Vec<u8> {
+/// The content of a file, changed by a command; what does not hold any more stays as a comment. It was read before, so it
+/// can be.
+pub fn rewrite(content: &[u8], fixes: &Changes, command: &str) -> Vec<u8> {
     let mut missing: BTreeMap<&str, &str> = fixes
         .iter()
         .filter_map(|(key, value)| Some((key.as_str(), value.as_deref()?)))
@@ -169,7 +170,7 @@ fn rewrite(content: &[u8], fixes: &BTreeMap<String, Option<String>>) -> Vec<u8> 
     mended.extend_from_slice(content.get(copied..).unwrap_or_default());
     if !missing.is_empty() {
         end_line(&mut mended);
-        mended.extend_from_slice(format!("\n{ADDED}\n").as_bytes());
+        mended.extend_from_slice(format!("\n# Added by `{command}`:\n").as_bytes());
         for (key, value) in missing {
             mended.extend_from_slice(property_line(key, value).as_bytes());
         }

@@ -13,12 +13,14 @@ mod listeners;
 mod mend;
 mod node;
 mod of_listener;
+mod openings;
 mod reader;
 mod review;
 mod scrubber;
 mod share_groups;
 mod share_partitions;
 mod streams_groups;
+mod tokens;
 mod topic;
 mod transactions;
 
@@ -32,17 +34,19 @@ pub use consumer_groups::ConsumerGroupsConfig;
 pub use given::{Given, Origin, Properties, ReadError, Repeated, read_file};
 pub use layers::{ConfigSource, Effective, Layers, Setting};
 pub use listeners::{Endpoint, Listener, ListenerUse, SecurityProtocol};
-pub use mend::Mended;
+pub use mend::{Changes, Mended, rewrite};
 pub use node::{
     Durability, FetchConfig, GroupsConfig, LogsConfig, MetadataLogConfig, NetworkConfig, NodeConfig,
     ProducersConfig, QuotasConfig, TopicsConfig,
 };
 pub use of_listener::ListenerConfig;
+pub use openings::Opening;
 pub use reader::ConfigErrors;
 pub use review::{Lonely, Review, UnknownKey, nearest_key};
 pub use scrubber::ScrubberConfig;
 pub use share_groups::ShareGroupsConfig;
 pub use share_partitions::SharePartitionsConfig;
 pub use streams_groups::StreamsGroupsConfig;
+pub use tokens::TokensConfig;
 pub use topic::TopicConfig;
 pub use transactions::TransactionsConfig;

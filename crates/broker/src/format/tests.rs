@@ -240,7 +240,7 @@ fn options_of_the_wrong_form_are_refused_before_anything_is_written() {
         ..standalone()
     };
     let scram = |argument: &str| FormatOptions {
-        scram: vec![argument.to_owned()],
+        scram: vec![Secret::new(argument)],
         ..standalone()
     };
     for (options, expected) in [
@@ -268,8 +268,11 @@ fn options_of_the_wrong_form_are_refused_before_anything_is_written() {
         (scram("foo"), "Failed to find equals sign"),
         (scram("PLAIN=[x]"), "expected SCRAM-SHA-256"),
         (
-            scram("SCRAM-SHA-256=[name=alice,password=secret]"),
-            "no SCRAM authentication yet",
+            FormatOptions {
+                release_version: Some("3.4".to_owned()),
+                ..scram("SCRAM-SHA-256=[name=alice,password=secret]")
+            },
+            "only supported in metadata.version 3.5-IV2",
         ),
     ] {
         let text = refusal(&config, &options);

@@ -20,7 +20,7 @@ use crate::{exit, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
-    /// Say everything that is wrong with a configuration, and what of it does nothing
+    /// Say everything that is wrong with a configuration, what of it does nothing, and where it leaves a node open
     Check(CheckArgs),
     /// Show settings as they hold in a running cluster
     Describe(settings::DescribeArgs),
@@ -90,6 +90,11 @@ fn report(path: &Path, given: &Given, review: &Review) -> String {
     review.doubtful.iter().cloned().for_each(&mut say);
     for lonely in &review.lonely {
         say(lonely.to_string());
+    }
+    if let Ok(config) = &review.config {
+        for opening in given.openings(config) {
+            say(opening.to_string());
+        }
     }
     let file = path.display();
     say(match &review.config {
@@ -168,7 +173,7 @@ fn fix(file: &Path, given: &Given) -> anyhow::Result<()> {
 
 /// Writes a file anew beside the old one and puts it in its place: whatever happens, one of them is there whole. Where
 /// that cannot be, or would take the file from its owner, the old one is written over.
-fn replace(file: &Path, content: &[u8]) -> std::io::Result<()> {
+pub(super) fn replace(file: &Path, content: &[u8]) -> std::io::Result<()> {
     // A link stays one.
     let file = file.canonicalize()?;
     let mut name = OsString::from(".");

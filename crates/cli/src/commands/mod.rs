@@ -18,6 +18,7 @@ pub(crate) mod record_format;
 pub(crate) mod record_input;
 pub(crate) mod records;
 pub(crate) mod reset;
+mod secure;
 mod seed;
 pub(crate) mod server;
 pub(crate) mod settings;

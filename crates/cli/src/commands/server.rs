@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
-use broker::config::{Given, NodeConfig, Origin, Review, UnknownKey};
+use broker::config::{Given, NodeConfig, Opening, Origin, Review, UnknownKey};
 use broker::{Exit, StartError};
 use clap::Args;
 use tracing_subscriber::filter::LevelFilter;
@@ -28,7 +28,10 @@ pub(crate) struct ServerArgs {
 
 pub(crate) fn run(args: &ServerArgs) -> anyhow::Result<()> {
     log_to_stdout("info");
-    let mut exit = broker::serve(node_config(&args.file, &args.overrides)?);
+    let given = given(&args.file, &args.overrides)?;
+    let config = node_of(&args.file, &given)?;
+    log_what_is_open(&args.file, &given.openings(&config));
+    let mut exit = broker::serve(config);
     if let Err(StartError::Directories(error)) = &mut exit {
         error.name_file(&args.file);
     }
@@ -50,7 +53,10 @@ pub(super) fn variables() -> impl Iterator<Item = (String, String)> {
 
 /// The node that a file describes, with the environment and the command line; settings that do nothing are logged.
 pub(crate) fn node_config(path: &Path, overrides: &[(String, String)]) -> anyhow::Result<NodeConfig> {
-    let given = given(path, overrides)?;
+    node_of(path, &given(path, overrides)?)
+}
+
+fn node_of(path: &Path, given: &Given) -> anyhow::Result<NodeConfig> {
     let review = given.review();
     log_what_does_nothing(&review);
     let config = review.config.map_err(|mistakes| {
@@ -59,7 +65,7 @@ pub(crate) fn node_config(path: &Path, overrides: &[(String, String)]) -> anyhow
         for mistake in mistakes.iter() {
             text += &format!("\n  {}", given.located(mistake));
         }
-        if super::config::can_mend(path, &given) {
+        if super::config::can_mend(path, given) {
             text += &format!("\n  hint: `gracchus config check --fix {file}` mends what can be mended");
         }
         Usage(text)
@@ -78,6 +84,21 @@ pub(crate) fn node_config(path: &Path, overrides: &[(String, String)]) -> anyhow
         }
     }
     Ok(config)
+}
+
+/// Names in one line where the node is open; a warning where that is so to other machines.
+fn log_what_is_open(file: &Path, openings: &[Opening]) {
+    let all: Vec<_> = openings.iter().map(|opening| opening.what.as_str()).collect();
+    let line = format!(
+        "{}; `gracchus config check {}` says more",
+        all.join("; "),
+        file.display()
+    );
+    if openings.iter().any(|opening| !opening.is_local) {
+        tracing::warn!("open: {line}");
+    } else if !openings.is_empty() {
+        tracing::info!("open on this machine: {line}");
+    }
 }
 
 /// Names the settings that do nothing: each that nobody knows, and in one line those that this version does not act on.

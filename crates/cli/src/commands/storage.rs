@@ -1,11 +1,13 @@
 //! `gracchus storage`: format data directories, say what they are. The flags are those of kafka-storage.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use broker::Repairs;
 use broker::format::{FormatError, FormatOptions, IfFormatted, InitialControllers, format, new_id};
 use clap::{Args, Subcommand};
+use security::Secret;
 use storage::{Disk, MetaProperties, RealDisk, Shutdown, has_journal, is_left_in_order};
 
 use super::dev::now_ms;
@@ -33,9 +35,9 @@ pub(crate) struct FormatArgs {
     /// The node's server.properties
     #[arg(short, long, value_name = "FILE")]
     config: PathBuf,
-    /// The id of the cluster, the same on all of its nodes
-    #[arg(short = 't', long, value_name = "ID")]
-    cluster_id: String,
+    /// The id of the cluster, the same on all of its nodes; with --secure it is made, and kept with the secrets
+    #[arg(short = 't', long, value_name = "ID", required_unless_present = "secure")]
+    cluster_id: Option<String>,
     /// Skip directories that are formatted already
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
@@ -59,9 +61,25 @@ pub(crate) struct FormatArgs {
     /// A feature and its level; may be given several times
     #[arg(short, long, value_name = "FEATURE=LEVEL")]
     feature: Vec<String>,
-    /// A SCRAM credential to begin with; refused until SASL is served
-    #[arg(short = 'S', long, value_name = "CREDENTIAL")]
-    add_scram: Vec<String>,
+    /// A user to begin with, the same on every controller: `SCRAM-SHA-256=[name=alice,password=secret]`, or
+    /// `SCRAM-SHA-512=[name=alice,iterations=8192,salt="N3E=",saltedpassword="YCE="]`; may be given several times
+    #[arg(short = 'S', long, value_name = "CREDENTIAL", value_parser = secret)]
+    add_scram: Vec<Secret>,
+    /// Close the node with TLS, SCRAM and an authorizer: makes a certificate and the user admin, and changes the node's
+    /// file. Further nodes are formatted the same way, with a copy of the first one's secrets
+    #[arg(long)]
+    secure: bool,
+    /// The folder of the cluster's secrets [default: `secrets` beside the node's file]
+    #[arg(long, value_name = "FOLDER", requires = "secure")]
+    secrets: Option<PathBuf>,
+    /// A name for the certificate beside those in the node's file, as of brokers to come; `*.example.com` for all of a
+    /// domain; may be given several times
+    #[arg(long, value_name = "NAME", requires = "secure")]
+    host: Vec<String>,
+}
+
+fn secret(text: &str) -> Result<Secret, Infallible> {
+    Ok(Secret::new(text))
 }
 
 #[derive(Debug, Args)]
@@ -90,7 +108,7 @@ pub(crate) fn run(command: StorageCommand) -> anyhow::Result<()> {
 fn run_format(args: FormatArgs) -> anyhow::Result<()> {
     let config = node_config(&args.config, &[])?;
     let options = FormatOptions {
-        cluster_id: args.cluster_id,
+        cluster_id: args.cluster_id.unwrap_or_default(),
         if_formatted: if args.ignore_formatted {
             IfFormatted::Skip
         } else {
@@ -107,14 +125,23 @@ fn run_format(args: FormatArgs) -> anyhow::Result<()> {
         scram: args.add_scram,
     };
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-    let formatted = format(&disk, &config, &options, now_ms()).map_err(|error| match error {
+    if args.secure {
+        let securing = super::secure::securing(&args.config, args.secrets, args.host)?;
+        return super::secure::run(&disk, &args.config, &config, options, &securing);
+    }
+    let formatted = format(&disk, &config, &options, now_ms()).map_err(not_formatted)?;
+    output::line(&formatted.to_string())
+}
+
+/// Why nothing was formatted, with the exit code of a wrong command where it was one.
+pub(super) fn not_formatted(error: FormatError) -> anyhow::Error {
+    match error {
         FormatError::ClusterId
         | FormatError::Voters(_)
         | FormatError::Feature(_)
         | FormatError::Option(_) => Usage(error.to_string()).into(),
         error => anyhow::Error::from(error),
-    })?;
-    output::line(&formatted.to_string())
+    }
 }
 
 /// Starts the node behind its listeners, which replays the journals, and stops it in order.

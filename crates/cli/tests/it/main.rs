@@ -13,6 +13,7 @@ mod memory;
 mod perf;
 mod records;
 mod scripts;
+mod secure;
 mod settings;
 mod share_groups;
 mod sharing;

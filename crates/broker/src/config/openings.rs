@@ -1,0 +1,280 @@
+//! Where a node that starts is open: to who can reach it, to who can listen, to who can read its files.
+//!
+//! These are remarks and never mistakes: a node on a laptop is open on purpose. None of them holds a value that was given.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use model::config::{broker_key, named_broker_key};
+use security::SecurityProtocol;
+
+use super::given::{Given, Origin};
+use super::listeners::{Listener, ListenerUse};
+use super::node::NodeConfig;
+use crate::dispatch::ANONYMOUS;
+
+/// One way in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Opening {
+    /// What is open, in a few words.
+    pub what: String,
+    /// Whether only who is on this machine can use it.
+    pub is_local: bool,
+    /// What comes of it, and what closes it.
+    advice: &'static str,
+}
+
+impl fmt::Display for Opening {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let to = if self.is_local { " on this machine" } else { "" };
+        write!(f, "open{to}: {}: {}", self.what, self.advice)
+    }
+}
+
+impl Given {
+    /// Where the node that these settings come to is open. The modes of the files that hold secrets are looked at.
+    pub fn openings(&self, config: &NodeConfig) -> Vec<Opening> {
+        let mut openings = Vec::new();
+        for listener in &config.listeners {
+            let found = self.of_listener(listener).into_iter();
+            openings.extend(found.map(|(lack, advice)| {
+                let whose = match listener.used_by {
+                    ListenerUse::Broker => "the listener",
+                    ListenerUse::Controller => "the controller's listener",
+                };
+                Opening {
+                    what: format!("{whose} {} {lack}", listener.endpoint),
+                    is_local: is_loopback(listener),
+                    advice,
+                }
+            }));
+        }
+        let is_local = config.listeners.iter().all(is_loopback);
+        openings.extend(self.of_node(config).into_iter().map(|(what, advice)| Opening {
+            what: what.to_owned(),
+            is_local,
+            advice,
+        }));
+        openings.extend(
+            self.files_of_secrets()
+                .into_iter()
+                .filter(|path| is_for_all(path))
+                .map(|path| Opening {
+                    what: format!("{} holds secrets, and every user may read it", path.display()),
+                    is_local: true,
+                    advice: "take that right away with `chmod o-r`",
+                }),
+        );
+        openings
+    }
+
+    /// What holds for a listener: its own setting, else the node's, else the default.
+    fn of_named(&self, listener: &str, key: &str) -> &str {
+        let own = self.get(&format!("listener.name.{}.{key}", listener.to_lowercase()));
+        let default = broker_key(key).and_then(|key| key.default);
+        own.or(self.get(key)).or(default).unwrap_or_default()
+    }
+
+    fn of_listener(&self, listener: &Listener) -> Vec<(&'static str, &'static str)> {
+        let name = &listener.endpoint.name;
+        let by_strangers = match listener.used_by {
+            ListenerUse::Broker => {
+                "who reaches it is User:ANONYMOUS; make it SASL_SSL, as `gracchus storage format --secure` does for a new node"
+            }
+            ListenerUse::Controller => {
+                "who reaches it can pose as a node, and read and change all metadata; make it SSL with ssl.client.auth=required"
+            }
+        };
+        match listener.protocol {
+            SecurityProtocol::Plaintext => vec![("has neither encryption nor authentication", by_strangers)],
+            SecurityProtocol::Ssl if self.of_named(name, "ssl.client.auth") != "required" => {
+                vec![("does not demand a certificate", by_strangers)]
+            }
+            SecurityProtocol::SaslPlaintext => {
+                let mut found = vec![(
+                    "has no encryption",
+                    "who can listen reads all, and can take a connection over; make it SASL_SSL",
+                )];
+                let mut mechanisms = self.of_named(name, "sasl.enabled.mechanisms").split(',');
+                if mechanisms.any(|mechanism| matches!(mechanism.trim(), "PLAIN" | "OAUTHBEARER")) {
+                    let advice = "PLAIN and OAUTHBEARER send them as they are; make it SASL_SSL";
+                    found.push(("takes passwords or tokens in clear text", advice));
+                }
+                found
+            }
+            SecurityProtocol::Ssl | SecurityProtocol::SaslSsl => Vec::new(),
+        }
+    }
+
+    fn of_node(&self, config: &NodeConfig) -> Vec<(&'static str, &'static str)> {
+        let mut found = Vec::new();
+        if self.get("authorizer.class.name").is_none_or(str::is_empty) {
+            let advice = "who is let in may do everything; set \
+                          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer and super.users";
+            found.push(("there is no authorizer", advice));
+        } else {
+            let for_everyone = self.get("allow.everyone.if.no.acl.found");
+            if for_everyone.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
+                let advice =
+                    "everybody may do everything to what has no rule, the cluster included; set it to false";
+                found.push(("allow.everyone.if.no.acl.found is true", advice));
+            }
+            let mut super_users = self.get("super.users").unwrap_or_default().split(';');
+            if super_users.any(|user| user.trim() == ANONYMOUS) {
+                let advice = "who does not say who it is may do everything; have nodes authenticate, and name them instead";
+                found.push(("User:ANONYMOUS is among super.users", advice));
+            }
+        }
+        let mut to_nodes = config
+            .controller_listeners
+            .iter()
+            .take(1)
+            .chain([&config.inter_broker_listener]);
+        if to_nodes.any(|name| {
+            self.of_named(name, "ssl.endpoint.identification.algorithm")
+                .is_empty()
+        }) {
+            let advice = "who has any certificate of a trusted authority can pose as a node; set \
+                          ssl.endpoint.identification.algorithm=https";
+            found.push(("the host names of other nodes are not checked", advice));
+        }
+        found
+    }
+
+    /// The files that have a password among their settings, and those with keys.
+    fn files_of_secrets(&self) -> Vec<&Path> {
+        let mut files = Vec::new();
+        for (name, value) in self.properties() {
+            let Some(key) = named_broker_key(&name).filter(|_| !value.trim().is_empty()) else {
+                continue;
+            };
+            let is_secret = match key.name {
+                "ssl.keystore.location" | "sasl.oauthbearer.assertion.private.key.file" => {
+                    files.extend(self.get(&name).map(Path::new));
+                    false
+                }
+                // Apache Kafka hides them, but every peer is shown them.
+                "ssl.keystore.certificate.chain" | "ssl.truststore.certificates" => false,
+                "sasl.jaas.config" => value.contains('='),
+                _ => key.is_sensitive(),
+            };
+            if let Some(Origin::File(path, _)) = self.origin(&name).filter(|_| is_secret) {
+                files.push(path.as_path());
+            }
+        }
+        files.sort();
+        files.dedup();
+        files
+    }
+}
+
+fn is_loopback(listener: &Listener) -> bool {
+    let host = &listener.endpoint.host;
+    host.eq_ignore_ascii_case("localhost")
+        || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+/// A group is somebody's choice, as that of a service is.
+fn is_for_all(path: &Path) -> bool {
+    std::fs::metadata(path).is_ok_and(|file| file.permissions().mode() & 0o004 != 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::Permissions;
+
+    use super::*;
+    use SecurityProtocol::{Plaintext, SaslPlaintext, SaslSsl, Ssl};
+
+    const AUTHORIZER: (&str, &str) = ("authorizer.class.name", "any");
+
+    /// The protocols are put in afterwards: a node that has them would read its stores.
+    fn node(listeners: &str, protocols: [SecurityProtocol; 2]) -> NodeConfig {
+        let mut config = NodeConfig::from_properties(testkit::settings(&[("listeners", listeners)])).unwrap();
+        for (listener, protocol) in config.listeners.iter_mut().zip(protocols) {
+            listener.protocol = protocol;
+        }
+        config
+    }
+
+    fn open(protocols: [SecurityProtocol; 2], settings: &[(&str, &str)]) -> Vec<String> {
+        let mut given = Given::default();
+        for (key, value) in settings {
+            given.set(key, *value, Origin::Chosen);
+        }
+        let openings = given.openings(&node("PLAINTEXT://a:1,CONTROLLER://a:2", protocols));
+        openings.into_iter().map(|opening| opening.what).collect()
+    }
+
+    #[test]
+    fn each_way_in_is_named_and_a_closed_node_has_none() {
+        let closed = [
+            AUTHORIZER,
+            ("listener.name.controller.ssl.client.auth", "required"),
+        ];
+        assert!(open([SaslSsl, Ssl], &closed).is_empty());
+        assert_eq!(
+            open(
+                [SaslPlaintext, Ssl],
+                &[("sasl.enabled.mechanisms", "SCRAM-SHA-256, PLAIN")]
+            ),
+            [
+                "the listener PLAINTEXT://a:1 has no encryption",
+                "the listener PLAINTEXT://a:1 takes passwords or tokens in clear text",
+                "the controller's listener CONTROLLER://a:2 does not demand a certificate",
+                "there is no authorizer",
+            ]
+        );
+        let lax = [
+            AUTHORIZER,
+            ("allow.everyone.if.no.acl.found", "TRUE"),
+            ("super.users", "User:a; User:ANONYMOUS"),
+            ("ssl.endpoint.identification.algorithm", ""),
+        ];
+        assert_eq!(
+            open([SaslSsl, SaslSsl], &lax),
+            [
+                "allow.everyone.if.no.acl.found is true",
+                "User:ANONYMOUS is among super.users",
+                "the host names of other nodes are not checked",
+            ]
+        );
+    }
+
+    #[test]
+    fn what_only_this_machine_reaches_is_milder() {
+        let local = |listeners: &str| -> Vec<bool> {
+            let openings = Given::default().openings(&node(listeners, [Plaintext; 2]));
+            openings.iter().map(|opening| opening.is_local).collect()
+        };
+        assert_eq!(local("PLAINTEXT://localhost:1,CONTROLLER://[::1]:2"), [true; 3]);
+        assert_eq!(
+            local("PLAINTEXT://:1,CONTROLLER://127.0.0.1:2"),
+            [false, true, false]
+        );
+    }
+
+    #[test]
+    fn a_file_with_a_secret_that_all_may_read_is_named_and_the_secret_is_not() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let told = |line: &str, mode: u32| {
+            std::fs::write(file.path(), line).unwrap();
+            std::fs::set_permissions(file.path(), Permissions::from_mode(mode)).unwrap();
+            let given = Given::in_file(file.path()).unwrap();
+            let openings = given.openings(&node("PLAINTEXT://a:1,CONTROLLER://a:2", [SaslSsl; 2]));
+            let all = format!("{openings:?} {given:?}");
+            assert!(!all.contains("hunter2"), "{all}");
+            all.contains("holds secrets")
+        };
+        let login = "listener.name.x.plain.sasl.jaas.config=Module required";
+        assert!(told(&format!("{login} user_a=\"hunter2\";"), 0o644));
+        assert!(!told(&format!("{login} user_a=\"hunter2\";"), 0o640));
+        assert!(!told(&format!("{login};"), 0o644));
+        assert!(told(
+            &format!("ssl.keystore.location={}", file.path().display()),
+            0o604
+        ));
+    }
+}

@@ -1,0 +1,84 @@
+//! `gracchus storage format --secure`: changes the node's file, formats, and says what comes next. What is made and changed
+//! is the broker's to say.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use broker::config::{NodeConfig, read_file, rewrite};
+use broker::format::{ADMIN, FormatOptions, Secured, Securing, format, secure};
+use storage::Disk;
+
+use super::config::replace;
+use super::dev::now_ms;
+use super::server::given;
+use super::storage::not_formatted;
+use crate::output;
+
+/// What the flags come to. The folder is named by its whole path: a node may be started anywhere.
+pub(super) fn securing(file: &Path, folder: Option<PathBuf>, hosts: Vec<String>) -> anyhow::Result<Securing> {
+    let folder = folder.unwrap_or_else(|| file.with_file_name("secrets"));
+    let whole = std::path::absolute(&folder).with_context(|| format!("--secrets {}", folder.display()))?;
+    Ok(Securing { folder: whole, hosts })
+}
+
+/// The file is changed before the format: no node that was formatted so starts open.
+pub(super) fn run(
+    disk: &Arc<dyn Disk>,
+    file: &Path,
+    config: &NodeConfig,
+    options: FormatOptions,
+    securing: &Securing,
+) -> anyhow::Result<()> {
+    let secured = secure(disk, &given(file, &[])?, config, options, securing).map_err(not_formatted)?;
+    if !secured.changes.is_empty() {
+        let content = rewrite(
+            &read_file(file)?,
+            &secured.changes,
+            "gracchus storage format --secure",
+        );
+        replace(file, &content).with_context(|| format!("{} cannot be written", file.display()))?;
+    }
+    let formatted = format(disk, &secured.config, &secured.options, now_ms()).map_err(not_formatted)?;
+    output::line(&formatted.to_string())?;
+    output::text(&report(file, &securing.folder, &secured))
+}
+
+fn report(file: &Path, folder: &Path, secured: &Secured) -> String {
+    let (file, folder, admin) = (file.display(), folder.display(), secured.admin_file.display());
+    let config = &secured.config;
+    let listeners: Vec<_> = config
+        .listeners
+        .iter()
+        .map(|it| it.endpoint.to_string())
+        .collect();
+    let (listeners, hosts, id) = (
+        listeners.join(", "),
+        secured.hosts.join(", "),
+        &secured.options.cluster_id,
+    );
+    let mut report =
+        format!("{file} is secured, and listens on {listeners}; what it said before stays as comments.\n");
+    report += &match &secured.password {
+        Some(password) => format!(
+            "Made {folder}, the secrets of the cluster {id}, with a certificate for {hosts}.\n\
+             For each further node: copy that folder beside its file, and format it with --secure.\n\n\
+             The password of the user {ADMIN}, who may do everything; it is not shown again, and stands in {admin}:\n  {}\n",
+            password.expose()
+        ),
+        None => format!(
+            "Took the secrets of the cluster {id} from {folder}; the password of {ADMIN} is the one made with them.\n"
+        ),
+    };
+    report += &format!("\nnext:\n  gracchus server {file}\n");
+    if let Some(told) = config
+        .advertised
+        .iter()
+        .find(|told| told.name != config.inter_broker_listener)
+    {
+        let told = told.to_string();
+        let server = told.split_once("://").map_or("", |(_, server)| server);
+        report += &format!("  gracchus topic create orders -b {server} --command-config {admin}\n");
+    }
+    report
+}

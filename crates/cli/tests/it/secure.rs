@@ -1,0 +1,181 @@
+//! `storage format --secure`, and what a new user does after it.
+
+use std::fs::{self, File};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use std::process::{Child, Command};
+use std::time::{Duration, Instant};
+
+use crate::gracchus::{BINARY, Done, free_port, run};
+
+/// A server whose log, of every level, goes to a file; until it is dropped.
+struct Logged(Child);
+
+impl Logged {
+    fn start(file: &str) -> Logged {
+        let log = format!("{file}.log");
+        let out = File::create(&log).unwrap();
+        let mut command = Command::new(BINARY);
+        command.args(["server", file]).env("GRACCHUS_LOG", "trace");
+        let mut server = Logged(
+            command
+                .stderr(out.try_clone().unwrap())
+                .stdout(out)
+                .spawn()
+                .unwrap(),
+        );
+        let deadline = Instant::now() + Duration::from_secs(120);
+        while !text(&log).contains("Kafka Server started") {
+            assert!(
+                Instant::now() < deadline && server.0.try_wait().unwrap().is_none(),
+                "{}",
+                text(&log)
+            );
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        server
+    }
+}
+
+impl Drop for Logged {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn text(file: &str) -> String {
+    String::from_utf8_lossy(&fs::read(file).unwrap()).into_owned()
+}
+
+/// The file of a node whose controller is node 1, which is a broker too.
+fn node_file(folder: &Path, id: u16, port: u16) -> String {
+    let (clients, brokers, controller) = (port + id - 1, port + 100 + id, port + 100);
+    let (roles, more) = match id {
+        1 => (
+            "broker,controller",
+            format!(",CONTROLLER://127.0.0.1:{controller}"),
+        ),
+        _ => ("broker", String::new()),
+    };
+    let file = folder.join(format!("node-{id}")).display().to_string();
+    let settings = format!(
+        "# Mine\nprocess.roles={roles}\nnode.id={id}\ncontroller.listener.names=CONTROLLER\n\
+         listeners=PLAINTEXT://127.0.0.1:{clients},INSIDE://127.0.0.1:{brokers}{more}\n\
+         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INSIDE:PLAINTEXT\ninter.broker.listener.name=INSIDE\n\
+         controller.quorum.voters=1@127.0.0.1:{controller}\nlog.dirs={file}-data\n"
+    );
+    fs::write(&file, settings).unwrap();
+    file
+}
+
+fn format(file: &str, more: &[&str]) -> Done {
+    run(
+        &[&["storage", "format", "--secure", "-c", file], more].concat(),
+        "",
+    )
+}
+
+#[test]
+fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+    let [first, second] = [1, 2].map(|id| node_file(folder.path(), id, port));
+    let before = text(&first);
+    assert!(
+        run(&["config", "check", &first], "")
+            .ok()
+            .contains("open on this machine: there is no authorizer")
+    );
+    let early = format(&second, &[]);
+    assert!(
+        early.code == 2 && early.err.contains("node 1 makes them"),
+        "{early:?}"
+    );
+    let made = format(
+        &first,
+        &["--add-scram", "SCRAM-SHA-512=[name=eve,password=of-eve]"],
+    )
+    .ok();
+    let mut lines = made.lines().skip_while(|line| !line.starts_with("The password"));
+    let password = lines.nth(1).unwrap().trim();
+    assert!(
+        password.len() > 20 && !format(&second, &[]).ok().contains(password),
+        "{made}"
+    );
+    let after = text(&first);
+    assert!(
+        before.lines().all(|line| after.contains(line)) && !after.contains(password),
+        "{after}"
+    );
+    format(&first, &["--ignore-formatted"]).ok();
+    assert_eq!(text(&first), after, "nothing is left to change");
+    assert!(!run(&["config", "check", &first], "").ok().contains("open"));
+    let secrets = folder.path().join("secrets");
+    for file in fs::read_dir(&secrets).unwrap() {
+        assert_eq!(
+            file.unwrap().metadata().unwrap().permissions().mode() & 0o777,
+            0o600
+        );
+    }
+
+    let _servers = [Logged::start(&first), Logged::start(&second)];
+    let server = format!("127.0.0.1:{}", port + 1);
+    let of_admin = text(secrets.join("admin.properties").to_str().unwrap());
+    let tool = |settings: &str, line: &[&str], input: &str| {
+        let file = folder.path().join("client").display().to_string();
+        fs::write(&file, settings).unwrap();
+        run(
+            &[line, &["-b", &server, "--command-config", &file]].concat(),
+            input,
+        )
+    };
+    tool(
+        &of_admin,
+        &["topic", "create", "orders", "--replication-factor", "2"],
+        "",
+    )
+    .ok();
+    tool(&of_admin, &["produce", "orders"], "hello\n").ok();
+    assert_eq!(
+        tool(&of_admin, &["consume", "orders", "-f", "-n", "1"], "").ok(),
+        "hello\n"
+    );
+    let of_eve = of_admin
+        .replace("\"admin\"", "\"eve\"")
+        .replace(password, "of-eve");
+    assert!(!tool(&of_eve, &["topic", "list"], "").ok().contains("orders"));
+    assert_ne!(tool(&of_eve, &["topic", "create", "mine"], "").code, 0);
+    let guessed = of_admin.replace(password, "a-guess");
+    assert_ne!(tool(&guessed, &["topic", "list"], "").code, 0);
+    for file in [first, second] {
+        let log = text(&format!("{file}.log"));
+        assert!(
+            [password, "of-eve", "a-guess", "PRIVATE KEY"]
+                .iter()
+                .all(|secret| !log.contains(secret))
+        );
+    }
+}
+
+#[test]
+fn a_node_that_does_not_fit_the_secrets_is_left_as_it_was() {
+    let folder = tempfile::tempdir().unwrap();
+    let [first, second] = [1, 2].map(|id| node_file(folder.path(), id, 9092));
+    format(&first, &["--host", "*.example.com"]).ok();
+    let elsewhere = |host: &str| {
+        let told = format!("advertised.listeners=PLAINTEXT://{host}:1,INSIDE://{host}:2\n");
+        fs::write(&second, text(&node_file(folder.path(), 2, 9092)) + &told).unwrap();
+    };
+    elsewhere("b.example.org");
+    let before = text(&second);
+    for (more, words) in [
+        (&["-t", "other"][..], "not of other"),
+        (&[][..], "not for b.example.org"),
+    ] {
+        let refused = format(&second, more);
+        assert!(refused.code == 2 && refused.err.contains(words), "{refused:?}");
+    }
+    assert!(text(&second) == before && !Path::new(&format!("{second}-data")).exists());
+    elsewhere("b.example.com");
+    format(&second, &[]).ok();
+}
