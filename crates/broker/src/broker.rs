@@ -331,6 +331,7 @@ impl Opened {
             peers,
             creations: Creations::default(),
             audit: Arc::new(audit),
+            token_index: crate::handlers::users::TokenIndex::default(),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
             metrics,

@@ -13,6 +13,7 @@ use super::scrubber::ScrubberConfig;
 use super::share_groups::ShareGroupsConfig;
 use super::share_partitions::SharePartitionsConfig;
 use super::streams_groups::StreamsGroupsConfig;
+use super::tokens::TokensConfig;
 use super::transactions::TransactionsConfig;
 use crate::dispatch::Versions;
 use model::BrokerId;
@@ -21,7 +22,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Everything a node is told at its start.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct NodeConfig {
     /// The node's number.
     pub node_id: BrokerId,
@@ -75,6 +76,8 @@ pub struct NodeConfig {
     pub share_groups: ShareGroupsConfig,
     /// Transactions.
     pub transactions: TransactionsConfig,
+    /// Delegation tokens.
+    pub tokens: TokensConfig,
     /// Share groups, at the leaders of partitions.
     pub share_partitions: SharePartitionsConfig,
     /// Streams groups.
@@ -93,6 +96,17 @@ pub struct NodeConfig {
     pub metadata_log: MetadataLogConfig,
     /// What was given, for the defaults of topics and for DescribeConfigs.
     pub properties: Properties,
+}
+
+/// Without what was given: that has the secrets.
+impl std::fmt::Debug for NodeConfig {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("NodeConfig")
+            .field("node_id", &self.node_id)
+            .field("roles", &self.roles)
+            .field("log_dirs", &self.log_dirs)
+            .finish_non_exhaustive()
+    }
 }
 
 /// Connections, requests and threads.
@@ -361,6 +375,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         consumer_groups: consumer_groups(reader),
         share_groups: ShareGroupsConfig::read(reader),
         transactions: TransactionsConfig::read(reader),
+        tokens: TokensConfig::read(reader),
         streams_groups: StreamsGroupsConfig::read(reader),
         quotas: quotas(reader),
         share_partitions: SharePartitionsConfig::read(reader),

@@ -10,6 +10,7 @@ use crate::controller::{Controller, QuorumMember};
 use crate::coordinators::{Groups, ShareErrands, ShareStates, Transactions};
 use crate::followers::Followers;
 use crate::halt::Halt;
+use crate::handlers::users::TokenIndex;
 use crate::metadata::MetadataCache;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
@@ -39,6 +40,8 @@ pub struct Node {
     pub(crate) creations: Creations,
     /// Where it is written down who did what.
     pub(crate) audit: Arc<Audit>,
+    /// Which delegation token an HMAC proves.
+    pub(crate) token_index: TokenIndex,
     /// What clients may use.
     pub(crate) quotas: Quotas,
     /// The metrics that clients push.

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::Image;
-use model::acl::{Operation, ResourceType};
+use model::acl::{Operation, Resource, ResourceType};
 use model::{ErrorCode, Offset, is_internal};
 use replication::ProduceOutcome;
 use wire::Str;
@@ -56,13 +56,17 @@ impl Handler for DeleteRecords {
 pub(crate) fn delete_records(
     replicas: &Arc<Replicas>,
     image: &Image,
+    rights: &Rights,
     request: &DeleteRecordsRequest,
 ) -> Reply<DeleteRecordsResponse> {
     let waits = Waits::default();
     let mut slots = 0..;
     for (name, partitions) in distinct(request) {
+        if !rights.could(Operation::Delete, Resource::topic(name)) {
+            continue;
+        }
         for (asked, slot) in partitions.into_iter().zip(&mut slots) {
-            if let Ok(partition) = find(replicas, image, name, asked.partition_index) {
+            if let Ok(partition) = find(replicas, image, rights, name, asked.partition_index) {
                 partition.await_commit(Offset(asked.offset), || token(&waits, slot, &partition));
             }
         }
@@ -70,12 +74,13 @@ pub(crate) fn delete_records(
     let wait_ms = i64::from(request.timeout_ms).clamp(0, COMMIT_WAIT_MAX_MS);
     let mut committed = waits.pending().wait(replicas.timers(), steady_ms() + wait_ms);
     if committed.try_recv().is_ok() {
-        return delete_committed(replicas, image, request);
+        return delete_committed(replicas, image, rights, request);
     }
     let (replicas, image, request) = (replicas.clone(), image.clone(), request.clone());
+    let rights = rights.clone();
     Reply::after(committed, Keeps::Request, move |_| {
         drop(waits);
-        Reply::Blocking(Box::new(move || delete_committed(&replicas, &image, &request)))
+        Reply::Blocking(Box::new(move || delete_committed(&replicas, &image, &rights, &request)))
     })
 }
 
