@@ -56,7 +56,13 @@ impl ScramMechanism {
             ScramMechanism::Sha512 => pbkdf2::PBKDF2_HMAC_SHA512,
         };
         let mut salted = vec![0; self.digest().output_len()];
-        pbkdf2::derive(algorithm, iterations, salt, password.expose().as_bytes(), &mut salted);
+        pbkdf2::derive(
+            algorithm,
+            iterations,
+            salt,
+            password.expose().as_bytes(),
+            &mut salted,
+        );
         salted
     }
 
@@ -65,7 +71,9 @@ impl ScramMechanism {
             ScramMechanism::Sha256 => hmac::HMAC_SHA256,
             ScramMechanism::Sha512 => hmac::HMAC_SHA512,
         };
-        hmac::sign(&hmac::Key::new(algorithm, key), message).as_ref().to_vec()
+        hmac::sign(&hmac::Key::new(algorithm, key), message)
+            .as_ref()
+            .to_vec()
     }
 
     pub(crate) fn hash(self, message: &[u8]) -> Vec<u8> {
@@ -95,7 +103,12 @@ pub struct Credential {
 
 impl Credential {
     /// Of a password that was salted already.
-    pub fn of_salted(mechanism: ScramMechanism, salted_password: &[u8], salt: &[u8], iterations: u32) -> Credential {
+    pub fn of_salted(
+        mechanism: ScramMechanism,
+        salted_password: &[u8],
+        salt: &[u8],
+        iterations: u32,
+    ) -> Credential {
         Credential {
             salt: salt.to_vec(),
             stored_key: mechanism.hash(&mechanism.hmac(salted_password, b"Client Key")),

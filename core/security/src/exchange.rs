@@ -21,6 +21,24 @@ pub struct Refusal {
     pub reason: String,
 }
 
+impl Refusal {
+    /// One whose reason the other side may know.
+    pub fn openly(reason: impl Into<String>) -> Refusal {
+        let reason = reason.into();
+        Refusal {
+            told: reason.clone(),
+            reason,
+        }
+    }
+
+    /// A client wants to act as somebody else than it proves to be (CVE-2017-12610).
+    pub(crate) fn of_impersonation() -> Refusal {
+        Refusal::openly(
+            "Authentication failed: Client requested an authorization id that is different from username",
+        )
+    }
+}
+
 /// What a server does with a client's message.
 #[derive(Debug, PartialEq, Eq)]
 pub enum ServerStep {
@@ -34,6 +52,11 @@ pub enum ServerStep {
 pub trait ServerExchange: Send {
     /// Takes the client's next message; `now_ms` counts from 1970.
     fn step(&mut self, message: &[u8], now_ms: i64) -> Result<ServerStep, Refusal>;
+
+    /// Whether the next step may take more than microseconds, though its message is short.
+    fn is_costly(&self) -> bool {
+        true
+    }
 }
 
 /// The client's side of one authentication.

@@ -2,9 +2,13 @@
 //!
 //! Time and entropy are arguments. No secret is shown by `Debug`, or stands in an error.
 
+pub mod classes;
 pub mod credential;
 mod exchange;
+pub mod jaas;
+pub mod plain;
 mod protocol;
+pub mod scram;
 mod secret;
 
 pub use exchange::{Authenticated, ClientExchange, Refusal, ServerExchange, ServerStep};

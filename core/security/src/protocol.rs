@@ -39,7 +39,9 @@ impl SecurityProtocol {
 
     /// The one of a name, in any case.
     pub fn from_name(name: &str) -> Option<SecurityProtocol> {
-        Self::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(name))
+        Self::ALL
+            .into_iter()
+            .find(|it| it.name().eq_ignore_ascii_case(name))
     }
 
     /// Whether its bytes travel in TLS.

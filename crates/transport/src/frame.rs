@@ -220,6 +220,11 @@ impl FrameBuffer {
         }
     }
 
+    /// Takes frames of at most so many bytes from the next one on.
+    pub fn set_frame_max(&mut self, frame_max: usize) {
+        self.frame_max = frame_max;
+    }
+
     /// Bytes received that are no whole frame yet.
     pub fn partial(&self) -> usize {
         self.buffer.len()

@@ -1,11 +1,12 @@
 //! Requests to one peer: they go out as they come, answers come back in the same order, and each finds its caller.
 //! Clients, brokers and controllers ask each other through this.
 //!
-//! It knows headers and ApiVersions, which versions are agreed on by, and no other message. It never connects again and
-//! never asks twice: whoever holds it decides that.
+//! It knows headers, ApiVersions, which versions are agreed on by, the two messages of a login, and no other. It never
+//! connects again and never asks twice: whoever holds it decides that.
 
 mod error;
 mod open;
+mod session;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ use wire::{ApiKey, EncodeError, Message, Reader, Request, Segment, Str, Writer};
 
 pub use self::error::RequestError;
 pub use self::open::{ExpectedNode, Lookup, OpenOptions};
+use self::session::Session;
 use self::task::{Ending, Outgoing, Task};
 pub use self::versions::Versions;
 use crate::connection::FramedConnection;
@@ -56,7 +58,7 @@ struct Shared {
 type Answer = oneshot::Receiver<Result<Bytes, RequestError>>;
 
 impl RequestConnection {
-    /// Connects to `host:port`, whose name is looked up now, and asks which versions are served.
+    /// Connects to `host:port`, whose name is looked up now, asks which versions are served, and logs in.
     pub async fn open(address: &str, options: &OpenOptions) -> Result<RequestConnection, RequestError> {
         let address: Arc<str> = address.into();
         let connecting = options.connect(&address).await;
@@ -72,6 +74,8 @@ impl RequestConnection {
             ending: ending.clone(),
             flush_timeout: options.request_timeout,
             waiting: VecDeque::new(),
+            answered_by: None,
+            session: None,
         };
         tokio::spawn(task.run(inbox));
         let mut shared = Shared {
@@ -83,6 +87,7 @@ impl RequestConnection {
             ending,
         };
         shared.versions = shared.learn_versions(options).await?;
+        shared.log_in(options).await?;
         Ok(RequestConnection {
             shared: Arc::new(shared),
         })
@@ -148,7 +153,7 @@ impl RequestConnection {
         timeout: Duration,
     ) -> Result<impl Future<Output = Result<R::Response, RequestError>> + Send + use<R>, RequestError> {
         let deadline = Instant::now() + timeout;
-        let answer = self.shared.hand_over(request, version).await?;
+        let answer = self.shared.hand_over(request, version, deadline).await?;
         let shared = self.shared.clone();
         Ok(async move {
             let frame = shared.answered::<R>(answer, deadline, timeout).await?;
@@ -162,6 +167,31 @@ impl RequestConnection {
         let sent = self.shared.outbox.send(Outgoing::Cast { frame }).await;
         sent.map_err(|_| self.shared.ended())
     }
+}
+
+/// The frame of a request.
+fn encode<R: Request>(
+    client_id: &Str,
+    correlation_id: i32,
+    request: &R,
+    version: i16,
+) -> Result<Vec<Segment>, RequestError> {
+    let header = RequestHeader {
+        request_api_key: R::API_KEY as i16,
+        request_api_version: version,
+        correlation_id,
+        client_id: Some(client_id.clone()),
+    };
+    let encoded = || -> Result<Vec<Segment>, EncodeError> {
+        let mut writer = Writer::framed();
+        header.encode(&mut writer, RequestHeader::version(R::API_KEY, version))?;
+        request.encode(&mut writer, version)?;
+        writer.finish_frame()
+    };
+    encoded().map_err(|error| RequestError::Unencodable {
+        api: R::API_KEY.name(),
+        error,
+    })
 }
 
 /// The message behind the header of an answer.
@@ -199,6 +229,23 @@ impl Shared {
         self.versions_of(&read_body::<ApiVersionsRequest>(frame, version)?)
     }
 
+    /// Has the task log in, if there is anything to log in with.
+    async fn log_in(&self, options: &OpenOptions) -> Result<(), RequestError> {
+        let Some(login) = options.security.login.clone() else {
+            return Ok(());
+        };
+        let session = Box::new(Session::new(self, login, options.request_timeout)?);
+        let (reply, done) = oneshot::channel();
+        let sent = self.outbox.send(Outgoing::LogIn { session, reply }).await;
+        sent.map_err(|_| self.ended())?;
+        done.await.unwrap_or_else(|_| Err(self.ended()))?;
+        if options.expected.is_some() {
+            // A stranger is not told whether the node is the one that it expects.
+            self.learn_versions(options).await?;
+        }
+        Ok(())
+    }
+
     fn versions_of(&self, response: &ApiVersionsResponse) -> Result<Versions, RequestError> {
         match ErrorCode::from_code(response.error_code) {
             Some(ErrorCode::None) => Ok(Versions::from(response)),
@@ -216,19 +263,25 @@ impl Shared {
         timeout: Duration,
     ) -> Result<Bytes, RequestError> {
         let deadline = Instant::now() + timeout;
-        match timeout_at(deadline, self.hand_over(request, version)).await {
+        match timeout_at(deadline, self.hand_over(request, version, deadline)).await {
             Ok(answer) => self.answered::<R>(answer?, deadline, timeout).await,
             Err(_) => Err(self.overdue::<R>(timeout)),
         }
     }
 
     /// Gives a request to the task; requests leave in the order of these calls.
-    async fn hand_over<R: Request>(&self, request: &R, version: i16) -> Result<Answer, RequestError> {
+    async fn hand_over<R: Request>(
+        &self,
+        request: &R,
+        version: i16,
+        deadline: Instant,
+    ) -> Result<Answer, RequestError> {
         let (frame, correlation_id) = self.encode(request, version)?;
         let (reply, answer) = oneshot::channel();
         let call = Outgoing::Call {
             frame,
             correlation_id,
+            deadline,
             reply,
         };
         self.outbox.send(call).await.map_err(|_| self.ended())?;
@@ -259,22 +312,7 @@ impl Shared {
 
     fn encode<R: Request>(&self, request: &R, version: i16) -> Result<(Vec<Segment>, i32), RequestError> {
         let correlation_id = self.correlation_id.fetch_add(1, Ordering::Relaxed);
-        let header = RequestHeader {
-            request_api_key: R::API_KEY as i16,
-            request_api_version: version,
-            correlation_id,
-            client_id: Some(self.client_id.clone()),
-        };
-        let encoded = || -> Result<Vec<Segment>, EncodeError> {
-            let mut writer = Writer::framed();
-            header.encode(&mut writer, RequestHeader::version(R::API_KEY, version))?;
-            request.encode(&mut writer, version)?;
-            writer.finish_frame()
-        };
-        let frame = encoded().map_err(|error| RequestError::Unencodable {
-            api: R::API_KEY.name(),
-            error,
-        })?;
+        let frame = encode(&self.client_id, correlation_id, request, version)?;
         Ok((frame, correlation_id))
     }
 

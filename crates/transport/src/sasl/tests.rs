@@ -1,0 +1,87 @@
+//! What a login is read from.
+
+use super::*;
+
+fn read(settings: &[(&str, &str)], file: &str) -> Result<Login, SettingError> {
+    let value = |key: &str| settings.iter().find(|it| it.0 == key).map(|it| it.1.to_owned());
+    Login::read_with(&value, || Ok(Sections::parse(file).unwrap()))
+}
+
+fn first_message(login: Result<Login, SettingError>) -> String {
+    let login = login.unwrap();
+    assert!(!format!("{login:?}").contains("sesame"));
+    String::from_utf8(login.start("host").unwrap().begin()).unwrap()
+}
+
+#[test]
+fn credentials_come_from_javas_key_from_librdkafkas_or_from_a_file() {
+    let entry = |module: &str, name: &str| {
+        format!("{module} required username={name} password=sesame tokenauth=true;")
+    };
+    let (scram, plain) = (entry(jaas::SCRAM_MODULE, "s"), entry(jaas::PLAIN_MODULE, "p"));
+    let file = format!("KafkaClient {{ {scram} {plain} }};");
+    let own = entry(jaas::PLAIN_MODULE, "own");
+    assert_eq!(
+        first_message(read(&[(MECHANISM, "PLAIN"), (JAAS, &own)], &file)),
+        "\0own\0sesame"
+    );
+    let of_librdkafka = [
+        ("sasl.mechanisms", "plain"),
+        ("sasl.username", "u"),
+        ("sasl.password", "sesame"),
+    ];
+    assert_eq!(first_message(read(&of_librdkafka, &file)), "\0u\0sesame");
+    assert_eq!(first_message(read(&[(MECHANISM, "PLAIN")], &file)), "\0p\0sesame");
+    let [one, other] = [(); 2].map(|()| first_message(read(&[(MECHANISM, "SCRAM-SHA-512")], &file)));
+    assert!(
+        one.starts_with("n,,n=s,r=") && one.ends_with(",tokenauth=true"),
+        "{one}"
+    );
+    assert_ne!(one, other);
+}
+
+#[test]
+fn what_cannot_be_used_is_told_by_its_key_and_without_its_secret() {
+    let plain = (MECHANISM, "PLAIN");
+    for (settings, key) in [
+        (&[(MECHANISM, "DIGEST-MD5")][..], MECHANISM),
+        (&[plain], JAAS),
+        (&[plain, ("sasl.password", "sesame")], JAAS),
+        (&[plain, (JAAS, "m required password sesame;")], JAAS),
+        (
+            &[plain, ("sasl.login.class", "org.example.Login")],
+            "sasl.login.class",
+        ),
+    ] {
+        let error = read(settings, "").unwrap_err();
+        assert_eq!(error.key, key);
+        assert!(!error.problem.contains("sesame"), "{error}");
+    }
+}
+
+#[test]
+fn cve_2025_27818_no_other_login_module_is_taken() {
+    let entry = "com.sun.security.auth.module.LdapLoginModule required username=u password=p;";
+    let error = read(&[(MECHANISM, "PLAIN"), (JAAS, entry)], "").unwrap_err();
+    assert!(error.problem.ends_with(jaas::PLAIN_MODULE), "{error}");
+}
+
+#[test]
+fn the_file_is_the_last_that_the_options_of_java_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("jaas.conf");
+    std::fs::write(&path, "KafkaClient { m required; };").unwrap();
+    let gone = "-Djava.security.auth.login.config=/nowhere/jaas.conf";
+    let options = format!(
+        "{gone} -Djava.security.auth.login.config={} -Xmx1g",
+        path.display()
+    );
+    assert!(jaas_file::named_in(&options).unwrap().section(SECTION).is_some());
+    assert_eq!(jaas_file::named_in("-Xmx1g"), Ok(Sections::default()));
+    assert!(
+        jaas_file::named_in(gone)
+            .unwrap_err()
+            .problem
+            .contains("/nowhere/jaas.conf")
+    );
+}
