@@ -86,6 +86,8 @@ pub struct OpenedMember {
     pub member: Member,
     /// What is known to be committed: the image of the newest snapshot. The rest comes with the watermark.
     pub image: Image,
+    /// What the whole log says, committed or not.
+    pub logged: Image,
     /// What was found damaged and could be done without; to be told to people.
     pub warnings: Vec<String>,
 }
@@ -244,6 +246,7 @@ impl OpenMember {
         Ok(OpenedMember {
             member: Member::new(store, raft, random, self.voter, loaded.known),
             image: loaded.image,
+            logged: loaded.replay.image().clone(),
             warnings: loaded.warnings,
         })
     }

@@ -29,6 +29,7 @@ use crate::halt::Halt;
 use crate::handlers::APIS;
 use crate::handlers::cluster::allocate_producer_ids::AllocateProducerIds;
 use crate::handlers::cluster::alter_partition::AlterPartition;
+use crate::logins::{Logins, Offers};
 use crate::metadata::{Listeners, registration};
 use crate::metrics::Metrics;
 use crate::network::{self, BindError, Bound, NetworkServer, Serves};
@@ -59,6 +60,9 @@ pub enum StartError {
     /// A partition's log cannot be used.
     #[error(transparent)]
     Replicas(#[from] ReplicasError),
+    /// A mechanism of SASL cannot be offered.
+    #[error("{0}")]
+    Sasl(String),
     /// The controller refuses this broker.
     #[error(transparent)]
     Join(#[from] CannotJoin),
@@ -296,6 +300,8 @@ impl Opened {
         progress: &Arc<Progress>,
     ) -> Result<Opened, StartError> {
         let halt = Arc::<Halt>::default();
+        let served = bound.iter().map(|bound| bound.info.name.as_str());
+        let offers = Offers::open(&config.sasl, served).map_err(StartError::Sasl)?;
         let dirs = open_log_dirs(&disk, &config)?;
         tracing::info!(
             "gracchus {}, node {} of cluster {}",
@@ -328,6 +334,7 @@ impl Opened {
             controller: controller.controller.clone(),
             member: controller.member.clone(),
             peers,
+            logins: Arc::new(Logins::new(&config.sasl, offers, controller.early_users.clone())),
             creations: Creations::default(),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
@@ -337,6 +344,7 @@ impl Opened {
             running: Arc::new(Running::new(config.clone())),
             config: config.clone(),
         });
+        node.running.attach(&node.logins);
         let running = node.running.clone();
         controller
             .loader

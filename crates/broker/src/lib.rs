@@ -14,6 +14,7 @@ mod halt;
 pub mod handlers;
 mod in_process;
 mod log_levels;
+mod logins;
 mod metadata;
 pub mod metrics;
 mod network;

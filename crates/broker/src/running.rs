@@ -12,7 +12,7 @@ use metadata::{Delta, Image};
 use model::config::{Reach, Update, broker_key, listener_setting, named_broker_key};
 use parking_lot::Mutex;
 
-use crate::config::{ConfigErrors, NodeConfig, Properties};
+use crate::config::{ConfigErrors, NodeConfig, Properties, sasl_setting};
 
 /// What a part does when settings have changed.
 pub(crate) trait Reconfigured: Send + Sync {
@@ -177,7 +177,10 @@ fn layered(first: &Settings, second: &Settings, third: &[(&str, &str)]) -> Prope
     let stored = first.iter().chain(second).map(|(name, text)| (&**name, &**text));
     let all = stored.chain(third.iter().copied());
     // What only a restart changes may be there from another time.
-    let changes = |name: &str| broker_key(name).is_some_and(|key| key.update != Update::ReadOnly);
+    let changes = |name: &str| {
+        let key = broker_key(name).or_else(|| sasl_setting(name));
+        key.is_some_and(|key| key.update != Update::ReadOnly)
+    };
     all.filter(|(name, _)| changes(name) || listener_setting(name).is_some())
         .map(|(name, text)| (name.to_owned(), text.to_owned()))
         .collect()

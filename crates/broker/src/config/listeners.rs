@@ -3,9 +3,9 @@
 use super::cluster::Roles;
 use super::reader::Mistakes;
 use model::config::ConfigError;
+pub use security::SecurityProtocol;
 use std::collections::BTreeMap;
 use std::fmt;
-pub use security::SecurityProtocol;
 
 /// An address under a listener's name.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,6 +15,7 @@ mod node;
 mod of_listener;
 mod reader;
 mod review;
+mod sasl;
 mod scrubber;
 mod share_groups;
 mod share_partitions;
@@ -40,6 +41,8 @@ pub use node::{
 pub use of_listener::ListenerConfig;
 pub use reader::ConfigErrors;
 pub use review::{Lonely, Review, UnknownKey, nearest_key};
+pub(crate) use sasl::sasl_setting;
+pub use sasl::{MechanismConfig, SaslConfig};
 pub use scrubber::ScrubberConfig;
 pub use share_groups::ShareGroupsConfig;
 pub use share_partitions::SharePartitionsConfig;

@@ -8,6 +8,7 @@ use super::given::Properties;
 use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
 use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
+use super::sasl::SaslConfig;
 use super::scrubber::ScrubberConfig;
 use super::share_groups::ShareGroupsConfig;
 use super::share_partitions::SharePartitionsConfig;
@@ -54,6 +55,8 @@ pub struct NodeConfig {
     pub metadata_log_dir: PathBuf,
     /// Connections, requests and threads.
     pub network: NetworkConfig,
+    /// Logins.
+    pub sasl: SaslConfig,
     /// Answers to fetches.
     pub fetch: FetchConfig,
     /// How topics come and go.
@@ -289,8 +292,10 @@ impl NodeConfig {
             mistakes: &mistakes,
         };
         reader.check_every_value();
+        let listeners = running_listeners(&reader, self);
         let now = NodeConfig {
-            listeners: running_listeners(&reader, self),
+            sasl: self.sasl.read_again(&reader, &listeners),
+            listeners,
             cleaner: CleanerConfig::read(&reader),
             transactions: TransactionsConfig::read(&reader),
             network: network(&reader),
@@ -318,6 +323,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
     NodeConfig {
         node_id,
         roles,
+        sasl: SaslConfig::read(reader, &listeners.bound),
         rack: reader.text("broker.rack"),
         inter_broker_listener: inter_broker_listener(reader, &listeners),
         listeners: listeners.bound,

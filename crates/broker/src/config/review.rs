@@ -6,6 +6,7 @@ use super::cluster::SessionsConfig;
 use super::given::{Given, Origin, Properties};
 use super::node::NodeConfig;
 use super::reader::ConfigErrors;
+use super::sasl::sasl_setting;
 
 /// What settings come to.
 #[derive(Debug)]
@@ -155,7 +156,7 @@ fn doubtful(node: &NodeConfig) -> Vec<String> {
 
 fn is_idle(name: &str) -> bool {
     broker_key(name).map_or_else(
-        || has_free_name(name) && listener_setting(name).is_none(),
+        || has_free_name(name) && listener_setting(name).is_none() && sasl_setting(name).is_none(),
         |key| !key.is_honoured(),
     )
 }

@@ -19,6 +19,7 @@ use super::outside::Outside;
 use super::settings;
 use crate::config::{Endpoint, NodeConfig};
 use crate::halt::Halt;
+use crate::logins::EarlyUsers;
 use crate::metadata::{Loader, MetadataCache, registration};
 use crate::metrics::Metrics;
 use crate::peers::Peers;
@@ -90,6 +91,7 @@ pub(crate) struct ControllerThread {
     pub(crate) member: QuorumMember,
     pub(crate) metadata: Arc<MetadataCache>,
     pub(crate) loader: Loader,
+    pub(crate) early_users: EarlyUsers,
     thread: JoinHandle<()>,
 }
 
@@ -128,6 +130,7 @@ impl OpenController<'_> {
             },
             listener: config.controller_listeners.first().cloned().unwrap_or_default(),
         };
+        let early_users = EarlyUsers::of(&opened);
         let metadata = Arc::new(MetadataCache::new(Arc::new(opened.image.clone())));
         let loader = Loader::start(metadata.clone(), &self.halt).map_err(OpenControllerError::Thread)?;
         let parts = Parts {
@@ -161,6 +164,7 @@ impl OpenController<'_> {
             member,
             metadata,
             loader,
+            early_users,
             thread,
         })
     }

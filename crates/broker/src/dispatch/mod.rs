@@ -3,6 +3,7 @@
 mod answer_budget;
 mod api;
 mod context;
+mod gate;
 mod listener;
 mod node;
 mod registry;
@@ -14,6 +15,7 @@ pub use answer_budget::{AnswerBudget, AnswerFull};
 pub use api::{Access, ApiSpec, Awaited, Charge, Handler, Keeps, Order, Place, Reply, Versions};
 pub(crate) use context::AtEnd;
 pub use context::{ANONYMOUS, ClientSoftware, ConnectionInfo, Proof, RequestContext};
+pub(crate) use gate::Gate;
 pub use listener::ListenerInfo;
 pub(crate) use node::BrokerParts;
 pub use node::{Node, now_ms, steady_ms};

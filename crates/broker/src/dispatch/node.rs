@@ -9,6 +9,7 @@ use crate::controller::{Controller, QuorumMember};
 use crate::coordinators::{Groups, ShareErrands, ShareStates, Transactions};
 use crate::followers::Followers;
 use crate::halt::Halt;
+use crate::logins::Logins;
 use crate::metadata::MetadataCache;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
@@ -34,6 +35,8 @@ pub struct Node {
     pub(crate) member: QuorumMember,
     /// The way to other nodes.
     pub(crate) peers: Arc<Peers>,
+    /// What logins by SASL share.
+    pub(crate) logins: Arc<Logins>,
     /// The internal topics that are asked of the controller for streams groups.
     pub(crate) creations: Creations,
     /// What clients may use.

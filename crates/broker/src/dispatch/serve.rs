@@ -87,6 +87,10 @@ pub(crate) enum CloseReason {
     UnservedApi(&'static str),
     #[error("a {api} request of version {version}, which is not served")]
     UnsupportedVersion { api: &'static str, version: i16 },
+    #[error("a {0} request before it had logged in; this listener has SASL")]
+    NoLogin(&'static str),
+    #[error("a login that was refused")]
+    RefusedLogin,
     #[error("{0}")]
     Handler(&'static str),
     #[error("the answer has no form on the wire: {0}")]
@@ -195,6 +199,19 @@ impl Request {
     pub(crate) fn defer(self, node: &Arc<Node>, connection: &Arc<ConnectionInfo>) -> Outcome {
         let (node, connection) = (node.clone(), connection.clone());
         Outcome::Blocking(Box::new(move || self.run(&node, &connection)))
+    }
+
+    /// Its message, for who answers it in the place of its handler.
+    pub(super) fn read<R: Message>(
+        self,
+        connection: &Arc<ConnectionInfo>,
+    ) -> Result<(R, RequestContext), Outcome> {
+        let (api, version) = (self.api().name(), self.version());
+        let (_, context, mut body) = self.parts(connection);
+        match R::decode(&mut body, version) {
+            Ok(message) => Ok((message, context)),
+            Err(error) => Err(Outcome::Close(CloseReason::MalformedBody { api, version, error })),
+        }
     }
 
     fn parts(self, connection: &Arc<ConnectionInfo>) -> (ServeApi, RequestContext, Reader) {
@@ -336,6 +353,14 @@ fn answer<R: Message>(head: Head, bill: Billed, mut response: R) -> Outcome {
             encode(head, &response)
         }
     }
+}
+
+/// Writes the answer to a request that no handler saw.
+pub(super) fn answer_to<R: wire::Request>(context: &RequestContext, response: &R::Response) -> Outcome {
+    encode(
+        Head::new(R::API_KEY, context.api_version, context.correlation_id),
+        response,
+    )
 }
 
 fn encode<R: Message>(head: Head, response: &R) -> Outcome {

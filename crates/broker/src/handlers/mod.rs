@@ -6,6 +6,7 @@ pub mod configs;
 pub mod data;
 pub mod groups;
 pub mod quorum;
+pub mod sasl;
 pub mod share;
 pub mod telemetry;
 pub mod topics;
@@ -47,6 +48,7 @@ pub static APIS: &[Api] = &[
     api::<groups::sync_group::SyncGroup>(),                               // 14
     api::<groups::describe_groups::DescribeGroups>(),                     // 15
     api::<groups::list_groups::ListGroups>(),                             // 16
+    api::<sasl::sasl_handshake::SaslHandshake>(),                         // 17
     api::<cluster::api_versions::ApiVersions>(),                          // 18
     api::<topics::create_topics::CreateTopics>(),                         // 19
     api::<topics::delete_topics::DeleteTopics>(),                         // 20
@@ -61,6 +63,7 @@ pub static APIS: &[Api] = &[
     api::<configs::describe_configs::DescribeConfigs>(),                  // 32
     api::<configs::alter_configs::AlterConfigs>(),                        // 33
     api::<topics::describe_log_dirs::DescribeLogDirs>(),                  // 35
+    api::<sasl::sasl_authenticate::SaslAuthenticate>(),                   // 36
     api::<topics::create_partitions::CreatePartitions>(),                 // 37
     api::<groups::delete_groups::DeleteGroups>(),                         // 42
     api::<cluster::elect_leaders::ElectLeaders>(),                        // 43

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod groups;
+mod logins;
 mod otlp;
 mod page;
 mod partitions;
@@ -22,6 +23,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::dispatch::Node;
+pub use logins::{LoginCounts, LoginEvent};
 pub(crate) use otlp::push;
 pub(crate) use page::CONTENT_TYPE;
 use page::{Kind, Page};
@@ -42,6 +44,8 @@ pub struct Metrics {
     pub hanging_transactions_aborted: AtomicU64,
     /// What the scrubbers have done.
     pub scrubbing: Scrubbing,
+    /// What became of logins.
+    pub logins: LoginCounts,
     /// Answered requests.
     pub(crate) requests: Requests,
     /// For how long request handlers were at work, in microseconds.
@@ -143,6 +147,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
     cluster::write(&mut page, node).await;
     write_connections(&mut page, &node.metrics);
     write_telemetry(&mut page, node);
+    logins::write(&mut page, &node.metrics.logins);
     if node.broker.get().is_some() {
         page.one(
             "kafka_log_logcleanermanager_uncleanable_partitions_count",

@@ -24,7 +24,7 @@ use super::processor::Shared;
 use super::request_queue::{PermitWait, RequestQueue};
 use super::steps::Bell;
 use crate::dispatch::{
-    ApiTable, CloseReason, ConnectionInfo, Keeps, Order, Outcome, Pending, Place, Request, parse,
+    ApiTable, CloseReason, ConnectionInfo, Gate, Keeps, Order, Outcome, Pending, Place, Request, parse,
 };
 use crate::metrics::Connected;
 
@@ -116,6 +116,8 @@ pub(super) struct Connection {
     framed: FramedConnection,
     info: Arc<ConnectionInfo>,
     apis: Arc<ApiTable>,
+    /// There where the listener has SASL.
+    gate: Option<Box<Gate>>,
     shared: Rc<Shared>,
     /// Started requests whose answers have not left, in order.
     awaited: VecDeque<Awaited>,
@@ -137,6 +139,7 @@ impl Connection {
         let connected = shared.node.metrics.connected(&accepted.info.listener.name);
         Ok(Connection {
             framed: FramedConnection::new(socket, shared.settings.frame_max),
+            gate: Gate::of(&shared.node, &accepted.info),
             info: accepted.info,
             apis: accepted.apis,
             awaited: VecDeque::new(),
@@ -163,6 +166,12 @@ impl Connection {
         let now = Instant::now();
         if let Err(end) = self.work(context, now) {
             return Poll::Ready(end);
+        }
+        self.follow_gate();
+        if let Some(gate) = &mut self.gate
+            && let Poll::Ready(reason) = gate.poll_overdue(context)
+        {
+            return Poll::Ready(End::Request(reason));
         }
         if let Some(end) = self.finished() {
             return Poll::Ready(end);
@@ -230,6 +239,7 @@ impl Connection {
     /// Starts received requests as far as they may start. Progress when it stopped only because it had its turns.
     fn start_received(&mut self, now: Instant, turns: &mut usize) -> Result<Step, End> {
         loop {
+            self.follow_gate();
             if !self.may_start() {
                 return Ok(Step::Blocked);
             }
@@ -246,7 +256,11 @@ impl Connection {
                     *turns -= 1;
                     self.deadlines.request_received(now);
                     let bytes = frame.len();
-                    match parse(&self.apis, self.shared.node.config.network.versions, frame) {
+                    let admitted = match &mut self.gate {
+                        None => parse(&self.apis, self.shared.node.config.network.versions, frame),
+                        Some(gate) => gate.admit(&self.apis, &self.info, frame),
+                    };
+                    match admitted {
                         Ok(request) => (request, bytes),
                         Err(outcome) => {
                             self.await_outcome(outcome, 0, Order::Alone, None);
@@ -268,6 +282,18 @@ impl Connection {
             let outcome = self.start(request, now);
             self.await_outcome(outcome, bytes, order, Some(timed));
         }
+    }
+
+    /// Goes by what has come of a login: who the client is, how large its frames may be, and whether it stays.
+    fn follow_gate(&mut self) {
+        let Some(gate) = &mut self.gate else {
+            return;
+        };
+        if let Err(reason) = gate.catch_up(&mut self.info) {
+            self.closing.get_or_insert(reason);
+        }
+        let frame_max = gate.frame_max(self.shared.settings.frame_max);
+        self.framed.received_mut().set_frame_max(frame_max);
     }
 
     fn may_start(&self) -> bool {

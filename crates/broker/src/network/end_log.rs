@@ -6,7 +6,7 @@ use transport::{ConnectionError, ForeignProtocol};
 
 use super::connection::End;
 use super::log_limit::LogLimit;
-use crate::dispatch::ConnectionInfo;
+use crate::dispatch::{CloseReason, ConnectionInfo};
 
 /// One limit for each kind of line, over all connections.
 #[derive(Debug, Default)]
@@ -45,6 +45,8 @@ impl EndLog {
                 Some(ForeignProtocol::Tls) => &self.tls,
                 None => &self.requests,
             },
+            // The login has said why.
+            End::Request(CloseReason::RefusedLogin) => return None,
             End::Request(_) => &self.requests,
             End::NotReading | End::NoMemory => &self.late,
             End::Network(_) | End::NoRequest | End::Idle | End::Stopping => return None,
@@ -55,7 +57,6 @@ impl EndLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::dispatch::CloseReason;
 
     #[test]
     fn a_request_that_a_stopping_node_abandons_is_worth_no_warning() {

@@ -96,7 +96,7 @@ fn what_is_advertised_is_what_is_served() {
     };
     // Shown from 0 on for the sake of old clients that would not compress otherwise, though 0 to 2 are refused.
     assert_eq!(range(ApiKey::Produce), Some((0, 13)));
-    assert_eq!(range(ApiKey::SaslHandshake), None);
+    assert_eq!(range(ApiKey::SaslHandshake), Some((0, 1)));
     for api in &advertised {
         let key = ApiKey::from_key(api.api_key).unwrap();
         assert_eq!(api.max_version, key.versions().1, "{}", key.name());

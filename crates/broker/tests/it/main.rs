@@ -14,6 +14,7 @@ mod listeners;
 mod quotas;
 mod reactor;
 mod readiness;
+mod sasl;
 mod scrubbing;
 mod share_fetch;
 mod share_state;

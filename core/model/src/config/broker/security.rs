@@ -5,24 +5,32 @@ use super::super::row::*;
 broker_keys! {
     "authorizer.class.name" String "", ANY, ReadOnly, LATER;
     "config.providers" List "", ANY, ClusterWide, LATER;
-    "connection.failed.authentication.delay.ms" Int "100", at_least(0), ReadOnly, LATER;
-    "connections.max.reauth.ms" Long "0", ANY, ReadOnly, LATER;
+    "connection.failed.authentication.delay.ms" Int "100", at_least(0), ReadOnly,
+        "How long the refusal of a login is held back.";
+    "connections.max.reauth.ms" Long "0", ANY, ReadOnly,
+        "How long the session of a login lasts at most; a connection that sends a request after it, without having logged in again, is closed. With 0 only the expiry of a token ends it. Also for one listener, or one of its mechanisms.";
     "delegation.token.expiry.check.interval.ms" Long "3600000", at_least(1), ReadOnly, LATER;
     "delegation.token.expiry.time.ms" Long "86400000", at_least(1), ReadOnly, LATER;
     "delegation.token.max.lifetime.ms" Long "604800000", at_least(1), ReadOnly, LATER;
     "delegation.token.secret.key" Password NONE, ANY, ReadOnly, LATER;
-    "principal.builder.class" Class "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", ANY, PerBroker, LATER;
-    "sasl.client.callback.handler.class" Class NONE, ANY, ReadOnly, LATER;
-    "sasl.enabled.mechanisms" List "GSSAPI", ANY, PerBroker, LATER;
-    "sasl.jaas.config" Password NONE, ANY, PerBroker, LATER;
+    "principal.builder.class" Class "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", ANY, PerBroker,
+        "No Java class is loaded: any but Apache Kafka's own is refused.";
+    "sasl.client.callback.handler.class" Class NONE, ANY, ReadOnly,
+        "No Java class is loaded: any but Apache Kafka's own is refused.";
+    "sasl.enabled.mechanisms" List "GSSAPI", ANY, PerBroker,
+        "What listeners with SASL offer: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI. Also for one listener.";
+    "sasl.jaas.config" Password NONE, ANY, PerBroker,
+        "Counts only as `listener.name.LISTENER.MECHANISM.sasl.jaas.config`: the users of PLAIN, as `user_NAME=\"PASSWORD\"`, and what this node logs in to others with. Without it the section `LISTENER.KafkaServer` or `KafkaServer` counts, of the file that `-Djava.security.auth.login.config=` names in `KAFKA_OPTS`.";
     "sasl.kerberos.kinit.cmd" String "/usr/bin/kinit", ANY, PerBroker, LATER;
     "sasl.kerberos.min.time.before.relogin" Long "60000", ANY, PerBroker, LATER;
     "sasl.kerberos.principal.to.local.rules" List "DEFAULT", ANY, PerBroker, LATER;
     "sasl.kerberos.service.name" String NONE, ANY, PerBroker, LATER;
     "sasl.kerberos.ticket.renew.jitter" Double "0.05", ANY, PerBroker, LATER;
     "sasl.kerberos.ticket.renew.window.factor" Double "0.8", ANY, PerBroker, LATER;
-    "sasl.login.callback.handler.class" Class NONE, ANY, ReadOnly, LATER;
-    "sasl.login.class" Class NONE, ANY, ReadOnly, LATER;
+    "sasl.login.callback.handler.class" Class NONE, ANY, ReadOnly,
+        "No Java class is loaded: any but Apache Kafka's own is refused.";
+    "sasl.login.class" Class NONE, ANY, ReadOnly,
+        "No Java class is loaded: any but Apache Kafka's own is refused.";
     "sasl.login.connect.timeout.ms" Int NONE, ANY, ReadOnly, LATER;
     "sasl.login.read.timeout.ms" Int NONE, ANY, ReadOnly, LATER;
     "sasl.login.refresh.buffer.seconds" Short "300", ANY, PerBroker, LATER;
@@ -61,8 +69,14 @@ broker_keys! {
     "sasl.oauthbearer.scope.claim.name" String "scope", ANY, ReadOnly, LATER;
     "sasl.oauthbearer.sub.claim.name" String "sub", ANY, ReadOnly, LATER;
     "sasl.oauthbearer.token.endpoint.url" String NONE, ANY, ReadOnly, LATER;
-    "sasl.server.callback.handler.class" Class NONE, ANY, ReadOnly, LATER;
-    "sasl.server.max.receive.size" Int "524288", ANY, ReadOnly, LATER;
+    "sasl.server.callback.handler.class" Class NONE, ANY, ReadOnly,
+        "No Java class is loaded: any but Apache Kafka's own is refused.";
+    "sasl.server.login.timeout.ms" Int "10000", at_least(1), ReadOnly,
+        "A connection to a listener with SASL that has not logged in after this is closed. Gracchus's own.";
+    "sasl.server.max.failure.rate.per.ip" Int "50", between(1, 1_000_000), ReadOnly,
+        "How many logins of one address may fail a second, and four times as many at once; beyond that its logins are closed unseen. Gracchus's own.";
+    "sasl.server.max.receive.size" Int "524288", ANY, ReadOnly,
+        "The largest frame of a connection that has not logged in; 65536 where it is not set.";
     "security.inter.broker.protocol" String "PLAINTEXT", ONE_OF(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), ReadOnly,
         "The protocol brokers use among themselves, when inter.broker.listener.name is unset.";
     "security.providers" String NONE, ANY, ReadOnly, LATER;

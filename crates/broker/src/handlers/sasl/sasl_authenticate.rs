@@ -1,0 +1,32 @@
+//! `SaslAuthenticate`: carries a message of a login's mechanism, and its answer or why it is refused (KIP-152).
+//!
+//! - v1 (KIP-368): the last answer says how long the session lasts.
+//! - Where no login is under way it is ILLEGAL_SASL_STATE, and the connection stays as it is.
+
+use std::sync::Arc;
+
+use model::ErrorCode;
+use wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+
+use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct SaslAuthenticate;
+
+impl Handler for SaslAuthenticate {
+    type Request = SaslAuthenticateRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<SaslAuthenticateRequest>(Place::Inline);
+    const ACCESS: Access = Access::Open;
+
+    fn handle(
+        _: &Arc<Node>,
+        _: &RequestContext,
+        _: SaslAuthenticateRequest,
+    ) -> Reply<SaslAuthenticateResponse> {
+        Reply::Now(SaslAuthenticateResponse {
+            error_code: ErrorCode::IllegalSaslState.code(),
+            error_message: Some("SaslAuthenticate request received after successful authentication".into()),
+            ..SaslAuthenticateResponse::default()
+        })
+    }
+}

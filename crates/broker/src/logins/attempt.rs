@@ -1,0 +1,245 @@
+//! One login, from the choice of its mechanism to its session or its refusal.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use security::{Authenticated, Refusal, ServerExchange, ServerStep};
+use tokio::sync::Semaphore;
+
+use super::mechanism::Offered;
+use crate::dispatch::{ConnectionInfo, Node, Proof, now_ms, steady_ms};
+use crate::metrics::LoginEvent;
+
+/// A longer message takes more than microseconds with any mechanism.
+const INLINE_BYTES_MAX: usize = 4096;
+/// So much of the name of a mechanism that is not offered gets into a log; none has more (RFC 4422).
+const NAME_LETTERS_MAX: usize = 20;
+
+/// What a login has made of a connection.
+#[derive(Clone, Debug)]
+pub(crate) struct Session {
+    /// By which mechanism.
+    pub(crate) mechanism: String,
+    /// Who it is.
+    pub(crate) principal: Arc<str>,
+    /// How that is known.
+    pub(crate) proof: Proof,
+    /// For how long, as the client is told: 0 for ever.
+    pub(crate) lifetime_ms: i64,
+    /// Until when, by the steady clock.
+    pub(crate) ends_ms: Option<i64>,
+}
+
+/// What became of a client's message.
+pub(crate) enum Step {
+    /// This is to be sent, and the login goes on.
+    Challenge(Vec<u8>, Box<Attempt>),
+    /// This is to be sent, and it has logged in.
+    Done(Vec<u8>, Session),
+    /// This may be told, and the connection ends.
+    Refused(String),
+    /// It was not looked at. The connection ends without a word: clients try again then, and not after a refusal.
+    TurnedAway,
+}
+
+/// See the module. One that was begun and is dropped without a session counts against its address.
+pub(crate) struct Attempt {
+    node: Arc<Node>,
+    connection: Arc<ConnectionInfo>,
+    offered: Arc<Offered>,
+    workers: Arc<Semaphore>,
+    /// There from the first message on, or before where that needs no waiting.
+    exchange: Option<Box<dyn ServerExchange>>,
+    /// The session that is to be renewed.
+    before: Option<Session>,
+    is_owed: bool,
+}
+
+impl Attempt {
+    /// `None` where the listener does not offer the mechanism.
+    pub(crate) fn begin(
+        node: &Arc<Node>,
+        connection: &Arc<ConnectionInfo>,
+        mechanism: &str,
+        before: Option<&Session>,
+    ) -> Option<Box<Attempt>> {
+        let (offered, workers) = node.logins.offered(&connection.listener.name, mechanism)?;
+        let exchange = offered
+            .opened()
+            .and_then(|mechanism| mechanism.exchange(node).ok());
+        Some(Box::new(Attempt {
+            node: node.clone(),
+            connection: connection.clone(),
+            offered,
+            workers,
+            exchange,
+            before: before.cloned(),
+            is_owed: false,
+        }))
+    }
+
+    /// Takes the client's next message: at once where that is cheap, else on another thread, when its listener has a worker
+    /// free. What ends the connection is held back for `connection.failed.authentication.delay.ms`.
+    pub(crate) async fn step(self: Box<Self>, message: Bytes) -> Step {
+        let delay = Duration::from_millis(self.node.config.sasl.failure_delay_ms.unsigned_abs());
+        let is_costly = self.exchange.as_ref().is_none_or(|exchange| exchange.is_costly());
+        let step = if is_costly || message.len() > INLINE_BYTES_MAX {
+            let workers = self.workers.clone();
+            let worker = workers.acquire_owned().await;
+            // The worker is not free before the work is done, also when the client has left.
+            let taking = tokio::task::spawn_blocking(move || {
+                let _worker = worker;
+                self.take(&message)
+            });
+            taking.await.unwrap_or(Step::TurnedAway)
+        } else {
+            self.take(&message)
+        };
+        if matches!(step, Step::Refused(_) | Step::TurnedAway) {
+            tokio::time::sleep(delay).await;
+        }
+        step
+    }
+
+    fn take(mut self: Box<Self>, message: &[u8]) -> Step {
+        let address = self.connection.peer.ip();
+        // Who has a session does not lose it to the guesses of a neighbour.
+        self.is_owed = self.before.is_some() || self.node.logins.failures.admits(address, steady_ms());
+        if !self.is_owed {
+            return self.turn_away(
+                "too many logins of its address have failed; see sasl.server.max.failure.rate.per.ip",
+            );
+        }
+        let exchange = self.exchange.take();
+        let mut exchange = match exchange.map_or_else(|| self.offered.open()?.exchange(&self.node), Ok) {
+            Ok(exchange) => exchange,
+            Err(problem) => return self.turn_away(&problem),
+        };
+        let now_ms = now_ms();
+        match self
+            .check_mechanism()
+            .and_then(|()| exchange.step(message, now_ms))
+        {
+            Ok(ServerStep::Challenge(answer)) => {
+                self.exchange = Some(exchange);
+                Step::Challenge(answer, self)
+            }
+            Ok(ServerStep::Done(answer, who)) => match self.session(&who, now_ms) {
+                Ok(session) => {
+                    self.is_owed = false;
+                    self.count(match self.before {
+                        Some(_) => LoginEvent::Renewed,
+                        None => LoginEvent::Succeeded,
+                    });
+                    Step::Done(answer, session)
+                }
+                Err(refusal) => self.refuse(refusal),
+            },
+            Err(refusal) => self.refuse(refusal),
+        }
+    }
+
+    fn check_mechanism(&self) -> Result<(), Refusal> {
+        let now = &self.offered.config.name;
+        match &self.before {
+            Some(Session { mechanism, .. }) if mechanism != now => Err(Refusal::openly(format!(
+                "SASL mechanism '{now}' requested by client is not supported for re-authentication of mechanism '{mechanism}'"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn session(&self, who: &Authenticated, now_ms: i64) -> Result<Session, Refusal> {
+        let principal: Arc<str> = format!("User:{}", who.name).into();
+        let proof = if who.by_token { Proof::Token } else { Proof::Own };
+        if let Some(before) = &self.before
+            && (before.principal != principal || before.proof != proof)
+        {
+            return Err(Refusal::openly(format!(
+                "Cannot change principals during re-authentication from {:?}: {principal:?}",
+                before.principal
+            )));
+        }
+        // A session of no time at all would be told as one without an end.
+        let left_ms = who.expires_ms.map(|end| end.saturating_sub(now_ms).max(1));
+        let lifetime_ms = left_ms.into_iter().chain(self.offered.config.max_reauth_ms).min();
+        Ok(Session {
+            mechanism: self.offered.config.name.clone(),
+            principal,
+            proof,
+            lifetime_ms: lifetime_ms.unwrap_or(0),
+            ends_ms: lifetime_ms.map(|lifetime_ms| steady_ms().saturating_add(lifetime_ms)),
+        })
+    }
+
+    fn count(&self, event: LoginEvent) {
+        self.node
+            .metrics
+            .logins
+            .count(&self.connection.listener.name, event);
+    }
+
+    fn refuse(&self, refusal: Refusal) -> Step {
+        failed(
+            &self.node,
+            &self.connection,
+            &self.offered.config.name,
+            &refusal.reason,
+            self.before.as_ref(),
+        );
+        Step::Refused(refusal.told)
+    }
+
+    /// The audit log is not told: nothing bounds how often this happens.
+    fn turn_away(&self, reason: &str) -> Step {
+        self.count(LoginEvent::TurnedAway);
+        warn(&self.node, &self.connection, &self.offered.config.name, reason);
+        Step::TurnedAway
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        if self.is_owed {
+            self.node
+                .logins
+                .failures
+                .charge(self.connection.peer.ip(), steady_ms());
+        }
+    }
+}
+
+/// A client has chosen a mechanism that its listener does not offer.
+pub(crate) fn not_offered(
+    node: &Node,
+    connection: &ConnectionInfo,
+    mechanism: &str,
+    before: Option<&Session>,
+) {
+    let (failures, address) = (&node.logins.failures, connection.peer.ip());
+    if failures.admits(address, steady_ms()) {
+        failures.charge(address, steady_ms());
+        let name: String = mechanism.chars().take(NAME_LETTERS_MAX).collect();
+        failed(node, connection, &name, "a mechanism that is not enabled", before);
+    } else {
+        node.metrics
+            .logins
+            .count(&connection.listener.name, LoginEvent::TurnedAway);
+    }
+}
+
+/// A login was refused, of a connection that may have had a session: counts it, and tells both logs.
+fn failed(node: &Node, connection: &ConnectionInfo, mechanism: &str, reason: &str, before: Option<&Session>) {
+    let event = before.map_or(LoginEvent::Failed, |_| LoginEvent::NotRenewed);
+    node.metrics.logins.count(&connection.listener.name, event);
+    node.audit.authentication_failed(connection, mechanism, reason);
+    warn(node, connection, mechanism, reason);
+}
+
+fn warn(node: &Node, connection: &ConnectionInfo, mechanism: &str, reason: &str) {
+    if let Some(left_out) = node.logins.log.permit() {
+        let (peer, listener) = (connection.peer, &connection.listener.name);
+        tracing::warn!(%peer, %listener, ?mechanism, left_out, "authentication failed: {reason}");
+    }
+}

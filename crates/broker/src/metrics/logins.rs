@@ -1,0 +1,95 @@
+//! What became of the logins of each listener.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+
+use super::page::{Kind, Page};
+
+/// What is counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LoginEvent {
+    /// A connection has logged in.
+    Succeeded,
+    /// It was refused.
+    Failed,
+    /// It has logged in again.
+    Renewed,
+    /// That was refused.
+    NotRenewed,
+    /// It sent a request after the end of its session.
+    Expired,
+    /// Its login was not looked at.
+    TurnedAway,
+}
+
+const FAMILIES: [(LoginEvent, &str, &str); 6] = [
+    (
+        LoginEvent::Succeeded,
+        "kafka_server_socket_server_metrics_successful_authentication_total",
+        "Connections that logged in.",
+    ),
+    (
+        LoginEvent::Failed,
+        "kafka_server_socket_server_metrics_failed_authentication_total",
+        "Connections whose authentication was refused.",
+    ),
+    (
+        LoginEvent::Renewed,
+        "kafka_server_socket_server_metrics_successful_reauthentication_total",
+        "Sessions that were renewed.",
+    ),
+    (
+        LoginEvent::NotRenewed,
+        "kafka_server_socket_server_metrics_failed_reauthentication_total",
+        "Renewals of sessions that were refused.",
+    ),
+    (
+        LoginEvent::Expired,
+        "kafka_server_socket_server_metrics_expired_connections_killed_count",
+        "Connections that were closed for a request after the end of their session.",
+    ),
+    (
+        LoginEvent::TurnedAway,
+        "gracchus_logins_turned_away_total",
+        "Logins that were not looked at, mostly because too many of their address had failed.",
+    ),
+];
+
+/// By listener.
+#[derive(Debug, Default)]
+pub struct LoginCounts(Mutex<BTreeMap<String, BTreeMap<LoginEvent, u64>>>);
+
+impl LoginCounts {
+    pub(crate) fn count(&self, listener: &str, event: LoginEvent) {
+        let mut listeners = self.0.lock();
+        *listeners
+            .entry(listener.to_owned())
+            .or_default()
+            .entry(event)
+            .or_default() += 1;
+    }
+
+    /// How often it has happened at a listener.
+    pub fn of(&self, listener: &str, event: LoginEvent) -> u64 {
+        let listeners = self.0.lock();
+        listeners
+            .get(listener)
+            .and_then(|counts| counts.get(&event))
+            .copied()
+            .unwrap_or(0)
+    }
+}
+
+pub(super) fn write(page: &mut Page, counts: &LoginCounts) {
+    let listeners = counts.0.lock().clone();
+    for (event, name, help) in FAMILIES {
+        let mut family = page.family(name, Kind::Counter, help);
+        for (listener, counts) in &listeners {
+            family.add(
+                &[("listener", listener.as_str())],
+                counts.get(&event).copied().unwrap_or(0),
+            );
+        }
+    }
+}
