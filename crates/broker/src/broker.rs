@@ -215,6 +215,14 @@ pub fn check_listeners(config: &NodeConfig) -> Result<(), BindError> {
     network::bind_http(&config.network).map(drop)
 }
 
+/// Whether the mechanisms of SASL can be offered now: keytabs are read, and providers of tokens asked for their keys.
+pub fn check_logins(config: &NodeConfig) -> Result<(), StartError> {
+    let all = config.sasl.listeners.keys().map(String::as_str);
+    Offers::open(&config.sasl, all)
+        .map(drop)
+        .map_err(StartError::Sasl)
+}
+
 /// Repairs what an unclean end has left and replays the journals, without serving anybody, and leaves the directories as a
 /// clean stop does: any broker can go on from there. Yields what was found and done, a directory after the other.
 pub fn recover(config: NodeConfig) -> Result<Vec<Repairs>, StartError> {

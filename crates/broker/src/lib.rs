@@ -29,7 +29,7 @@ mod share_partitions;
 mod storage_dirs;
 mod telemetry;
 
-pub use broker::{Broker, StartError, check_listeners, recover};
+pub use broker::{Broker, StartError, check_listeners, check_logins, recover};
 pub use cluster::CannotJoin;
 pub use halt::Halt;
 pub use in_process::{InProcess, Served};

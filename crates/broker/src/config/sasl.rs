@@ -91,6 +91,12 @@ impl SaslConfig {
         config
     }
 
+    /// The `sasl.jaas.config` with which this node logs in to a listener of others, from its key or from the file.
+    pub fn own_entry(&self, properties: &Properties, listener: &str, mechanism: &str) -> Option<Secret> {
+        let entries = self.entries(properties, listener, mechanism).ok()?;
+        entries.first().map(Entry::to_text)
+    }
+
     fn mechanisms(&self, reader: &Reader<'_>, listener: &str) -> Vec<MechanismConfig> {
         let own_key = format!("{}{ENABLED}", prefix(listener));
         let (key, text) = match reader.properties.get(&own_key) {

@@ -62,7 +62,7 @@ fn check(args: &CheckArgs) -> anyhow::Result<()> {
     let review = given.review();
     output::text(&report(&args.file, &given, &review))?;
     match review.config {
-        Ok(_) => Ok(()),
+        Ok(config) => Ok(broker::check_logins(&config)?),
         Err(_) => Err(Exit(exit::USAGE).into()),
     }
 }
