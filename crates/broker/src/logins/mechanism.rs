@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use identity::{gssapi, oauthbearer};
 use security::ServerExchange;
 use security::credential::ScramMechanism;
 use security::plain::{PLAIN, PlainServer, PlainUsers};
@@ -15,12 +16,24 @@ use crate::dispatch::Node;
 pub(super) enum Mechanism {
     Plain(Arc<PlainUsers>),
     Scram(ScramMechanism),
+    OauthBearer(Box<oauthbearer::Server>),
+    Gssapi(Box<gssapi::Server>),
 }
 
 impl Mechanism {
     /// May wait, for a file or for the network. The error holds no secret.
     fn open(config: &MechanismConfig) -> Result<Mechanism, String> {
+        let settings = |key: &str| config.settings.get(key).map(|text| text.expose().to_owned());
+        let option = |name: &str| config.entries.first()?.option(name).map(str::to_owned);
         match config.name.as_str() {
+            "OAUTHBEARER" => {
+                oauthbearer::Server::read(&settings, &option, &|| transport::provider_tls(&option))
+                    .map(|server| Mechanism::OauthBearer(Box::new(server)))
+                    .map_err(|error| error.to_string())
+            }
+            "GSSAPI" => gssapi::Server::read(&settings, &option)
+                .map(|server| Mechanism::Gssapi(Box::new(server)))
+                .map_err(|error| error.to_string()),
             PLAIN => Ok(Mechanism::Plain(Arc::new(PlainUsers::of(&config.entries)))),
             name => ScramMechanism::from_name(name)
                 .map(Mechanism::Scram)
@@ -32,6 +45,8 @@ impl Mechanism {
     pub(super) fn exchange(&self, node: &Arc<Node>) -> Result<Box<dyn ServerExchange>, String> {
         Ok(match self {
             Mechanism::Plain(users) => Box::new(PlainServer::new(users.clone())),
+            Mechanism::OauthBearer(server) => server.exchange(),
+            Mechanism::Gssapi(server) => server.exchange(),
             Mechanism::Scram(mechanism) => {
                 let mut random = [0; 24];
                 getrandom::fill(&mut random)

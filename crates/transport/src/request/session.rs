@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use identity::LoginError;
 use model::ErrorCode;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -17,7 +18,7 @@ use wire::{ApiKey, Request, Str};
 use super::error::RequestError;
 use super::{Shared, encode, read_body};
 use crate::connection::FramedConnection;
-use crate::sasl::{Login, NotStarted};
+use crate::sasl::Login;
 
 /// From this version on the messages of a mechanism travel in requests.
 const HANDSHAKE_VERSION: i16 = 1;
@@ -125,7 +126,8 @@ impl Session {
         let mut exchange = started
             .map_err(|error| self.lost(error))?
             .map_err(|error| match error {
-                NotStarted::ForNow(reason) => self.lost(reason),
+                LoginError::Unreachable(reason) => self.lost(reason),
+                LoginError::Refused(reason) => self.refused(&reason),
             })?;
         self.shake_hands(connection).await?;
         let mut message = exchange.begin();

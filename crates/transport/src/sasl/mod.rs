@@ -6,6 +6,9 @@ mod jaas_file;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
+
+use identity::{LoginError, gssapi, oauthbearer};
 use security::credential::ScramMechanism;
 use security::jaas::{self, Entry, Sections};
 use security::plain::{PLAIN, PlainClient};
@@ -14,6 +17,7 @@ use security::{ClientExchange, Secret, classes};
 
 pub use self::jaas_file::jaas_file;
 use crate::security::{SettingError, Settings};
+use crate::tls::Connector;
 
 const MECHANISM: &str = "sasl.mechanism";
 const JAAS: &str = "sasl.jaas.config";
@@ -30,13 +34,8 @@ pub struct Login {
 enum Mechanism {
     Plain { name: String, password: Secret },
     Scram(ScramLogin),
-}
-
-/// Why there is nothing to show to a server.
-#[derive(Debug)]
-pub(crate) enum NotStarted {
-    /// Another try may succeed.
-    ForNow(String),
+    OauthBearer(Box<oauthbearer::Client>),
+    Gssapi(Box<gssapi::Client>),
 }
 
 impl Login {
@@ -69,6 +68,18 @@ impl Login {
                     by_token: option("tokenauth").is_some_and(|it| it.eq_ignore_ascii_case("true")),
                 })
             }
+            ("OAUTHBEARER", _) => {
+                let client = oauthbearer::Client::read(settings, &option, &|| provider_tls(&option));
+                Mechanism::OauthBearer(Box::new(
+                    client.map_err(|error| wrong(&error.key, error.problem))?,
+                ))
+            }
+            ("GSSAPI", _) => {
+                let client = gssapi::Client::read(settings, &option);
+                Mechanism::Gssapi(Box::new(
+                    client.map_err(|error| wrong(&error.key, error.problem))?,
+                ))
+            }
             _ => return Err(unknown_mechanism(&name)),
         };
         Ok(Login { mechanism })
@@ -79,22 +90,33 @@ impl Login {
         match &self.mechanism {
             Mechanism::Plain { .. } => PLAIN,
             Mechanism::Scram(login) => login.mechanism.name(),
+            Mechanism::OauthBearer(_) => "OAUTHBEARER",
+            Mechanism::Gssapi(_) => "GSSAPI",
         }
     }
 
     /// Begins a login at a host. This and the steps of the exchange may wait, or take long.
-    pub(crate) fn start(&self, _host: &str) -> Result<Box<dyn ClientExchange>, NotStarted> {
+    pub(crate) fn start(&self, host: &str) -> Result<Box<dyn ClientExchange>, LoginError> {
         Ok(match &self.mechanism {
             Mechanism::Plain { name, password } => Box::new(PlainClient::new(name, password)),
             Mechanism::Scram(login) => {
                 let mut random = [0; 24];
                 getrandom::fill(&mut random).map_err(|error| {
-                    NotStarted::ForNow(format!("the system gives no random numbers: {error}"))
+                    LoginError::Unreachable(format!("the system gives no random numbers: {error}"))
                 })?;
                 Box::new(ScramClient::new(login.clone(), Nonce::new(random)))
             }
+            Mechanism::OauthBearer(client) => client.exchange(host)?,
+            Mechanism::Gssapi(client) => client.exchange(host)?,
         })
     }
+}
+
+/// The TLS to a provider of tokens. As in Apache Kafka its `ssl.*` keys are options of the entry of JAAS: who is trusted for
+/// brokers is another question.
+pub fn provider_tls(jaas_option: Settings<'_>) -> Result<Arc<rustls::ClientConfig>, String> {
+    let connector = Connector::read(jaas_option).map_err(|error| error.to_string())?;
+    Ok(connector.client_config())
 }
 
 fn wrong(key: &str, problem: impl Into<String>) -> SettingError {
@@ -105,7 +127,8 @@ fn wrong(key: &str, problem: impl Into<String>) -> SettingError {
 }
 
 fn unknown_mechanism(name: &str) -> SettingError {
-    let problem = format!("it is {name}, and must be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512");
+    let problem =
+        format!("it is {name}, and must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI");
     wrong(MECHANISM, problem)
 }
 
