@@ -30,6 +30,7 @@ use crate::halt::Halt;
 use crate::handlers::APIS;
 use crate::handlers::cluster::allocate_producer_ids::AllocateProducerIds;
 use crate::handlers::cluster::alter_partition::AlterPartition;
+use crate::logins::{Logins, Offers};
 use crate::metadata::{Listeners, registration};
 use crate::metrics::Metrics;
 use crate::network::{self, BindError, Bound, NetworkServer, Serves};
@@ -60,6 +61,9 @@ pub enum StartError {
     /// A partition's log cannot be used.
     #[error(transparent)]
     Replicas(#[from] ReplicasError),
+    /// A mechanism of SASL cannot be offered.
+    #[error("{0}")]
+    Sasl(String),
     /// The controller refuses this broker.
     #[error(transparent)]
     Join(#[from] CannotJoin),
@@ -215,6 +219,14 @@ pub fn check_listeners(config: &NodeConfig) -> Result<(), BindError> {
     network::bind_http(&config.network).map(drop)
 }
 
+/// Whether the mechanisms of SASL can be offered now: keytabs are read, and providers of tokens asked for their keys.
+pub fn check_logins(config: &NodeConfig) -> Result<(), StartError> {
+    let all = config.sasl.listeners.keys().map(String::as_str);
+    Offers::open(&config.sasl, all)
+        .map(drop)
+        .map_err(StartError::Sasl)
+}
+
 /// Repairs what an unclean end has left and replays the journals, without serving anybody, and leaves the directories as a
 /// clean stop does: any broker can go on from there. Yields what was found and done, a directory after the other.
 pub fn recover(config: NodeConfig) -> Result<Vec<Repairs>, StartError> {
@@ -301,6 +313,8 @@ impl Opened {
         progress: &Arc<Progress>,
     ) -> Result<Opened, StartError> {
         let halt = Arc::<Halt>::default();
+        let served = bound.iter().map(|bound| bound.info.name.as_str());
+        let offers = Offers::open(&config.sasl, served).map_err(StartError::Sasl)?;
         let dirs = open_log_dirs(&disk, &config)?;
         tracing::info!(
             "gracchus {}, node {} of cluster {}",
@@ -329,6 +343,7 @@ impl Opened {
             controller: controller.controller.clone(),
             member: controller.member.clone(),
             peers,
+            logins: Arc::new(Logins::new(&config.sasl, offers, controller.early_users.clone())),
             creations: Creations::default(),
             audit: Arc::new(audit),
             token_index: crate::handlers::users::TokenIndex::default(),
@@ -340,6 +355,7 @@ impl Opened {
             running: Arc::new(Running::new(config.clone())),
             config: config.clone(),
         });
+        node.running.attach(&node.logins);
         let running = node.running.clone();
         controller
             .loader

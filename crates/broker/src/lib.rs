@@ -15,6 +15,7 @@ mod halt;
 pub mod handlers;
 mod in_process;
 mod log_levels;
+mod logins;
 mod metadata;
 pub mod metrics;
 mod network;
@@ -29,7 +30,7 @@ mod share_partitions;
 mod storage_dirs;
 mod telemetry;
 
-pub use broker::{Broker, StartError, check_listeners, recover};
+pub use broker::{Broker, StartError, check_listeners, check_logins, recover};
 pub use cluster::CannotJoin;
 pub use halt::Halt;
 pub use in_process::{InProcess, Served};

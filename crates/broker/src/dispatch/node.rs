@@ -11,6 +11,7 @@ use crate::coordinators::{Groups, ShareErrands, ShareStates, Transactions};
 use crate::followers::Followers;
 use crate::halt::Halt;
 use crate::handlers::users::TokenIndex;
+use crate::logins::Logins;
 use crate::metadata::MetadataCache;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
@@ -36,6 +37,8 @@ pub struct Node {
     pub(crate) member: QuorumMember,
     /// The way to other nodes.
     pub(crate) peers: Arc<Peers>,
+    /// What logins by SASL share.
+    pub(crate) logins: Arc<Logins>,
     /// The internal topics that are asked of the controller for streams groups.
     pub(crate) creations: Creations,
     /// Where it is written down who did what.

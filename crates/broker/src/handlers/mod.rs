@@ -8,6 +8,7 @@ pub mod data;
 pub mod groups;
 mod permissions;
 pub mod quorum;
+pub mod sasl;
 pub mod share;
 pub mod telemetry;
 pub mod topics;
@@ -59,6 +60,7 @@ pub static APIS: &[Api] = &[
     api::<groups::sync_group::SyncGroup>(),                               // 14
     api::<groups::describe_groups::DescribeGroups>(),                     // 15
     api::<groups::list_groups::ListGroups>(),                             // 16
+    api::<sasl::sasl_handshake::SaslHandshake>(),                         // 17
     api::<cluster::api_versions::ApiVersions>(),                          // 18
     api::<topics::create_topics::CreateTopics>(),                         // 19
     api::<topics::delete_topics::DeleteTopics>(),                         // 20
@@ -76,6 +78,7 @@ pub static APIS: &[Api] = &[
     api::<configs::describe_configs::DescribeConfigs>(),                  // 32
     api::<configs::alter_configs::AlterConfigs>(),                        // 33
     api::<topics::describe_log_dirs::DescribeLogDirs>(),                  // 35
+    api::<sasl::sasl_authenticate::SaslAuthenticate>(),                   // 36
     api::<topics::create_partitions::CreatePartitions>(),                 // 37
     api::<CreateDelegationToken>(),                                       // 38
     api::<RenewDelegationToken>(),                                        // 39

@@ -16,6 +16,7 @@ mod quotas;
 mod reactor;
 mod readiness;
 mod rights;
+mod sasl;
 mod scrubbing;
 mod share_fetch;
 mod share_state;
