@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use model::ErrorCode;
+use model::acl::{Operation, Resource};
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
+use transport::OpenOptions;
 use wire::Request;
 use wire::messages::find_coordinator::FindCoordinatorRequest;
 use wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
@@ -87,13 +89,15 @@ impl Place {
 #[derive(Debug)]
 struct Inner {
     config: ClientConfig,
+    /// How each of its connections is opened.
+    options: Arc<OpenOptions>,
     metadata: ArcSwap<Metadata>,
     slots: Mutex<BTreeMap<(Use, String), Slot>>,
     coordinators: Mutex<HashMap<String, Broker>>,
 }
 
 impl Client {
-    /// A client; connects when it is first used.
+    /// A client; reads its certificates and keys now, and connects when it is first used.
     pub fn new(config: ClientConfig) -> Result<Client, ClientError> {
         if config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty() {
             return Err(ClientError::refused(
@@ -112,9 +116,17 @@ impl Client {
                 )));
             }
         }
+        let options = OpenOptions {
+            client_id: config.client_id.clone(),
+            connection_setup_timeout: config.connection_setup_timeout,
+            request_timeout: config.request_timeout,
+            security: config.security.read(config.security_protocol)?,
+            ..OpenOptions::default()
+        };
         Ok(Client {
             inner: Arc::new(Inner {
                 config,
+                options: Arc::new(options),
                 metadata: ArcSwap::default(),
                 slots: Mutex::default(),
                 coordinators: Mutex::default(),
@@ -133,7 +145,7 @@ impl Client {
                 Ok(Err(error)) => error,
                 Err(_) => ClientError::Unreachable(self.config().bootstrap_servers.join(", ").into()),
             };
-            if !backoff.wait(deadline).await {
+            if !error.is_retriable() || !backoff.wait(deadline).await {
                 return Err(error);
             }
         }
@@ -142,6 +154,11 @@ impl Client {
     /// The settings it was made with.
     pub fn config(&self) -> &ClientConfig {
         &self.inner.config
+    }
+
+    /// How its connections are opened, for who needs one of its own.
+    pub(crate) fn open_options(&self) -> &Arc<OpenOptions> {
+        &self.inner.options
     }
 
     /// What is known of the cluster at present. Empty before the first call that needs it.
@@ -188,6 +205,28 @@ impl Client {
             return Ok(Err(error));
         }
         Err(ClientError::broker(what, error))
+    }
+
+    /// Fails where the cluster has kept one of these topics from this client. That is told once, so that the topic is
+    /// asked for anew: the right may have been given since.
+    pub(crate) fn check_denials<'a>(
+        &self,
+        topics: impl IntoIterator<Item = &'a str>,
+    ) -> Result<(), ClientError> {
+        let metadata = self.current_metadata();
+        let denied = topics.into_iter().find_map(|name| {
+            let error = metadata.topics.get(name)?.topic.as_ref().err()?;
+            error.is_denial().then_some((name, error))
+        });
+        let Some((name, error)) = denied else {
+            return Ok(());
+        };
+        self.inner.metadata.rcu(|metadata| {
+            let mut metadata = Metadata::clone(metadata);
+            metadata.topics.remove(name);
+            metadata
+        });
+        Err(ClientError::broker(format!("topic `{name}`"), error.clone()))
     }
 
     /// Asks for the topics of these names anew. Topics that do not exist become errors in the cache.
@@ -296,7 +335,7 @@ impl Client {
         }
         place.connection = None;
         let began = Instant::now();
-        let opened = Connection::open(address, self.config()).await;
+        let opened = Connection::open(address, &self.inner.options).await;
         match &opened {
             Ok(connection) => {
                 if place.is_told {
@@ -307,6 +346,7 @@ impl Client {
                     ..Place::default()
                 }
             }
+            Err(ClientError::Authentication { .. }) => {}
             Err(error) if place.failed(began, Instant::now()) => {
                 tracing::warn!("{error}; trying again");
             }
@@ -361,6 +401,7 @@ impl Client {
         for address in known.chain(given.cloned()) {
             match self.to_address(&address, Use::Calls).await {
                 Ok(connection) => return Ok(connection),
+                Err(error @ ClientError::Authentication { .. }) => return Err(error),
                 Err(error) => failures.push(error.to_string()),
             }
         }
@@ -384,6 +425,21 @@ impl Client {
             }
         }
         self.to_any().await
+    }
+
+    /// Sends an administrative request until it is answered for good; `read` makes the outcome of an answer.
+    pub(crate) async fn administer<R: Request, T>(
+        &self,
+        what: &str,
+        request: &R,
+        read: impl Fn(R::Response) -> Result<T, BrokerError>,
+    ) -> Result<T, ClientError> {
+        self.retry(what, || async {
+            let connection = self.to_controller().await?;
+            let response = connection.call(request, self.config().request_timeout).await?;
+            read(response).map_err(|error| ClientError::broker(what, error))
+        })
+        .await
     }
 
     /// The coordinator of a group, from the cache where it is known.
@@ -429,11 +485,15 @@ impl Client {
             ),
         };
         if let Some(error) = BrokerError::from_code(code, message.as_deref()) {
-            let what = match kind {
-                Coordinated::Group => format!("finding the coordinator of group `{key}`"),
-                Coordinated::Transaction => format!("finding the coordinator of transactional id `{key}`"),
+            let (words, resource) = match kind {
+                Coordinated::Group => ("group", Resource::group(key)),
+                Coordinated::Transaction => ("transactional id", Resource::transactional_id(key)),
             };
-            return Err(ClientError::broker(what, error));
+            let what = format!("finding the coordinator of {words} `{key}`");
+            return Err(ClientError::broker(
+                what,
+                error.needing(Operation::Describe, resource),
+            ));
         }
         Ok(Broker {
             id,

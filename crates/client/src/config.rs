@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use security::SecurityProtocol;
 use wire::records::Codec;
 
+use crate::secured::SecuritySettings;
 use crate::setting::{FromText, SettingError, settings};
 
 settings! {
@@ -30,6 +32,9 @@ settings! {
         /// The protocol spoken to brokers.
         security_protocol: SecurityProtocol = SecurityProtocol::Plaintext, "security.protocol";
     }
+    and
+    /// What that protocol needs: all that begins with `ssl.` or `sasl.`.
+    security: SecuritySettings;
 }
 
 settings! {
@@ -159,7 +164,7 @@ macro_rules! setting_target {
     ($($name:ident),*) => {
         $(impl SettingTarget for $name {
             fn knows(&self, key: &str) -> bool {
-                $name::KEYS.contains(&key)
+                $name::has_setting(key)
             }
 
             fn apply(&mut self, key: &str, value: &str) -> Result<(), SettingError> {
@@ -243,11 +248,6 @@ choices! {
         /// None: no transactions.
         None = "";
     }
-    /// The protocol spoken to brokers.
-    SecurityProtocol, "`PLAINTEXT` (TLS and SASL are not spoken yet)" {
-        /// No encryption, no authentication.
-        Plaintext = "plaintext";
-    }
 }
 
 impl Acks {
@@ -327,7 +327,7 @@ mod tests {
             "{error}"
         );
         assert!(ConsumerConfig::default().set("session.timeout.ms", "-1").is_err());
-        assert!(ClientConfig::default().set("security.protocol", "SSL").is_err());
+        assert!(ClientConfig::default().set("security.protocol", "TLS").is_err());
     }
 
     #[test]

@@ -1,43 +1,55 @@
 //! One connection to one broker, in the client's words: its settings, its errors. How requests travel is
 //! `transport::RequestConnection`'s matter.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use transport::{OpenOptions, RequestConnection, RequestError, Versions};
 use wire::Request;
+use wire::messages::sasl_handshake::SaslHandshakeRequest;
 
-use crate::config::ClientConfig;
 use crate::error::{BrokerError, ClientError};
+use crate::wanted;
 
 /// A handle to a connection. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Connection(RequestConnection);
+pub(crate) struct Connection {
+    requests: RequestConnection,
+    options: Arc<OpenOptions>,
+    /// Whether a call was answered: the listener wants nothing more of this client.
+    is_admitted: Arc<AtomicBool>,
+}
 
 impl Connection {
-    /// Connects to `host:port` and asks which versions are served.
-    pub(crate) async fn open(address: &str, config: &ClientConfig) -> Result<Connection, ClientError> {
-        let options = OpenOptions {
-            client_id: config.client_id.clone(),
-            connection_setup_timeout: config.connection_setup_timeout,
-            request_timeout: config.request_timeout,
-            ..OpenOptions::default()
-        };
-        Ok(Connection(RequestConnection::open(address, &options).await?))
+    /// Connects to `host:port`, asks which versions are served, and logs in.
+    pub(crate) async fn open(address: &str, options: &Arc<OpenOptions>) -> Result<Connection, ClientError> {
+        match RequestConnection::open(address, options).await {
+            Ok(requests) => Ok(Connection {
+                requests,
+                options: options.clone(),
+                is_admitted: Arc::default(),
+            }),
+            Err(error) if options.security.tls.is_none() && has_hung_up(&error) => {
+                Err(wanted::tls(address).await.unwrap_or_else(|| error.into()))
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Whether it can still be used.
     pub(crate) fn is_open(&self) -> bool {
-        self.0.is_open()
+        self.requests.is_open()
     }
 
     /// What the broker serves.
     pub(crate) fn versions(&self) -> &Versions {
-        self.0.versions()
+        self.requests.versions()
     }
 
     /// The version of an API that both sides speak; an error when there is none.
     pub(crate) fn version<R: Request>(&self) -> Result<i16, ClientError> {
-        Ok(self.0.version::<R>()?)
+        Ok(self.requests.version::<R>()?)
     }
 
     /// Sends a request at the best common version and waits for its answer.
@@ -46,7 +58,25 @@ impl Connection {
         request: &R,
         timeout: Duration,
     ) -> Result<R::Response, ClientError> {
-        Ok(self.0.call(request, timeout).await?)
+        let error = match self.requests.call(request, timeout).await {
+            Ok(response) => {
+                self.is_admitted.store(true, Ordering::Relaxed);
+                return Ok(response);
+            }
+            Err(error) => error,
+        };
+        if self.may_lack_a_login() && has_hung_up(&error) {
+            // Boxed, so that every call does not carry the room for it.
+            let asking = Box::pin(wanted::login(self.requests.address(), &self.options));
+            return Err(asking.await.unwrap_or_else(|| error.into()));
+        }
+        Err(error.into())
+    }
+
+    fn may_lack_a_login(&self) -> bool {
+        self.options.security.login.is_none()
+            && !self.is_admitted.load(Ordering::Relaxed)
+            && self.requests.version::<SaslHandshakeRequest>().is_ok()
     }
 
     /// Sends a request at a version that [`Connection::version`] gave, or a lower one.
@@ -56,7 +86,7 @@ impl Connection {
         version: i16,
         timeout: Duration,
     ) -> Result<R::Response, ClientError> {
-        Ok(self.0.call_at(request, version, timeout).await?)
+        Ok(self.requests.call_at(request, version, timeout).await?)
     }
 
     /// Sends a request; the future is its answer. Requests leave in the order of these calls.
@@ -66,20 +96,28 @@ impl Connection {
         version: i16,
         timeout: Duration,
     ) -> Result<impl Future<Output = Result<R::Response, ClientError>> + Send + use<R>, ClientError> {
-        let answer = self.0.start(request, version, timeout).await?;
+        let answer = self.requests.start(request, version, timeout).await?;
         Ok(async move { Ok(answer.await?) })
     }
 
     /// Sends a request that the broker does not answer.
     pub(crate) async fn cast<R: Request>(&self, request: &R, version: i16) -> Result<(), ClientError> {
-        Ok(self.0.cast(request, version).await?)
+        Ok(self.requests.cast(request, version).await?)
     }
+}
+
+/// Whether somebody was there and ended the connection, in order or by a reset.
+fn has_hung_up(error: &RequestError) -> bool {
+    matches!(error, RequestError::Disconnected { reason, .. } if reason.contains("peer"))
 }
 
 impl From<RequestError> for ClientError {
     fn from(error: RequestError) -> ClientError {
         match error {
             RequestError::Disconnected { address, reason } => ClientError::Disconnected { address, reason },
+            RequestError::Authentication { address, reason } => {
+                ClientError::Authentication { address, reason }
+            }
             RequestError::TimedOut { api, address, after } => ClientError::TimedOut {
                 what: format!("{api} at {address}").into(),
                 after,

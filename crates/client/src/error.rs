@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::ErrorCode;
+use model::acl::{Operation, Resource, ResourceType};
 use wire::{DecodeError, EncodeError};
 
 use crate::setting::SettingError;
@@ -38,12 +39,71 @@ impl BrokerError {
         BrokerError::from_code(code, message).map_or(Ok(()), Err)
     }
 
+    /// Where this is a refusal for want of a right on such a resource, says which: brokers do not.
+    pub(crate) fn needing(mut self, operation: Operation, resource: Resource<'_>) -> BrokerError {
+        let name = resource.name;
+        let on = match (self.code, resource.kind) {
+            (ErrorCode::TopicAuthorizationFailed, ResourceType::Topic) => format!("topic `{name}`"),
+            (ErrorCode::GroupAuthorizationFailed, ResourceType::Group) => format!("group `{name}`"),
+            (ErrorCode::ClusterAuthorizationFailed, ResourceType::Cluster) => "the cluster".to_owned(),
+            (ErrorCode::TransactionalIdAuthorizationFailed, ResourceType::TransactionalId) => {
+                format!("transactional id `{name}`")
+            }
+            _ => return self,
+        };
+        self.message = Some(format!("{NEEDS}{operation:?} on {on}"));
+        self
+    }
+
+    /// The same for a producer id, which is given to whoever may write somewhere.
+    pub(crate) fn needing_any_topic(mut self) -> BrokerError {
+        self.message = Some(format!("{NEEDS}Write on a topic"));
+        self
+    }
+
+    /// Whether it was refused for want of a right.
+    pub fn is_denial(&self) -> bool {
+        rights_behind(self.code).is_some()
+    }
+
     fn text(&self) -> String {
-        match &self.message {
+        let said = match &self.message {
             Some(message) => format!("{message} ({})", self.code),
             None => self.code.name().to_owned(),
+        };
+        match rights_behind(self.code) {
+            Some(rights) if !said.starts_with(NEEDS) => format!("{said}; {rights}"),
+            _ => said,
         }
     }
+}
+
+/// How a message begins that names the one right which is missing.
+const NEEDS: &str = "not allowed without the right ";
+
+/// The rights that a refusal may be about, for where the call has not named one.
+fn rights_behind(code: ErrorCode) -> Option<&'static str> {
+    Some(match code {
+        ErrorCode::TopicAuthorizationFailed => {
+            "on a topic it takes Describe to see it, Read to consume, Write to produce, Create or Delete to do that, \
+             Alter for more partitions, DescribeConfigs or AlterConfigs for its settings"
+        }
+        ErrorCode::GroupAuthorizationFailed => {
+            "on a group it takes Describe to see it, Read to be a member or to set offsets, Delete to delete it or \
+             offsets, DescribeConfigs or AlterConfigs for its settings"
+        }
+        ErrorCode::ClusterAuthorizationFailed => {
+            "on the cluster it takes Describe to look, Alter to change, DescribeConfigs or AlterConfigs for settings \
+             and quotas"
+        }
+        ErrorCode::TransactionalIdAuthorizationFailed => {
+            "on a transactional id it takes Describe to see it, Write to use it"
+        }
+        ErrorCode::DelegationTokenAuthorizationFailed => {
+            "a token for another takes CreateTokens on that user"
+        }
+        _ => return None,
+    })
 }
 
 impl From<ErrorCode> for BrokerError {
@@ -61,6 +121,14 @@ pub enum ClientError {
     /// The connection ended, with requests on it unanswered.
     #[error("the connection to {address} ended: {reason}")]
     Disconnected {
+        /// The broker's address.
+        address: Arc<str>,
+        /// Why.
+        reason: Arc<str>,
+    },
+    /// A login or a certificate was refused, by either side, or the listener wants one. Trying again does not help.
+    #[error("authentication with {address} failed: {reason}")]
+    Authentication {
         /// The broker's address.
         address: Arc<str>,
         /// Why.
@@ -184,6 +252,22 @@ mod tests {
         assert_eq!(error.code, ErrorCode::UnknownServerError);
         assert!(error.to_string().contains("9999"));
         assert_eq!(BrokerError::from_code(0, Some("x")), None);
+    }
+
+    #[test]
+    fn a_denial_says_which_right_is_missing() {
+        let denied = BrokerError::from(ErrorCode::TopicAuthorizationFailed);
+        assert!(denied.to_string().contains("Read to consume"), "{denied}");
+        assert_eq!(
+            denied.clone().needing(Operation::Read, Resource::group("g")),
+            denied
+        );
+        let named = denied.needing(Operation::Write, Resource::topic("t"));
+        assert_eq!(
+            named.to_string(),
+            "not allowed without the right Write on topic `t` (TOPIC_AUTHORIZATION_FAILED)"
+        );
+        assert!(named.is_denial() && !ClientError::broker("producing", named).is_retriable());
     }
 
     #[test]

@@ -17,20 +17,23 @@ mod error;
 mod metadata;
 mod patience;
 mod producer;
+mod secured;
 mod setting;
 mod share_consumer;
+mod wanted;
 
 pub use admin::*;
 pub use client::{Client, WhenMissing};
 pub use config::{
     AcknowledgementMode, Acks, AcquireMode, ClientConfig, ConsumerConfig, GroupProtocol, IsolationLevel,
-    OffsetReset, ProducerConfig, SecurityProtocol, SettingTarget, ShareConsumerConfig, TransactionalId,
-    apply_settings,
+    OffsetReset, ProducerConfig, SettingTarget, ShareConsumerConfig, TransactionalId, apply_settings,
 };
 pub use consumer::*;
 pub use error::{BrokerError, ClientError};
 pub use metadata::{Broker, Metadata, Partition, Topic};
 pub use producer::*;
+pub use secured::SecuritySettings;
+pub use security::SecurityProtocol;
 pub use setting::SettingError;
 pub use share_consumer::{Acknowledge, ShareConsumer, ShareRecord};
 pub use transport::Versions;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::Uuid;
+use model::{ErrorCode, Uuid};
 use tokio::time::Instant;
 use wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 
@@ -138,7 +138,10 @@ impl Metadata {
 }
 
 fn read_topic(name: &str, answered: &MetadataResponseTopic) -> Result<Topic, BrokerError> {
-    BrokerError::check(answered.error_code, None)?;
+    // A client that may see a topic and not make it is told the same.
+    let words = (answered.error_code == ErrorCode::TopicAuthorizationFailed.code())
+        .then_some("it may not be seen, or is not there and may not be made");
+    BrokerError::check(answered.error_code, words)?;
     let mut partitions: Vec<Partition> = answered
         .partitions
         .iter()
@@ -161,7 +164,6 @@ fn read_topic(name: &str, answered: &MetadataResponseTopic) -> Result<Topic, Bro
 
 #[cfg(test)]
 mod tests {
-    use model::ErrorCode;
     use wire::messages::metadata::{MetadataResponseBroker, MetadataResponsePartition};
 
     use super::*;

@@ -19,6 +19,9 @@ pub enum SettingError {
         /// What would be right.
         expected: &'static str,
     },
+    /// One of `ssl.*` or `sasl.*` cannot be used, or a file that it names.
+    #[error(transparent)]
+    Security(#[from] transport::SettingError),
 }
 
 /// A type that a setting's text can be read as.
@@ -74,29 +77,36 @@ impl FromText for Vec<String> {
     }
 }
 
-/// Declares a struct of settings: field, type, default, Kafka's name for it.
+/// Declares a struct of settings: field, type, default, Kafka's name for it. Behind `and` may stand a field that takes
+/// whole families of names.
 macro_rules! settings {
     (
         $(#[$doc:meta])*
         pub struct $name:ident {
             $($(#[$field_doc:meta])* $field:ident: $type:ty = $default:expr, $key:literal;)*
         }
+        $(and $(#[$family_doc:meta])* $family:ident: $family_type:ty;)?
     ) => {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq)]
         pub struct $name {
             $($(#[$field_doc])* pub $field: $type,)*
+            $($(#[$family_doc])* pub $family: $family_type,)?
         }
 
         impl Default for $name {
             fn default() -> Self {
-                $name { $($field: $default,)* }
+                $name { $($field: $default,)* $($family: <$family_type>::default(),)? }
             }
         }
 
         impl $name {
             /// The names of these settings, as Kafka spells them.
             pub const KEYS: &'static [&'static str] = &[$($key),*];
+
+            pub(crate) fn has_setting(key: &str) -> bool {
+                Self::KEYS.contains(&key) $(|| <$family_type>::knows(key))?
+            }
 
             /// Sets one setting by its name.
             pub fn set(&mut self, key: &str, value: &str) -> Result<(), $crate::setting::SettingError> {
@@ -109,6 +119,7 @@ macro_rules! settings {
                             expected: <$type as FromText>::EXPECTED,
                         })?;
                     })*
+                    $(_ if <$family_type>::knows(key) => self.$family.set(key, value),)?
                     _ => return Err(SettingError::Unknown(key.to_owned())),
                 }
                 Ok(())

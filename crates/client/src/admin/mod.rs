@@ -2,8 +2,10 @@
 //!
 //! A call that names several things answers for each; the call itself fails only where no broker could be asked.
 
+mod acls;
 mod cluster;
 mod configs;
+mod credentials;
 mod elections;
 mod features;
 mod group_description;
@@ -16,11 +18,13 @@ mod quotas;
 mod records;
 mod share_groups;
 mod streams_groups;
+mod tokens;
 mod topics;
 mod transactions;
 
 pub use cluster::{ClusterDescription, ClusterNode};
 pub use configs::{ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource, ConfigSynonym};
+pub use credentials::{CredentialChange, CredentialDescription};
 pub use elections::{ElectionKind, ElectionOutcomes};
 pub use features::{FeatureChange, FeaturesDescription};
 pub use group_description::{GroupDescription, GroupMember, MemberAssignment};
@@ -34,6 +38,7 @@ pub use quotas::{QuotaEntity, QuotaMatch};
 pub use records::{DeletedRecords, RecordsToDelete};
 pub use share_groups::ShareOffset;
 pub use streams_groups::{StreamsGroupDescription, StreamsMember, StreamsTasks, Subtopology, TaskIds};
+pub use tokens::{DelegationToken, NewToken, TokenHmac};
 pub use topics::{CreateMode, NewTopic, PartitionDescription, TopicDescription};
 pub use transactions::{TransactionDescription, TransactionFilter};
 

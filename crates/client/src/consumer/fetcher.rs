@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::acl::{Operation, Resource};
 use model::{ErrorCode, TopicPartition, Uuid};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -43,8 +44,8 @@ struct Plan {
 /// What the tasks of this fetcher bring back.
 enum Incoming {
     Fetched(Answer),
-    /// Metadata was asked for anew; topics of which it was not to be had.
-    Refreshed(Vec<Arc<str>>),
+    /// Metadata was asked for anew; topics of which it was not to be had, and a login that was refused.
+    Refreshed(Vec<Arc<str>>, Option<ClientError>),
 }
 
 /// What a broker answered, or why not.
@@ -204,10 +205,10 @@ impl Fetcher {
     fn take_in(&mut self, incoming: Incoming, positions: &mut Positions) -> Result<(), ClientError> {
         match incoming {
             Incoming::Fetched(answer) => self.take(answer, positions),
-            Incoming::Refreshed(failed) => {
+            Incoming::Refreshed(failed, refusal) => {
                 self.is_refreshing = false;
                 self.stale.extend(failed);
-                Ok(())
+                refusal.map_or(Ok(()), Err)
             }
         }
     }
@@ -297,6 +298,7 @@ impl Fetcher {
                 Ok(())
             }
             ErrorCode::CorruptMessage | ErrorCode::TopicAuthorizationFailed => {
+                let error = error.needing(Operation::Read, Resource::topic(&partition.topic));
                 Err(ClientError::broker(format!("fetching {partition}"), error))
             }
             _ => {
@@ -326,14 +328,15 @@ impl Fetcher {
         let topics: Vec<Arc<str>> = std::mem::take(&mut self.stale).into_iter().collect();
         let (client, outbox) = (self.client.clone(), self.outbox.clone());
         tokio::spawn(async move {
-            let failed = match client.refresh_topics(&topics, WhenMissing::Fail).await {
-                Ok(()) => Vec::new(),
+            let (failed, refusal) = match client.refresh_topics(&topics, WhenMissing::Fail).await {
+                Ok(()) => (Vec::new(), None),
+                Err(error @ ClientError::Authentication { .. }) => (topics, Some(error)),
                 Err(error) => {
                     tracing::debug!(%error, "refreshing metadata");
-                    topics
+                    (topics, None)
                 }
             };
-            let _ = outbox.send(Incoming::Refreshed(failed)).await;
+            let _ = outbox.send(Incoming::Refreshed(failed, refusal)).await;
         });
     }
 

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use model::acl::{Operation, Resource};
 use model::{ErrorCode, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
@@ -490,8 +491,12 @@ impl Task {
     }
 
     fn check(&self, what: &str, code: i16) -> Result<(), ClientError> {
-        let checked = BrokerError::check(code, None)
-            .map_err(|error| ClientError::broker(format!("{what} group `{}`", self.group), error));
+        let checked = BrokerError::check(code, None).map_err(|error| {
+            ClientError::broker(
+                format!("{what} group `{}`", self.group),
+                error.needing(Operation::Read, Resource::group(&self.group)),
+            )
+        });
         if let Err(error) = &checked {
             self.client.note_coordinator_error(&self.group, error);
         }

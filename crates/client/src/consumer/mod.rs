@@ -243,11 +243,25 @@ impl Consumer {
             // While the caller deals with these, the next ones come. The positions have moved behind them: an await here
             // would lose them with the future.
             self.fetcher.send_fetches(&self.positions);
-            if !records.is_empty() || Instant::now() >= deadline {
+            if !records.is_empty() {
+                return Ok(records);
+            }
+            self.check_denials()?;
+            if Instant::now() >= deadline {
                 return Ok(records);
             }
             self.wait(deadline).await?;
         }
+    }
+
+    /// A topic that it may not see has no partitions and no leaders: without this it would be waited for in silence.
+    fn check_denials(&self) -> Result<(), ClientError> {
+        if let Interest::Topics(topics) = &self.interest {
+            return self.client.check_denials(topics.iter().map(|topic| &**topic));
+        }
+        let assigned = self.positions.iter();
+        self.client
+            .check_denials(assigned.map(|(partition, _)| &*partition.topic))
     }
 
     /// Waits until something may have changed.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use model::acl::{Operation, Resource};
 use model::{ErrorCode, TopicPartition, Uuid};
 use wire::messages::produce::{
     PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceData,
@@ -119,6 +120,7 @@ fn read_answer(partition: &TopicPartition, answer: &PartitionProduceResponse) ->
         };
     };
     let code = error.code;
+    let error = error.needing(Operation::Write, Resource::topic(&partition.topic));
     let error = ClientError::broker(format!("producing to {partition}"), error);
     match code {
         // The broker has it from an earlier try, and does not know any more where.

@@ -255,6 +255,8 @@ async fn init_producer_id(client: &Client) -> Result<Identity, ClientError> {
             let connection = client.to_any().await?;
             let response = connection.call(&request, client.config().request_timeout).await?;
             match BrokerError::from_code(response.error_code, None) {
+                // Brokers name the cluster, whose IdempotentWrite would do too.
+                Some(error) if error.is_denial() => Err(ClientError::broker(WHAT, error.needing_any_topic())),
                 Some(error) => Err(ClientError::broker(WHAT, error)),
                 None => Ok(Identity {
                     id: ProducerId(response.producer_id),

@@ -183,7 +183,7 @@ impl Session {
         let client = &self.reader.client;
         let brokers = client.brokers_with(self.broker).await?;
         let address = brokers.get(&self.broker).ok_or_else(without_leader)?.address();
-        let connection = Connection::open(&address, client.config()).await?;
+        let connection = Connection::open(&address, client.open_options()).await?;
         Ok(self.connection.insert(connection).clone())
     }
 
