@@ -1,6 +1,7 @@
 //! The command line of `gracchus`: the subcommands and what they have in common.
 
 use std::io::IsTerminal as _;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -11,8 +12,8 @@ use tracing_subscriber::EnvFilter;
 
 use crate::commands::cluster::servers_here;
 use crate::commands::{
-    cluster, config, consume, dev, group, log, partition, perf, produce, quorum, records, server, storage,
-    top, topic, transaction,
+    acl, cluster, config, consume, dev, group, log, partition, perf, produce, quorum, records, server,
+    storage, token, top, topic, transaction, user,
 };
 use crate::{exit, failure, reference};
 
@@ -64,6 +65,15 @@ enum Command {
     /// List transactions, find those that hang, and abort those that hold readers up
     #[command(subcommand)]
     Txn(transaction::TransactionCommand),
+    /// List, add and remove the users of SCRAM, and set their passwords
+    #[command(subcommand)]
+    User(user::UserCommand),
+    /// List, add and remove the rules of who may do what, and ask which one decides
+    #[command(subcommand)]
+    Acl(acl::AclCommand),
+    /// Create, renew, end and list delegation tokens
+    #[command(subcommand)]
+    Token(token::TokenCommand),
     /// Watch topics and groups at work
     Top(top::TopArgs),
     /// Look into the files of a data directory
@@ -78,7 +88,7 @@ enum Command {
     #[command(hide = true)]
     Man {
         /// The folder, which must be there
-        folder: std::path::PathBuf,
+        folder: PathBuf,
     },
     /// What this binary speaks, reads and takes, as Markdown
     #[command(hide = true)]
@@ -108,6 +118,9 @@ pub(crate) struct Connect {
     /// ./gracchus-cluster that has it]
     #[arg(short, long, value_name = "SERVERS", env = "GRACCHUS_BOOTSTRAP_SERVER")]
     pub(crate) bootstrap_server: Option<String>,
+    /// A file of Kafka's client settings that says how to connect: security.protocol, ssl.*, sasl.*, bootstrap.servers
+    #[arg(long, value_name = "FILE", env = "GRACCHUS_COMMAND_CONFIG")]
+    pub(crate) command_config: Option<PathBuf>,
     /// A client setting under Kafka's name; may be given several times
     #[arg(short = 'X', long = "setting", value_name = "KEY=VALUE", value_parser = key_value)]
     pub(crate) settings: Vec<(String, String)>,
@@ -132,6 +145,16 @@ impl Connect {
         servers.unwrap_or_else(|| DEFAULT_SERVER.to_owned())
     }
 
+    fn in_file(&self) -> anyhow::Result<Vec<(String, String)>> {
+        let Some(file) = &self.command_config else {
+            return Ok(Vec::new());
+        };
+        Ok(broker::config::Given::in_file(file)?
+            .properties()
+            .into_iter()
+            .collect())
+    }
+
     /// The client, and `target`, with the settings that were given.
     pub(crate) async fn client_with<'a>(
         &self,
@@ -141,7 +164,18 @@ impl Connect {
             client_id: "gracchus-cli".to_owned(),
             ..ClientConfig::default()
         };
-        config.set("bootstrap.servers", &self.servers(servers_here))?;
+        for (key, value) in self.in_file()? {
+            if config.knows(&key) {
+                config.apply(&key, &value)?;
+            } else if target.as_ref().is_some_and(|target| target.knows(&key)) {
+                // One file serves all commands: its `group.id` must not make a look at a topic move a group.
+                eprintln!("warning: `{key}` is not taken from --command-config; -X sets it");
+            }
+        }
+        let names_none = config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty();
+        if self.bootstrap_server.is_some() || names_none {
+            config.set("bootstrap.servers", &self.servers(servers_here))?;
+        }
         let settings = self
             .settings
             .iter()
@@ -196,6 +230,9 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Perf(command) => with_runtime(perf::run(command)),
         Command::Group(command) => with_runtime(group::run(command)),
         Command::Txn(command) => with_runtime(transaction::run(command)),
+        Command::User(command) => with_runtime(user::run(command)),
+        Command::Acl(command) => with_runtime(acl::run(command)),
+        Command::Token(command) => with_runtime(token::run(command)),
         Command::Log(command) => log::run(&command),
         Command::Top(args) => with_runtime(top::run(args)),
         Command::Completion { shell } => {
@@ -259,6 +296,7 @@ mod tests {
         let servers = |named: Option<&str>| {
             let connect = Connect {
                 bootstrap_server: named.map(str::to_owned),
+                command_config: None,
                 settings: Vec::new(),
             };
             connect.servers(|| Some(here.to_owned()))

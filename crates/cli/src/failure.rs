@@ -57,7 +57,24 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
     if matches!(client_error, client::ClientError::UnsupportedApi { .. }) {
         return Some("Gracchus does not serve it yet in this version; README.md says what works");
     }
+    if matches!(client_error, client::ClientError::Authentication { .. }) {
+        return Some(
+            "--command-config names a file with such settings; docs/operations/security.md has examples",
+        );
+    }
+    if matches!(client_error, client::ClientError::Broker { error, .. } if error.is_denial()) {
+        return Some(
+            "an administrator sees the rules with `gracchus acl list`, and adds one with `gracchus acl add`",
+        );
+    }
     match client_error.code()? {
+        ErrorCode::SecurityDisabled => Some("ACLs take authorizer.class.name on every node"),
+        ErrorCode::DelegationTokenAuthDisabled => {
+            Some("tokens take delegation.token.secret.key on every node")
+        }
+        ErrorCode::DelegationTokenRequestNotAllowed => {
+            Some("tokens are for those who have logged in, and not with a token")
+        }
         ErrorCode::UnknownTopicOrPartition => Some("`gracchus topic list` names the topics there are"),
         ErrorCode::TopicAlreadyExists => Some("--if-not-exists takes an existing topic for success"),
         ErrorCode::NonEmptyGroup => Some("stop the members of the group first"),

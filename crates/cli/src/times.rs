@@ -17,6 +17,15 @@ pub(crate) fn hint_for_offset(offset: i64) -> Option<String> {
     (offset >= 1_000_000_000).then(|| format!("a time is written with @, as @{offset}"))
 }
 
+/// Reads a period, `30m`, `1h30m` or `7d`, as milliseconds. A day has 24 hours.
+pub(crate) fn period_ms(text: &str) -> Result<i64, String> {
+    let now = Timestamp::now().to_zoned_datetime(TimeZone::UTC);
+    let period = before(text, &now).map(|then| Moment::of(now.timestamp()).0 - then.0);
+    period
+        .filter(|period| *period > 0)
+        .ok_or_else(|| "expected a period, such as 30m, 12h or 7d".to_owned())
+}
+
 /// A moment in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Moment(pub(crate) i64);

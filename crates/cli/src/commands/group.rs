@@ -309,7 +309,7 @@ pub(crate) fn existing(group: GroupDescription) -> Result<GroupDescription, Clie
 }
 
 /// Ends a command that has only shown its plan.
-fn say_not_executed() {
+pub(super) fn say_not_executed() {
     eprintln!("nothing was changed; the same command with --execute does it");
 }
 

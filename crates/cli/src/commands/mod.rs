@@ -1,5 +1,6 @@
 //! The commands, one file each. What a command does stands here once, for `gracchus` and for the scripts' names alike.
 
+pub(crate) mod acl;
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod consume;
@@ -24,6 +25,8 @@ pub(crate) mod settings;
 pub(crate) mod share_group;
 pub(crate) mod storage;
 pub(crate) mod streams_group;
+pub(crate) mod token;
 pub(crate) mod top;
 pub(crate) mod topic;
 pub(crate) mod transaction;
+pub(crate) mod user;

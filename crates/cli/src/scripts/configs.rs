@@ -1,5 +1,6 @@
 //! `kafka-configs`: its flags and its lines.
 
+mod credentials;
 mod quotas;
 #[cfg(test)]
 mod tests;
@@ -82,7 +83,7 @@ const FLAGS: [Flag; 26] = [
     option(
         "user",
         "String: principal",
-        "A user, for its quotas; credentials are not served yet.",
+        "A user, for its quotas and its SCRAM credentials.",
     ),
     flag("user-defaults", "All users without quotas of their own."),
     option(
@@ -147,11 +148,21 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
     if has_quotas {
         quotas::check(&entity, &changes)?;
     }
+    let is_of_users = entity.kind == "users" && entity.with.is_none();
+    let logins = match is_of_users {
+        true => credentials::among(&entity, &changes)?,
+        false => Vec::new(),
+    };
     let outcome = with_runtime(async {
         let client = connect(parsed)?;
         match (has_quotas, parsed.has("alter")) {
             (false, true) => alter(&client, &entity, &changes).await,
             (false, false) => describe(&client, &entity, parsed.has("all")).await,
+            (true, true) if !logins.is_empty() => credentials::alter(&client, &entity, &logins).await,
+            (true, false) if is_of_users => {
+                quotas::describe(&client, &entity).await?;
+                credentials::describe(&client, &entity).await
+            }
             (true, true) => quotas::alter(&client, &entity, &changes).await,
             (true, false) => quotas::describe(&client, &entity).await,
         }
@@ -169,7 +180,8 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
     })
 }
 
-fn connect(parsed: &Parsed) -> anyhow::Result<Client> {
+/// The client of the brokers or the controllers that are named.
+pub(super) fn connect(parsed: &Parsed) -> anyhow::Result<Client> {
     let mut config = client::ClientConfig::default();
     let settings = parsed.settings(&["command-config"], &[])?;
     let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));

@@ -19,6 +19,13 @@ pub(super) fn class(code: ErrorCode) -> String {
         ErrorCode::NetworkException => Some("Network"),
         ErrorCode::CoordinatorLoadInProgress => Some("CoordinatorLoadInProgress"),
         ErrorCode::GroupSubscribedToTopic => Some("GroupSubscribedToTopic"),
+        ErrorCode::TopicAuthorizationFailed => Some("TopicAuthorization"),
+        ErrorCode::GroupAuthorizationFailed => Some("GroupAuthorization"),
+        ErrorCode::ClusterAuthorizationFailed => Some("ClusterAuthorization"),
+        ErrorCode::TransactionalIdAuthorizationFailed => Some("TransactionalIdAuthorization"),
+        ErrorCode::DelegationTokenAuthorizationFailed => Some("DelegationTokenAuthorization"),
+        ErrorCode::DelegationTokenAuthDisabled => Some("DelegationTokenDisabled"),
+        ErrorCode::DelegationTokenRequestNotAllowed => Some("UnsupportedByAuthentication"),
         _ => None,
     };
     let name = irregular.map_or_else(|| format!("{code:?}"), str::to_owned);
@@ -55,6 +62,9 @@ pub(super) fn exception_of(error: &ClientError) -> String {
         ClientError::Broker { error, .. } => exception(error),
         ClientError::TimedOut { .. } | ClientError::Unreachable(_) => {
             format!("org.apache.kafka.common.errors.TimeoutException: {error}")
+        }
+        ClientError::Authentication { .. } => {
+            format!("org.apache.kafka.common.errors.AuthenticationException: {error}")
         }
         ClientError::UnsupportedApi { api, .. } => format!(
             "org.apache.kafka.common.errors.UnsupportedVersionException: The node does not support {}",

@@ -4,6 +4,7 @@
 
 use std::process::ExitCode;
 
+mod acls;
 mod admin;
 mod api_versions;
 mod client_metrics;
@@ -15,6 +16,7 @@ mod console_producer;
 mod console_share_consumer;
 mod consumer_groups;
 mod consumer_perf;
+mod delegation_tokens;
 mod delete_records;
 mod dump_log;
 mod e2e_latency;
@@ -73,10 +75,12 @@ enum Name {
     GetOffsets,
     LogDirs,
     Transactions,
+    Acls,
+    DelegationTokens,
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 26] = [
+const NAMES: [(&str, Name); 28] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
@@ -103,11 +107,12 @@ const NAMES: [(&str, Name); 26] = [
     ("kafka-get-offsets", Name::GetOffsets),
     ("kafka-log-dirs", Name::LogDirs),
     ("kafka-transactions", Name::Transactions),
+    ("kafka-acls", Name::Acls),
+    ("kafka-delegation-tokens", Name::DelegationTokens),
 ];
 
 /// The other scripts of Apache Kafka 4.4.0.
-const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-acls \
-    kafka-delegation-tokens kafka-jmx \
+const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-jmx \
     kafka-metadata-shell kafka-reassign-partitions \
     kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test \
     kafka-streams-application-reset kafka-verifiable-consumer \
@@ -179,6 +184,12 @@ impl Invocation {
             Name::GetOffsets => run(&get_offsets::SCRIPT, &self.arguments, get_offsets::run),
             Name::LogDirs => run(&log_dirs::SCRIPT, &self.arguments, log_dirs::run),
             Name::Transactions => node::run("kafka-transactions", &self.arguments, transactions::run),
+            Name::Acls => run(&acls::SCRIPT, &self.arguments, acls::run),
+            Name::DelegationTokens => run(
+                &delegation_tokens::SCRIPT,
+                &self.arguments,
+                delegation_tokens::run,
+            ),
             Name::NotServed(script) => crate::failure::exit_code_of_script(Err(not_served(script))),
         }
     }

@@ -140,7 +140,7 @@ pub(super) fn connect(parsed: &Parsed) -> anyhow::Result<Client> {
 /// The same where another flag may name the servers.
 pub(super) fn connect_to(parsed: &Parsed, servers: &str) -> anyhow::Result<Client> {
     let mut config = client::ClientConfig::default();
-    let settings = parsed.settings(&["command-config"], &["command-property"])?;
+    let settings = parsed.settings(&["admin.config", "command-config"], &["command-property"])?;
     let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     client::apply_settings(&mut [&mut config], pairs)?;
     config.set("bootstrap.servers", servers)?;

@@ -37,6 +37,7 @@ pub(crate) fn begin(arguments: &[&str]) -> Child {
     Command::new(BINARY)
         .args(arguments)
         .env_remove("GRACCHUS_BOOTSTRAP_SERVER")
+        .env_remove("GRACCHUS_COMMAND_CONFIG")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

@@ -1,6 +1,7 @@
 //! Quotas of users, of clients, of both together, and of addresses.
 
 use client::{Client, ConfigChange, QuotaEntity, QuotaMatch};
+use security::credential::ScramMechanism;
 
 use super::{Entity, Misuse, completed};
 use crate::output;
@@ -12,7 +13,6 @@ const OF_CLIENTS: [&str; 4] = [
     "request_percentage",
 ];
 const OF_ADDRESSES: [&str; 1] = ["connection_creation_rate"];
-const CREDENTIALS: [&str; 2] = ["SCRAM-SHA-256", "SCRAM-SHA-512"];
 
 /// Refuses what is no quota of the entity.
 pub(super) fn check(entity: &Entity, changes: &[(String, ConfigChange)]) -> Result<(), Misuse> {
@@ -22,7 +22,7 @@ pub(super) fn check(entity: &Entity, changes: &[(String, ConfigChange)]) -> Resu
         _ if is_user => (&OF_CLIENTS[..], "quota and SCRAM credential configs", "users"),
         _ => (&OF_CLIENTS[..], "quota configs", "clients"),
     };
-    let is_credential = |name: &str| is_user && CREDENTIALS.contains(&name);
+    let is_credential = |name: &str| is_user && ScramMechanism::from_name(name).is_some();
     for (is_removal, done) in [(false, "added"), (true, "deleted")] {
         let named = changes
             .iter()
@@ -38,10 +38,7 @@ pub(super) fn check(entity: &Entity, changes: &[(String, ConfigChange)]) -> Resu
             )));
         }
     }
-    match changes.iter().any(|(name, _)| is_credential(name)) {
-        true => Err(Misuse::plain("SCRAM credentials are not served yet")),
-        false => Ok(()),
-    }
+    Ok(())
 }
 
 /// A type's name in quotas.
@@ -188,11 +185,7 @@ mod tests {
                 set("x", "1"),
                 "Only quota and SCRAM credential configs can be added for 'users'",
             ),
-            (
-                entity("users", None),
-                set("SCRAM-SHA-256", "[password=x]"),
-                "SCRAM credentials are not served yet",
-            ),
+            (entity("users", None), set("SCRAM-SHA-256", "[password=x]"), ""),
             (
                 entity("users", Some("clients")),
                 gone("SCRAM-SHA-256"),

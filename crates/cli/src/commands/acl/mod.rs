@@ -1,0 +1,439 @@
+//! `gracchus acl`: who may do what. List, add, remove, and which rule decides.
+
+mod check;
+
+use clap::{ArgGroup, Args, Subcommand};
+use model::acl::{
+    CLUSTER_NAME, Filter, Host, Operation, PatternFilter, PatternType, Permission, Resource, ResourceType,
+    Rule, WILDCARD,
+};
+use serde_json::{Value, json};
+
+use super::group::say_not_executed;
+use super::topic::ClusterArgs;
+use crate::args::Format;
+use crate::failure::Usage;
+use crate::output;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum AclCommand {
+    /// Show all rules, or those that hold for some resources, prefixes and `*` included
+    List(ListArgs),
+    /// Allow or deny somebody something
+    Add(AddArgs),
+    /// Take rules back; what is not named stands for any
+    Remove(RemoveArgs),
+    /// Say which rule of a resource allows or denies somebody something; ends with 1 unless it is allowed
+    Check(check::CheckArgs),
+}
+
+/// Resources by their names; each flag may be given several times.
+#[derive(Debug, Args)]
+struct Resources {
+    /// A topic, or `*` for all
+    #[arg(short, long, value_name = "NAME")]
+    topic: Vec<String>,
+    /// A group of any kind, or `*` for all
+    #[arg(short, long, value_name = "ID")]
+    group: Vec<String>,
+    /// A transactional id, or `*` for all
+    #[arg(long, value_name = "ID")]
+    transactional_id: Vec<String>,
+    /// The cluster itself
+    #[arg(long = "cluster")]
+    the_cluster: bool,
+    /// A delegation token
+    #[arg(long, value_name = "ID")]
+    token: Vec<String>,
+    /// A user, as one whose tokens are made or seen
+    #[arg(long, value_name = "NAME", value_parser = principal)]
+    tokens_of: Vec<String>,
+}
+
+/// What rules say, in the words of `add` and `remove`.
+#[derive(Debug, Args)]
+struct Wording {
+    /// Who: a user's name, TYPE:NAME, or `*` for everybody
+    #[arg(required = true, value_name = "PRINCIPAL", value_parser = principal)]
+    principals: Vec<String>,
+    #[command(flatten)]
+    resources: Resources,
+    /// The names are beginnings of names
+    #[arg(long, conflicts_with = "the_cluster")]
+    prefix: bool,
+    /// What, separated by commas: read, write, create, delete, alter, describe, describe-configs, alter-configs,
+    /// cluster-action, idempotent-write, create-tokens, describe-tokens, two-phase-commit, all
+    #[arg(long, value_delimiter = ',', value_parser = operation, conflicts_with_all = ["producer", "consumer"])]
+    operation: Vec<Operation>,
+    /// What a producer needs: write, describe and create on topics; write and describe on transactional ids
+    #[arg(long, requires = "topic")]
+    producer: bool,
+    /// What a consumer needs: read and describe on topics; read on groups
+    #[arg(long, requires = "topic")]
+    consumer: bool,
+    /// Rules that deny, instead of rules that allow; they win over all others
+    #[arg(long, conflicts_with_all = ["producer", "consumer"])]
+    deny: bool,
+    /// From this address or network alone, such as 10.0.0.7 or 10.0.0.0/8; may be given several times
+    #[arg(long, value_name = "ADDRESS")]
+    host: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ListArgs {
+    /// Only the rules that name this one
+    #[arg(value_parser = principal)]
+    principal: Option<String>,
+    #[command(flatten)]
+    resources: Resources,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("what").required(true).multiple(true).args(["operation", "producer", "consumer"]))]
+pub(crate) struct AddArgs {
+    #[command(flatten)]
+    wording: Wording,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RemoveArgs {
+    #[command(flatten)]
+    wording: Wording,
+    /// Remove them, instead of only showing what would go
+    #[arg(long)]
+    execute: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(crate) async fn run(command: AclCommand) -> anyhow::Result<()> {
+    match command {
+        AclCommand::List(args) => list(args).await,
+        AclCommand::Add(args) => add(args).await,
+        AclCommand::Remove(args) => remove(args).await,
+        AclCommand::Check(args) => check::run(args).await,
+    }
+}
+
+/// A principal; a bare name is a user's.
+pub(crate) fn principal(text: &str) -> Result<String, String> {
+    match text.split_once(':') {
+        None if !text.is_empty() => Ok(format!("User:{text}")),
+        Some((kind, name)) if !kind.is_empty() && !name.is_empty() => Ok(text.to_owned()),
+        _ => Err("expected a name, or TYPE:NAME".to_owned()),
+    }
+}
+
+fn operation(text: &str) -> Result<Operation, String> {
+    Operation::from_name(text).ok_or_else(|| format!("expected one of {}", words(Operation::ALL)))
+}
+
+/// A name of Kafka's as flags have it.
+fn word(name: &str) -> String {
+    name.to_ascii_lowercase().replace('_', "-")
+}
+
+fn words(operations: &[Operation]) -> String {
+    let words: Vec<String> = operations.iter().map(|it| word(it.name())).collect();
+    words.join(", ")
+}
+
+/// What a producer does to a resource of a kind.
+pub(crate) fn of_a_producer(kind: ResourceType) -> &'static [Operation] {
+    match kind {
+        ResourceType::Topic => &[Operation::Write, Operation::Describe, Operation::Create],
+        ResourceType::TransactionalId => &[Operation::Write, Operation::Describe],
+        _ => &[],
+    }
+}
+
+/// What a consumer does.
+pub(crate) fn of_a_consumer(kind: ResourceType) -> &'static [Operation] {
+    match kind {
+        ResourceType::Topic => &[Operation::Read, Operation::Describe],
+        ResourceType::Group => &[Operation::Read],
+        _ => &[],
+    }
+}
+
+/// Refuses what cannot be done to a resource of a kind: such a rule would never count.
+fn check_operation(kind: ResourceType, operation: Operation) -> Result<(), Usage> {
+    if operation == Operation::All || kind.operations().contains(&operation) {
+        return Ok(());
+    }
+    Err(Usage(format!(
+        "{} is nothing that is done to a {}; expected one of {}",
+        word(operation.name()),
+        word(kind.name()),
+        words(kind.operations())
+    )))
+}
+
+impl Resources {
+    fn named(&self) -> Vec<Resource<'_>> {
+        let kinds = [
+            (ResourceType::Topic, &self.topic),
+            (ResourceType::Group, &self.group),
+            (ResourceType::TransactionalId, &self.transactional_id),
+            (ResourceType::DelegationToken, &self.token),
+            (ResourceType::User, &self.tokens_of),
+        ];
+        let mut named = Vec::new();
+        for (kind, names) in kinds {
+            // All users are `*` as a resource, and `User:*` only as a principal.
+            let is_all = |name: &str| kind == ResourceType::User && name == model::acl::EVERYBODY;
+            for name in names {
+                let name = if is_all(name) { WILDCARD } else { name.as_str() };
+                named.push(Resource::new(kind, name));
+            }
+        }
+        if self.the_cluster {
+            named.push(Resource::new(ResourceType::Cluster, CLUSTER_NAME));
+        }
+        named
+    }
+}
+
+impl Wording {
+    fn pattern_type(&self) -> PatternType {
+        match self.prefix {
+            true => PatternType::Prefixed,
+            false => PatternType::Literal,
+        }
+    }
+
+    fn permission(&self) -> Permission {
+        match self.deny {
+            true => Permission::Deny,
+            false => Permission::Allow,
+        }
+    }
+
+    fn operations(&self, kind: ResourceType) -> Vec<Operation> {
+        let mut operations = self.operation.clone();
+        if self.producer {
+            operations.extend_from_slice(of_a_producer(kind));
+        }
+        if self.consumer {
+            operations.extend_from_slice(of_a_consumer(kind));
+        }
+        operations
+    }
+
+    /// The rules that `add` makes of it.
+    fn rules(&self) -> Result<Vec<Rule>, Usage> {
+        if let Some(host) = self.host.iter().find(|host| Host::of(host) == Host::Nowhere) {
+            return Err(Usage(format!(
+                "`{host}` is no address and no network; names are not looked up"
+            )));
+        }
+        let mut hosts: Vec<&str> = self.host.iter().map(String::as_str).collect();
+        if hosts.is_empty() {
+            hosts.push(WILDCARD);
+        }
+        let mut rules = Vec::new();
+        for resource in self.resources.named() {
+            let operations = self.operations(resource.kind);
+            if operations.is_empty() {
+                let kind = word(resource.kind.name());
+                return Err(Usage(format!(
+                    "this role needs nothing of a {kind}; --operation names a right on it"
+                )));
+            }
+            for operation in operations {
+                check_operation(resource.kind, operation)?;
+                for principal in &self.principals {
+                    rules.extend(hosts.iter().map(|host| Rule {
+                        resource_type: resource.kind,
+                        resource_name: resource.name.into(),
+                        pattern_type: self.pattern_type(),
+                        principal: principal.as_str().into(),
+                        host: (*host).into(),
+                        operation,
+                        permission: self.permission(),
+                    }));
+                }
+            }
+        }
+        if rules.is_empty() {
+            return Err(Usage(
+                "name a resource, such as --topic, --group or --cluster".to_owned(),
+            ));
+        }
+        rules.sort();
+        rules.dedup();
+        Ok(rules)
+    }
+
+    /// Whether `remove` means a rule. Rules that deny go only where they are asked for: without them somebody may do more.
+    fn means(&self, rule: &Rule) -> bool {
+        let named = self.resources.named();
+        let is_of_resource = match named.is_empty() {
+            true => !self.prefix || rule.pattern_type == PatternType::Prefixed,
+            false => {
+                rule.pattern_type == self.pattern_type()
+                    && named
+                        .iter()
+                        .any(|it| it.kind == rule.resource_type && it.name == &*rule.resource_name)
+            }
+        };
+        let is_of_any_operation = self.operation.is_empty() && !self.producer && !self.consumer;
+        is_of_resource
+            && rule.permission == self.permission()
+            && self.principals.iter().any(|it| it.as_str() == &*rule.principal)
+            && (self.host.is_empty() || self.host.iter().any(|it| it.as_str() == &*rule.host))
+            && (is_of_any_operation || self.operations(rule.resource_type).contains(&rule.operation))
+    }
+}
+
+/// The filter of the rules that hold for a resource.
+fn holding_for(resource: Resource<'_>) -> Filter {
+    Filter {
+        resource_type: Some(resource.kind),
+        resource_name: Some(resource.name.into()),
+        pattern_type: PatternFilter::Match,
+        ..Filter::default()
+    }
+}
+
+async fn list(args: ListArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let filter = Filter {
+        principal: args.principal.as_deref().map(Into::into),
+        ..Filter::default()
+    };
+    let mut rules = client.describe_acls(&filter).await?;
+    let wanted: Vec<Filter> = args.resources.named().into_iter().map(holding_for).collect();
+    rules.retain(|rule| wanted.is_empty() || wanted.iter().any(|filter| filter.matches(rule)));
+    show(args.cluster.output, &rules)
+}
+
+async fn add(args: AddArgs) -> anyhow::Result<()> {
+    let rules = args.wording.rules()?;
+    let client = args.cluster.connect.client().await?;
+    client.create_acls(&rules).await?;
+    show(args.cluster.output, &rules)
+}
+
+/// Exactly what the plan shows is removed, rule by rule.
+async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let mut rules = client.describe_acls(&Filter::default()).await?;
+    rules.retain(|rule| args.wording.means(rule));
+    if rules.is_empty() {
+        anyhow::bail!(
+            "no rule is like that; `gracchus acl list` shows those there are, --prefix and --deny name others"
+        );
+    }
+    if !args.execute {
+        show(args.cluster.output, &rules)?;
+        say_not_executed();
+        return Ok(());
+    }
+    let filters: Vec<Filter> = rules.iter().map(Filter::from).collect();
+    show(args.cluster.output, &client.delete_acls(&filters).await?)
+}
+
+fn show(format: Format, rules: &[Rule]) -> anyhow::Result<()> {
+    let columns = [
+        "PRINCIPAL",
+        "PERMISSION",
+        "OPERATION",
+        "RESOURCE",
+        "NAME",
+        "PATTERN",
+        "HOST",
+    ];
+    let row = |rule: &Rule| {
+        vec![
+            rule.principal.to_string(),
+            word(rule.permission.name()),
+            word(rule.operation.name()),
+            word(rule.resource_type.name()),
+            rule.resource_name.to_string(),
+            word(rule.pattern_type.name()),
+            rule.host.to_string(),
+        ]
+    };
+    let json: Value = rules.iter().map(value).collect();
+    output::found(format, &columns, rules.iter().map(row).collect(), &json)
+}
+
+fn value(rule: &Rule) -> Value {
+    json!({
+        "principal": &*rule.principal,
+        "permission": word(rule.permission.name()),
+        "operation": word(rule.operation.name()),
+        "resource": word(rule.resource_type.name()),
+        "name": &*rule.resource_name,
+        "pattern": word(rule.pattern_type.name()),
+        "host": &*rule.host,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Debug, Parser)]
+    struct Line {
+        #[command(flatten)]
+        wording: Wording,
+    }
+
+    fn wording(line: &str) -> Wording {
+        Line::parse_from(std::iter::once("add").chain(line.split(' '))).wording
+    }
+
+    pub(super) fn rules(line: &str) -> Vec<Rule> {
+        wording(line).rules().unwrap()
+    }
+
+    #[test]
+    fn a_role_is_the_rights_that_it_needs_on_each_resource() {
+        let rules = rules("alice --consumer --topic t --group g");
+        let shown: Vec<String> = rules.iter().map(Rule::to_string).collect();
+        let expected = [
+            "ALLOW User:alice from * READ on TOPIC:LITERAL:t",
+            "ALLOW User:alice from * DESCRIBE on TOPIC:LITERAL:t",
+            "ALLOW User:alice from * READ on GROUP:LITERAL:g",
+        ];
+        assert_eq!(shown, expected);
+    }
+
+    #[test]
+    fn a_rule_that_would_never_count_is_refused() {
+        for (line, words) in [
+            ("a --operation write --group g", "nothing that is done to a group"),
+            ("a --producer --topic t --group g", "needs nothing of a group"),
+            (
+                "a --operation read --topic t --host example.org",
+                "names are not looked up",
+            ),
+            ("a --operation read", "name a resource"),
+        ] {
+            let refusal = wording(line).rules().unwrap_err().to_string();
+            assert!(refusal.contains(words), "{line}: {refusal}");
+        }
+    }
+
+    #[test]
+    fn a_denial_is_removed_only_by_name() {
+        let denial = &rules("a --deny --operation read --topic t")[0];
+        for (line, is_meant) in [
+            ("a", false),
+            ("a --deny", true),
+            ("b --deny", false),
+            ("a --deny --topic t --prefix", false),
+            ("a --deny --topic t --operation write", false),
+        ] {
+            assert_eq!(wording(line).means(denial), is_meant, "{line}");
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! `gracchus token`: delegation tokens, by their ids. A token's password is printed when it is made, and by nothing else.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use clap::{Args, Subcommand};
+use client::{Client, DelegationToken, NewToken};
+use serde_json::{Value, json};
+
+use super::acl::principal;
+use super::group::say_not_executed;
+use super::topic::ClusterArgs;
+use crate::output;
+use crate::times::{Moment, period_ms};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum TokenCommand {
+    /// Make a token, which logs in with the rights of its owner, and print the settings for that
+    Create(CreateArgs),
+    /// Have a token last longer, up to the end of its lifetime
+    Renew(RenewArgs),
+    /// End a token
+    Expire(ExpireArgs),
+    /// Show the tokens that you own, may renew or may see
+    List(ListArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CreateArgs {
+    /// Whose rights it has [default: yours]
+    #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
+    owner: Option<String>,
+    /// Who else may renew and end it; may be given several times
+    #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
+    renewer: Vec<String>,
+    /// How long it can be renewed, such as 12h or 3d [default: delegation.token.max.lifetime.ms]
+    #[arg(long, value_name = "PERIOD", value_parser = period_ms)]
+    lifetime: Option<i64>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RenewArgs {
+    /// The token's id
+    id: String,
+    /// For how long from now, such as 30m [default: delegation.token.expiry.time.ms]
+    #[arg(long = "for", value_name = "PERIOD", value_parser = period_ms)]
+    period: Option<i64>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ExpireArgs {
+    /// The token's id
+    id: String,
+    /// After so long from now, such as 10m [default: at once]
+    #[arg(long, value_name = "PERIOD", value_parser = period_ms)]
+    after: Option<i64>,
+    /// End it, instead of only showing it
+    #[arg(long)]
+    execute: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ListArgs {
+    /// Only those that this one owns or may renew; may be given several times
+    #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
+    owner: Vec<String>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(crate) async fn run(command: TokenCommand) -> anyhow::Result<()> {
+    match command {
+        TokenCommand::Create(args) => create(args).await,
+        TokenCommand::Renew(args) => renew(args).await,
+        TokenCommand::Expire(args) => expire(args).await,
+        TokenCommand::List(args) => {
+            let client = args.cluster.connect.client().await?;
+            show(&args.cluster, &client.describe_tokens(&args.owner).await?)
+        }
+    }
+}
+
+/// What a token logs in with.
+pub(crate) fn password(token: &DelegationToken) -> String {
+    STANDARD.encode(&token.hmac.0)
+}
+
+async fn create(args: CreateArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let wanted = NewToken {
+        owner: args.owner,
+        renewers: args.renewer,
+        max_lifetime_ms: args.lifetime,
+    };
+    let token = client.create_token(&wanted).await?;
+    let (id, password) = (&token.id, password(&token));
+    let jaas = format!(
+        "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{id}\" password=\"{password}\" \
+         tokenauth=\"true\";"
+    );
+    let sentence = format!(
+        "created token {id} of {}; it ends {}\nit logs in by SCRAM with\nsasl.jaas.config={jaas}",
+        output::harmless(&token.owner),
+        Moment(token.expires_ms).shown()
+    );
+    let mut json = value(&token);
+    json["password"] = password.into();
+    json["sasl.jaas.config"] = jaas.into();
+    output::done(args.cluster.output, &sentence, &json)
+}
+
+/// Whoever may renew or end a token may see it, and so need not keep its password for that.
+async fn find(client: &Client, id: &str) -> anyhow::Result<DelegationToken> {
+    let tokens = client.describe_tokens(&[]).await?;
+    let found = tokens.into_iter().find(|token| token.id == id);
+    found.ok_or_else(|| {
+        anyhow::anyhow!("there is no token {id} that you may see; `gracchus token list` names them")
+    })
+}
+
+async fn renew(args: RenewArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let mut token = find(&client, &args.id).await?;
+    token.expires_ms = client.renew_token(&token.hmac, args.period).await?;
+    show(&args.cluster, &[token])
+}
+
+async fn expire(args: ExpireArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let mut token = find(&client, &args.id).await?;
+    if args.execute {
+        token.expires_ms = client.expire_token(&token.hmac, args.after).await?;
+    }
+    show(&args.cluster, &[token])?;
+    if !args.execute {
+        say_not_executed();
+    }
+    Ok(())
+}
+
+fn show(cluster: &ClusterArgs, tokens: &[DelegationToken]) -> anyhow::Result<()> {
+    let row = |token: &DelegationToken| {
+        vec![
+            token.id.clone(),
+            token.owner.clone(),
+            token.requester.clone(),
+            match token.renewers.is_empty() {
+                true => "-".to_owned(),
+                false => token.renewers.join(" "),
+            },
+            Moment(token.expires_ms).clock(),
+            Moment(token.max_ms).clock(),
+        ]
+    };
+    let columns = ["TOKEN", "OWNER", "REQUESTER", "RENEWERS", "ENDS", "AT THE LATEST"];
+    let json: Value = tokens.iter().map(value).collect();
+    output::found(cluster.output, &columns, tokens.iter().map(row).collect(), &json)
+}
+
+fn value(token: &DelegationToken) -> Value {
+    json!({
+        "token": token.id,
+        "owner": token.owner,
+        "requester": token.requester,
+        "renewers": token.renewers,
+        "issued_ms": token.issued_ms,
+        "expires_ms": token.expires_ms,
+        "max_ms": token.max_ms,
+    })
+}

@@ -1,0 +1,276 @@
+//! `gracchus user`: who can log in by SCRAM. A password is never an argument: whoever lists processes would see it.
+
+use std::io::{self, Read as _};
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use clap::{Args, Subcommand};
+use client::{Client, CredentialChange, CredentialDescription};
+use model::ErrorCode;
+use security::Secret;
+use security::credential::{ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
+use serde_json::{Value, json};
+
+use super::group::say_not_executed;
+use super::topic::ClusterArgs;
+use crate::failure::Usage;
+use crate::output;
+
+/// A file that is longer is not meant as a password.
+const PASSWORD_BYTES_MAX: u64 = 4096;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum UserCommand {
+    /// Name the users, and the mechanisms that each can log in by
+    List(ListArgs),
+    /// Make a user; a password is made too and printed once, unless --password-file has one
+    Add(AddArgs),
+    /// Give a user another password, for all its mechanisms
+    SetPassword(PasswordArgs),
+    /// Remove users; their ACLs, tokens and open connections stay
+    Remove(RemoveArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ListArgs {
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct AddArgs {
+    /// SCRAM-SHA-256 or SCRAM-SHA-512 alone [default: both]
+    #[arg(short, long, value_parser = mechanism)]
+    mechanism: Option<ScramMechanism>,
+    #[command(flatten)]
+    user: PasswordArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PasswordArgs {
+    /// The user's name, without `User:`
+    name: String,
+    /// A file with the password as its one line; `-` is the standard input [default: one is made]
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// How often the password is hashed, 4096 to 16384 [default: 4096, or as before]
+    #[arg(long, value_parser = iterations)]
+    iterations: Option<NonZeroU32>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RemoveArgs {
+    /// The users' names
+    #[arg(required = true)]
+    names: Vec<String>,
+    /// Remove them, instead of only showing what would go
+    #[arg(long)]
+    execute: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+fn mechanism(text: &str) -> Result<ScramMechanism, String> {
+    ScramMechanism::from_name(&text.to_ascii_uppercase())
+        .ok_or_else(|| "expected SCRAM-SHA-256 or SCRAM-SHA-512".to_owned())
+}
+
+fn iterations(text: &str) -> Result<NonZeroU32, String> {
+    let number = text.parse::<NonZeroU32>().ok();
+    let allowed = number.filter(|number| (ITERATIONS_MIN..=ITERATIONS_MAX).contains(&number.get()));
+    allowed.ok_or_else(|| format!("expected a number from {ITERATIONS_MIN} to {ITERATIONS_MAX}"))
+}
+
+/// How often a password is hashed where nobody says.
+pub(crate) const ITERATIONS: NonZeroU32 =
+    NonZeroU32::new(ITERATIONS_MIN).expect("the fewest are more than none");
+
+pub(crate) async fn run(command: UserCommand) -> anyhow::Result<()> {
+    match command {
+        UserCommand::List(args) => list(args).await,
+        UserCommand::Add(args) => add(args).await,
+        UserCommand::SetPassword(args) => set_password(args).await,
+        UserCommand::Remove(args) => remove(args).await,
+    }
+}
+
+type User = (String, Vec<CredentialDescription>);
+
+async fn list(args: ListArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let mut users = Vec::new();
+    for (name, credentials) in client.describe_credentials(&[]).await? {
+        users.push((name, credentials?));
+    }
+    users.sort_by(|one, other| one.0.cmp(&other.0));
+    show(&args.cluster, &users)
+}
+
+fn show(cluster: &ClusterArgs, users: &[User]) -> anyhow::Result<()> {
+    let (mut rows, mut values) = (Vec::new(), Vec::new());
+    for (name, credentials) in users {
+        for it in credentials {
+            rows.push(vec![
+                name.clone(),
+                it.mechanism.name().to_owned(),
+                it.iterations.to_string(),
+            ]);
+            values
+                .push(json!({ "user": name, "mechanism": it.mechanism.name(), "iterations": it.iterations }));
+        }
+    }
+    output::found(
+        cluster.output,
+        &["USER", "MECHANISM", "ITERATIONS"],
+        rows,
+        &Value::Array(values),
+    )
+}
+
+/// A user's credentials; none where there is no such user.
+async fn credentials_of(client: &Client, name: &str) -> anyhow::Result<Vec<CredentialDescription>> {
+    match client.describe_credentials(&[name.to_owned()]).await?.pop() {
+        Some((_, Err(error))) if error.code == ErrorCode::ResourceNotFound => Ok(Vec::new()),
+        Some((_, credentials)) => Ok(credentials?),
+        None => Ok(Vec::new()),
+    }
+}
+
+async fn existing(client: &Client, name: &str) -> anyhow::Result<Vec<CredentialDescription>> {
+    let credentials = credentials_of(client, name).await?;
+    if credentials.is_empty() {
+        anyhow::bail!("there is no user {name}; `gracchus user list` names those there are");
+    }
+    Ok(credentials)
+}
+
+async fn add(args: AddArgs) -> anyhow::Result<()> {
+    let user = &args.user;
+    if let Some(bare) = user.name.strip_prefix("User:") {
+        return Err(Usage(format!("a user is named without its type, as {bare}")).into());
+    }
+    let password = user.password()?;
+    let client = user.cluster.connect.client().await?;
+    if !credentials_of(&client, &user.name).await?.is_empty() {
+        anyhow::bail!(
+            "user {} exists already; `gracchus user set-password` changes the password",
+            user.name
+        );
+    }
+    let mechanisms = args
+        .mechanism
+        .map_or_else(|| ScramMechanism::ALL.to_vec(), |one| vec![one]);
+    for mechanism in mechanisms {
+        user.set(&client, mechanism, &password, ITERATIONS).await?;
+    }
+    user.tell("added user", &password)
+}
+
+/// All of its mechanisms, so that the old password opens no door.
+async fn set_password(user: PasswordArgs) -> anyhow::Result<()> {
+    let password = user.password()?;
+    let client = user.cluster.connect.client().await?;
+    for old in existing(&client, &user.name).await? {
+        let before = NonZeroU32::new(old.iterations.unsigned_abs().min(ITERATIONS_MAX));
+        user.set(&client, old.mechanism, &password, before.unwrap_or(ITERATIONS))
+            .await?;
+    }
+    user.tell("set the password of user", &password)
+}
+
+impl PasswordArgs {
+    fn password(&self) -> anyhow::Result<Secret> {
+        let Some(file) = &self.password_file else {
+            // 122 random bits, in letters that need no quoting anywhere.
+            return Ok(Secret::new(broker::format::new_id()?.to_string()));
+        };
+        let text = read(file).with_context(|| file.display().to_string())?;
+        Ok(password_in(&text)?)
+    }
+
+    async fn set(
+        &self,
+        client: &Client,
+        mechanism: ScramMechanism,
+        password: &Secret,
+        usual_iterations: NonZeroU32,
+    ) -> anyhow::Result<()> {
+        let change = CredentialChange::Set {
+            password: password.clone(),
+            iterations: self.iterations.unwrap_or(usual_iterations),
+        };
+        let changed = client.alter_credentials(&self.name, &[(mechanism, change)]).await;
+        changed.context(mechanism.name())
+    }
+
+    fn tell(&self, done: &str, password: &Secret) -> anyhow::Result<()> {
+        let made = self.password_file.is_none().then(|| password.expose());
+        let sentence = match made {
+            Some(password) => format!("{done} {}; its password is shown only now: {password}", self.name),
+            None => format!("{done} {}", self.name),
+        };
+        output::done(
+            self.cluster.output,
+            &sentence,
+            &json!({ "user": self.name, "password": made }),
+        )
+    }
+}
+
+fn read(file: &Path) -> io::Result<String> {
+    let source: Box<dyn io::Read> = match file == Path::new("-") {
+        true => Box::new(io::stdin()),
+        false => Box::new(std::fs::File::open(file)?),
+    };
+    io::read_to_string(source.take(PASSWORD_BYTES_MAX + 1))
+}
+
+fn password_in(text: &str) -> Result<Secret, Usage> {
+    let line = text.trim_end_matches(['\r', '\n']);
+    if line.is_empty() || line.contains('\n') || text.len() as u64 > PASSWORD_BYTES_MAX {
+        return Err(Usage(format!(
+            "a password is one line of 1 to {PASSWORD_BYTES_MAX} bytes"
+        )));
+    }
+    Ok(Secret::new(line))
+}
+
+/// All users are looked at before the first is removed.
+async fn remove(mut args: RemoveArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    args.names.sort();
+    args.names.dedup();
+    let mut users = Vec::new();
+    for name in &args.names {
+        users.push((name.clone(), existing(&client, name).await?));
+    }
+    if !args.execute {
+        show(&args.cluster, &users)?;
+        say_not_executed();
+        return Ok(());
+    }
+    for (name, credentials) in &users {
+        for credential in credentials {
+            client
+                .alter_credentials(name, &[(credential.mechanism, CredentialChange::Delete)])
+                .await?;
+        }
+    }
+    show(&args.cluster, &users)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_is_one_line_as_it_stands() {
+        assert_eq!(password_in(" a b \r\n").unwrap().expose(), " a b ");
+        for text in ["", "\n", "one\ntwo\n", "x".repeat(5000).as_str()] {
+            assert!(password_in(text).is_err());
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! `kafka-delegation-tokens`: its flags and its lines. Those show the secrets of tokens, as Kafka's do.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use client::{Client, ClientError, DelegationToken, NewToken, TokenHmac};
+
+use super::acls::principals;
+use super::java;
+use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option, optional};
+use super::topics::connect;
+use crate::args::with_runtime;
+use crate::commands::token::password;
+use crate::failure::Exit;
+use crate::output;
+use crate::times::Moment;
+
+const LIFETIME: &str = "max-life-time-period";
+const RENEW_PERIOD: &str = "renew-time-period";
+const EXPIRY_PERIOD: &str = "expiry-time-period";
+const OWNER: &str = "owner-principal";
+const RENEWER: &str = "renewer-principal";
+
+pub(super) const SCRIPT: Script = Script {
+    about: "This tool helps to create, renew, expire, or describe delegation tokens.",
+    flags: &[
+        BOOTSTRAP_SERVER,
+        COMMAND_CONFIG,
+        flag("create", "Make a token."),
+        flag(
+            "describe",
+            "Show the tokens of --owner-principal, or all that you may see.",
+        ),
+        flag("expire", "End a token."),
+        option(
+            EXPIRY_PERIOD,
+            "Long",
+            "Milliseconds until it ends; -1 is at once.",
+        ),
+        option("hmac", "String", "The token's secret, in Base64."),
+        option(
+            LIFETIME,
+            "Long",
+            "Milliseconds that it can be renewed; -1 leaves that to the cluster.",
+        ),
+        optional(OWNER, "String", "Its owner, as User:name."),
+        flag("renew", "Have a token last longer."),
+        option(
+            RENEW_PERIOD,
+            "Long",
+            "Milliseconds that it lasts from now; -1 leaves that to the cluster.",
+        ),
+        optional(RENEWER, "String", "Who else may renew it, as User:name."),
+    ],
+    program: None,
+};
+
+pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+    let action = check(parsed)?;
+    let outcome = with_runtime(async {
+        let client = connect(parsed)?;
+        match action {
+            "create" => create(&client, parsed).await,
+            "describe" => describe(&client, parsed).await,
+            _ => change(&client, parsed, action).await,
+        }
+    });
+    outcome.or_else(|error| {
+        eprintln!("{}", java::exception_of(&error.downcast::<ClientError>()?));
+        Err(Exit(1).into())
+    })
+}
+
+fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
+    let action = parsed
+        .exactly_one(&["create", "renew", "expire", "describe"])
+        .map_err(|_| {
+            Misuse::with_usage(
+                "Command must include exactly one action: --create, --renew, --expire or --describe",
+            )
+        })?;
+    let (needed, forbidden): (&[&str], &[&str]) = match action {
+        "create" => (&[LIFETIME], &["hmac", RENEW_PERIOD, EXPIRY_PERIOD]),
+        "renew" => (
+            &["hmac", RENEW_PERIOD],
+            &[RENEWER, LIFETIME, EXPIRY_PERIOD, OWNER],
+        ),
+        "expire" => (&["hmac", EXPIRY_PERIOD], &[LIFETIME, RENEW_PERIOD, OWNER]),
+        _ => (&[], &[RENEW_PERIOD, LIFETIME, "hmac", EXPIRY_PERIOD]),
+    };
+    for name in ["bootstrap-server", "command-config"].iter().chain(needed) {
+        parsed.require(name)?;
+    }
+    parsed.forbid_with(action, forbidden)?;
+    Ok(action)
+}
+
+async fn create(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
+    let lifetime: i64 = parsed.number(LIFETIME)?.unwrap_or(-1);
+    let wanted = NewToken {
+        owner: principals(parsed, OWNER)?.into_iter().next(),
+        renewers: principals(parsed, RENEWER)?,
+        max_lifetime_ms: Some(lifetime),
+    };
+    output::line(&format!(
+        "Calling create token operation with renewers :{} , max-life-time-period :{lifetime}",
+        list(&wanted.renewers)
+    ))?;
+    let token = client.create_token(&wanted).await?;
+    output::line(&format!("Created delegation token with tokenId : {}", token.id))?;
+    output::text(&table(&[token]))
+}
+
+/// Renews or expires.
+async fn change(client: &Client, parsed: &Parsed, action: &str) -> anyhow::Result<()> {
+    let renews = action == "renew";
+    let text = parsed.require("hmac")?;
+    let period: i64 = parsed
+        .number(if renews { RENEW_PERIOD } else { EXPIRY_PERIOD })?
+        .unwrap_or(-1);
+    output::line(&format!(
+        "Calling {action} token operation with hmac :{text} , {action}-time-period :{period}"
+    ))?;
+    let bytes = STANDARD
+        .decode(text)
+        .map_err(|_| Misuse::plain("The value of --hmac is not Base64"))?;
+    let hmac = TokenHmac(bytes.into());
+    let ends = match renews {
+        true => client.renew_token(&hmac, Some(period)).await?,
+        false => client.expire_token(&hmac, Some(period)).await?,
+    };
+    output::text(&format!(
+        "Completed {action} operation. New expiry date : {}",
+        date(ends)
+    ))
+}
+
+async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
+    let owners = principals(parsed, OWNER)?;
+    output::line(&match owners.is_empty() {
+        true => "Calling describe token operation for current user.".to_owned(),
+        false => format!("Calling describe token operation for owners: {}", list(&owners)),
+    })?;
+    let tokens = client.describe_tokens(&owners).await?;
+    output::text(&format!(
+        "Total number of tokens : {}{}",
+        tokens.len(),
+        table(&tokens)
+    ))
+}
+
+fn list(principals: &[String]) -> String {
+    format!("[{}]", principals.join(", "))
+}
+
+/// `2026-12-17T14:30`, by this machine's clock.
+fn date(milliseconds: i64) -> String {
+    let clock = Moment(milliseconds).clock();
+    let minute = clock
+        .rsplit_once(':')
+        .map_or(clock.as_str(), |(minute, _)| minute);
+    minute.replace(' ', "T")
+}
+
+fn table(tokens: &[DelegationToken]) -> String {
+    let row = |cells: [String; 8]| {
+        let [id, hmac, owner, requester, renewers, issued, expires, max] = cells;
+        format!(
+            "\n{id:15} {hmac:30} {owner:15} {requester:15} {renewers:25} {issued:15} {expires:15} {max:15}\n"
+        )
+    };
+    let head = [
+        "TOKENID",
+        "HMAC",
+        "OWNER",
+        "REQUESTER",
+        "RENEWERS",
+        "ISSUEDATE",
+        "EXPIRYDATE",
+        "MAXDATE",
+    ];
+    let mut text = row(head.map(str::to_owned));
+    for token in tokens {
+        text += &row([
+            token.id.clone(),
+            password(token),
+            token.owner.clone(),
+            token.requester.clone(),
+            list(&token.renewers),
+            date(token.issued_ms),
+            date(token.expires_ms),
+            date(token.max_ms),
+        ]);
+    }
+    text
+}
