@@ -19,7 +19,7 @@ use crate::cluster::{
     CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, register, register_controller,
     wait_for_quorum,
 };
-use crate::config::{Endpoint, ListenerUse, NodeConfig};
+use crate::config::{ConfigErrors, Endpoint, ListenerUse, NodeConfig};
 use crate::controller::{ControllerThread, OpenController, OpenControllerError};
 use crate::coordinators::{Groups, NodeCatalog, ShareErrands, ShareStates, Transactions, carry_out_all};
 use crate::descriptors::Descriptors;
@@ -37,6 +37,7 @@ use crate::probes::{Probes, Progress, Step};
 use crate::quotas::Quotas;
 use crate::replicas::{AskController, OpenReplicas, ProducerIds, Repairs, Replicas, ReplicasError};
 use crate::running::Running;
+use crate::secured::Secured;
 use crate::share_partitions::SharePartitions;
 use crate::storage_dirs::{OpenedDirs, StorageDirsError, open_log_dirs, random_uuid};
 use crate::telemetry::Telemetry;
@@ -50,6 +51,9 @@ pub enum StartError {
     /// A listener cannot be opened.
     #[error(transparent)]
     Bind(#[from] BindError),
+    /// A keystore or a truststore cannot be used.
+    #[error(transparent)]
+    Stores(ConfigErrors),
     /// A log directory is missing, foreign, locked or unwritable.
     #[error(transparent)]
     Directories(#[from] StorageDirsError),
@@ -274,6 +278,7 @@ impl Parts {
             broker.replicas.close(self.broker_epoch);
         }
         self.node.peers.stop();
+        self.node.secured.stop();
     }
 }
 
@@ -295,23 +300,13 @@ impl Opened {
         bound: &[Bound],
         progress: &Arc<Progress>,
     ) -> Result<Opened, StartError> {
+        let secured = Secured::open(&config).map_err(|all| StartError::Stores(ConfigErrors::of(all)))?;
         let halt = Arc::<Halt>::default();
         let dirs = open_log_dirs(&disk, &config)?;
-        tracing::info!(
-            "gracchus {}, node {} of cluster {}",
-            env!("CARGO_PKG_VERSION"),
-            config.node_id,
-            dirs.cluster_id
-        );
-        for error in &dirs.offline {
-            tracing::error!(
-                "a log directory is offline, and what it holds is not served until it is in order and the node starts \
-                 again: {error}"
-            );
-        }
+        log_start(&config, &dirs);
         let metrics = Arc::<Metrics>::default();
         let controllers = with_ports(&config.advertised_controllers, bound);
-        let peers = Peers::start(format!("node-{}", config.node_id))?;
+        let peers = Peers::start_secured(format!("node-{}", config.node_id), &secured)?;
         let controller = OpenController {
             disk,
             config: config.clone(),
@@ -328,6 +323,7 @@ impl Opened {
             controller: controller.controller.clone(),
             member: controller.member.clone(),
             peers,
+            secured,
             creations: Creations::default(),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
@@ -343,6 +339,7 @@ impl Opened {
             .watch(Box::new(move |image, delta| running.apply(image, delta)));
         progress.is_of(&node);
         progress.reached(Step::Joins);
+        node.running.attach(&node.secured);
         Ok(Opened {
             progress: progress.clone(),
             parts: Parts {
@@ -371,6 +368,7 @@ impl Opened {
         let image = wait_for_quorum(&node)?;
         // Only the loader sets what runs: from here an older image could overwrite a newer one.
         self.parts.controller.loader.settle();
+        node.secured.settle();
         self.progress.reached(Step::Opens);
         let begun = Instant::now();
         let replicas = Replicas::open(OpenReplicas {
@@ -392,7 +390,12 @@ impl Opened {
         let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), catalog, halt)?;
         let epoch = self.register_broker(&image, &replicas)?;
         replicas.set_broker_epoch(epoch);
-        let followers = Followers::new(replicas.clone(), node.config.node_id, node.halt.clone());
+        let followers = Followers::new(
+            replicas.clone(),
+            config.node_id,
+            node.secured.to_brokers.clone(),
+            halt.clone(),
+        );
         node.running.attach(&replicas);
         let (share_partitions, arrivals) = SharePartitions::new(node.config.share_partitions.max_sessions);
         let parts = BrokerParts {
@@ -442,6 +445,22 @@ impl Opened {
         self.dirs.note_broker_epoch(epoch)?;
         self.parts.broker_epoch = epoch;
         Ok(epoch)
+    }
+}
+
+/// Says who this node is, and which of its directories it cannot use.
+fn log_start(config: &NodeConfig, dirs: &OpenedDirs) {
+    tracing::info!(
+        "gracchus {}, node {} of cluster {}",
+        env!("CARGO_PKG_VERSION"),
+        config.node_id,
+        dirs.cluster_id
+    );
+    for error in &dirs.offline {
+        tracing::error!(
+            "a log directory is offline, and what it holds is not served until it is in order and the node starts \
+                 again: {error}"
+        );
     }
 }
 

@@ -23,6 +23,7 @@ mod probes;
 mod quotas;
 mod replicas;
 mod running;
+mod secured;
 mod serve;
 mod share_partitions;
 mod storage_dirs;

@@ -80,7 +80,7 @@ fn width(part: &Hir, floats: bool) -> usize {
 }
 
 /// Spells out what stands between `\Q` and `\E`, as Java's `Pattern.quote` writes it.
-fn unquoted(mut rest: &str) -> String {
+pub(crate) fn unquoted(mut rest: &str) -> String {
     let mut plain = String::new();
     while let Some((before, after)) = rest.split_once('\\') {
         plain += before;

@@ -12,7 +12,7 @@ use metadata::{Delta, Image};
 use model::config::{Reach, Update, broker_key, listener_setting, named_broker_key};
 use parking_lot::Mutex;
 
-use crate::config::{ConfigErrors, NodeConfig, Properties};
+use crate::config::{ConfigErrors, NodeConfig, Properties, tls_setting};
 
 /// What a part does when settings have changed.
 pub(crate) trait Reconfigured: Send + Sync {
@@ -95,7 +95,9 @@ impl Running {
             let mut tried = taken.clone();
             tried.insert(name.clone(), text.clone());
             match self.at_start.with_running(&tried) {
-                Ok(_) if listener_setting(&name).is_some() => drop(alone.insert(name, text)),
+                Ok(_) if listener_setting(&name).is_some() || tls_setting(&name).is_some() => {
+                    drop(alone.insert(name, text))
+                }
                 Ok(config) => (now, taken) = (config, tried),
                 Err(mistakes) => left_out.push((name, mistakes)),
             }
@@ -111,11 +113,16 @@ impl Running {
         layered(of(""), of(&id), &[])
     }
 
-    /// Whether this node could go by settings that somebody wants to make, beside all others.
+    /// This node as it would be with settings that somebody wants to make, beside all others.
     ///
     /// # Errors
     /// What is wrong, for who wants it.
-    pub(crate) fn check(&self, image: &Image, wanted: &[(&str, &str)], reach: Reach) -> Result<(), String> {
+    pub(crate) fn check(
+        &self,
+        image: &Image,
+        wanted: &[(&str, &str)],
+        reach: Reach,
+    ) -> Result<NodeConfig, String> {
         // What a key does not take at all is refused by the controller, in the same words for every broker.
         let is_value = |(name, text): &&(&str, &str)| {
             named_broker_key(name)
@@ -139,13 +146,10 @@ impl Running {
             }
         }
         self.check_threads(&settings)?;
-        self.at_start
-            .with_running(&settings)
-            .map(drop)
-            .map_err(|mistakes| {
-                let told: Vec<String> = mistakes.iter().map(|mistake| mistake.told()).collect();
-                told.join("; ")
-            })
+        self.at_start.with_running(&settings).map_err(|mistakes| {
+            let told: Vec<String> = mistakes.iter().map(|mistake| mistake.told()).collect();
+            told.join("; ")
+        })
     }
 
     /// Numbers of threads change to a half or the double at one time at most: a slip of the finger stops no node.
@@ -178,7 +182,8 @@ fn layered(first: &Settings, second: &Settings, third: &[(&str, &str)]) -> Prope
     let all = stored.chain(third.iter().copied());
     // What only a restart changes may be there from another time.
     let changes = |name: &str| broker_key(name).is_some_and(|key| key.update != Update::ReadOnly);
-    all.filter(|(name, _)| changes(name) || listener_setting(name).is_some())
+    let is_of_tls = |name: &str| tls_setting(name).is_some_and(|key| key.update != Update::ReadOnly);
+    all.filter(|(name, _)| changes(name) || is_of_tls(name) || listener_setting(name).is_some())
         .map(|(name, text)| (name.to_owned(), text.to_owned()))
         .collect()
 }
@@ -213,6 +218,8 @@ mod tests {
     use wire::internal::metadata_log::ConfigRecord;
 
     use super::*;
+
+    const ENGINE: &str = "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory";
 
     struct Threads(AtomicUsize);
 
@@ -286,12 +293,14 @@ mod tests {
         // Listeners have a test of their own, over sockets.
         for key in keys.filter(|key| !key.name.starts_with("listener")) {
             let before = format!("{:?}", running.config());
-            let changes = ["7", "77777777", "0.7", "true", "false", "*", "a:7"]
-                .into_iter()
-                .any(|text| {
-                    set(&running, &mut image, "1", key.name, Some(text));
-                    format!("{:?}", running.config()) != before
-                });
+            let changes = [
+                "7", "77777777", "0.7", "true", "false", "*", "a:7", "required", ENGINE,
+            ]
+            .into_iter()
+            .any(|text| {
+                set(&running, &mut image, "1", key.name, Some(text));
+                format!("{:?}", running.config()) != before
+            });
             assert!(changes, "{} is not read by NodeConfig::with_running", key.name);
         }
     }
@@ -302,7 +311,7 @@ mod tests {
         let check = |image: &Image, name, value, reach| {
             running
                 .check(image, &[(name, value)], reach)
-                .map_or_else(|why| why, |()| "taken".to_owned())
+                .map_or_else(|why| why, |_| "taken".to_owned())
         };
         for (name, value, expected) in [
             ("num.io.threads", "8", "taken"),
@@ -326,7 +335,7 @@ mod tests {
             (
                 "listener.security.protocol.map",
                 "PLAINTEXT:SSL",
-                "PLAINTEXT listeners only",
+                "cannot be changed while a node runs",
             ),
             (
                 "listener.name.plaintext.num.network.threads",

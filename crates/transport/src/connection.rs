@@ -14,6 +14,7 @@ use wire::{FileRange, Segment};
 
 use crate::frame::{FrameBuffer, FrameError};
 use crate::send::{SendQueue, Sent};
+use crate::tls::Session;
 
 /// What one turn of sending may take before other connections of the thread have theirs.
 const SEND_SHARE: usize = 4 * 1024 * 1024;
@@ -53,6 +54,15 @@ impl FramedConnection {
         }
     }
 
+    /// The same within the session that a handshake on its socket has made, if there was one.
+    pub fn secured(mut self, session: Option<Session>) -> FramedConnection {
+        if let Some(session) = session {
+            self.received.tls = Some(session.incoming);
+            self.sending.tls = Some(session.outgoing);
+        }
+        self
+    }
+
     /// The peer's address.
     pub fn peer_address(&self) -> io::Result<SocketAddr> {
         self.socket.peer_addr()
@@ -88,11 +98,15 @@ impl FramedConnection {
         }
     }
 
-    /// Ready when the peer has left, and all that it sent was taken. Reads nothing: while bytes wait it is pending, and wakes
+    /// Ready when the peer has left, and all that it sent was taken. Reads nothing, or with TLS once: while bytes wait it is pending, and wakes
     /// nobody.
     pub fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<ConnectionError> {
         if self.received.partial() > 0 {
             return Poll::Pending;
+        }
+        if self.received.tls.is_some() {
+            // The end is a record like any other.
+            return ready!(self.poll_receive(context)).map_or_else(Poll::Ready, |_| Poll::Pending);
         }
         match ready!(self.socket.poll_peek(context, &mut ReadBuf::new(&mut [0]))) {
             Ok(0) => Poll::Ready(ConnectionError::Closed),
@@ -155,6 +169,14 @@ impl FramedConnection {
     /// Waits until everything enqueued is with the kernel.
     pub async fn flush(&mut self) -> Result<(), ConnectionError> {
         poll_fn(|context| self.poll_send(context, |_, _| Poll::Ready(usize::MAX))).await
+    }
+}
+
+impl Drop for FramedConnection {
+    fn drop(&mut self) {
+        if let Some(tls) = &mut self.sending.tls {
+            tls.close(&self.socket);
+        }
     }
 }
 

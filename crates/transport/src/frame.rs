@@ -11,6 +11,8 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
+use crate::tls::{Incoming, RECORD_MAX};
+
 /// The bytes of the length field.
 const LENGTH_BYTES: usize = 4;
 /// The smallest buffer: what a connection that sends small requests holds while it is active.
@@ -97,6 +99,8 @@ pub struct FrameBuffer {
     largest: usize,
     /// The last whole frame, with its length field: the best guess at the next one's size.
     last: usize,
+    /// What opens the records that the bytes come in.
+    pub(crate) tls: Option<Box<Incoming>>,
 }
 
 impl FrameBuffer {
@@ -108,6 +112,7 @@ impl FrameBuffer {
             frame_max,
             largest: 0,
             last: 0,
+            tls: None,
         }
     }
 
@@ -183,6 +188,9 @@ impl FrameBuffer {
         socket: &mut TcpStream,
         context: &mut Context<'_>,
     ) -> Poll<std::io::Result<usize>> {
+        if self.tls.is_some() {
+            return self.poll_read_records(socket, context);
+        }
         // An idle connection costs no buffer.
         ready!(socket.poll_read_ready(context))?;
         let allowance = self.allowance();
@@ -190,6 +198,30 @@ impl FrameBuffer {
         let mut room = (&mut self.buffer).limit(allowance);
         // Unlike `try_read_buf` this remembers that a short read emptied the socket: one system call less a request.
         pin!(socket.read_buf(&mut room)).poll(context)
+    }
+
+    #[inline(never)]
+    fn poll_read_records(
+        &mut self,
+        socket: &mut TcpStream,
+        context: &mut Context<'_>,
+    ) -> Poll<std::io::Result<usize>> {
+        let Some(mut tls) = self.tls.take() else {
+            return Poll::Ready(Ok(0));
+        };
+        let mut allowance = Some(self.allowance());
+        let read = tls.poll_read(socket, context, self.allowance(), |plain| {
+            let room = self.buffer.capacity() - self.buffer.len();
+            match allowance.take().filter(|allowance| *allowance > room) {
+                // Records do not end where frames do: the last one must not make a large frame move.
+                Some(large) if large > BUFFER_MIN => self.make_room(large + RECORD_MAX),
+                Some(small) => self.make_room(small),
+                None => {}
+            }
+            self.extend(plain);
+        });
+        self.tls = Some(tls);
+        read
     }
 
     /// Takes bytes from elsewhere than a socket.
@@ -222,13 +254,13 @@ impl FrameBuffer {
 
     /// Bytes received that are no whole frame yet.
     pub fn partial(&self) -> usize {
-        self.buffer.len()
+        self.buffer.len() + self.tls.as_ref().map_or(0, |tls| tls.partial())
     }
 
     /// The memory this buffer holds. That of the last frames taken from it is among it, also once they are gone: they
     /// lie in one piece.
     pub fn held(&self) -> usize {
-        self.allocated
+        self.allocated + self.tls.as_ref().map_or(0, |tls| tls.held())
     }
 
     /// Gives the memory back when no frame has begun: an idle connection costs no buffer.
@@ -236,6 +268,9 @@ impl FrameBuffer {
         if self.buffer.is_empty() {
             self.buffer = BytesMut::new();
             self.allocated = 0;
+            if let Some(tls) = &mut self.tls {
+                tls.release();
+            }
         }
     }
 }

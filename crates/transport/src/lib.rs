@@ -9,7 +9,7 @@ mod request;
 mod sasl;
 mod security;
 mod send;
-mod tls;
+pub mod tls;
 
 pub use self::security::{Security, SettingError, Settings};
 pub use connection::{ConnectionError, FramedConnection};

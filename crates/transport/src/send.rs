@@ -2,6 +2,8 @@
 //!
 //! Bytes in memory leave together in one vectored call; ranges of files leave by `sendfile` and are never read into
 //! memory. A call that takes only part of what it was given is normal: the queue remembers where it stopped.
+//!
+//! With TLS both are put straight into records, a bounded batch at a time.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -12,6 +14,8 @@ use rustix::net::{SendAncillaryBuffer, SendFlags};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use wire::{FileRange, Segment};
+
+use crate::tls::Outgoing;
 
 /// Slices given to one vectored call.
 const SLICES_MAX: usize = 64;
@@ -41,6 +45,8 @@ pub struct SendQueue {
     /// Those of them that are no ranges of files.
     bytes_in_memory: usize,
     sent: u64,
+    /// What seals the bytes, and keeps those that are sealed and have not left.
+    pub(crate) tls: Option<Box<Outgoing>>,
 }
 
 impl SendQueue {
@@ -57,17 +63,17 @@ impl SendQueue {
 
     /// Bytes not yet with the kernel.
     pub fn len(&self) -> usize {
-        self.bytes
+        self.bytes + self.tls.as_ref().map_or(0, |tls| tls.unsent())
     }
 
     /// Those of them that take memory here.
     pub fn bytes_in_memory(&self) -> usize {
-        self.bytes_in_memory
+        self.bytes_in_memory + self.tls.as_ref().map_or(0, |tls| tls.held())
     }
 
     /// Whether everything is with the kernel.
     pub fn is_empty(&self) -> bool {
-        self.segments.is_empty()
+        self.len() == 0
     }
 
     /// How many bytes the kernel has taken in all: moves exactly when there is progress.
@@ -88,6 +94,11 @@ impl SendQueue {
     /// the thread.
     pub fn send(&mut self, socket: &TcpStream, share: &mut usize, file_bytes: usize) -> io::Result<Sent> {
         let mut file_bytes = self.front_file().map_or(0, |range| range.length.min(file_bytes));
+        if let Some(mut tls) = self.tls.take() {
+            let sent = self.send_records(&mut tls, socket, share, file_bytes);
+            self.tls = Some(tls);
+            return sent;
+        }
         while !self.segments.is_empty() {
             if *share == 0 {
                 return Ok(Sent::Yield);
@@ -99,6 +110,7 @@ impl SendQueue {
             match socket.try_io(Interest::WRITABLE, || self.send_once(socket.as_fd(), file_bytes)) {
                 Ok(count) => {
                     self.advance(count)?;
+                    self.sent += count as u64;
                     *share = share.saturating_sub(count);
                     if is_file {
                         file_bytes = file_bytes.saturating_sub(count);
@@ -110,6 +122,63 @@ impl SendQueue {
             }
         }
         Ok(Sent::All)
+    }
+
+    #[inline(never)]
+    fn send_records(
+        &mut self,
+        tls: &mut Outgoing,
+        socket: &TcpStream,
+        share: &mut usize,
+        mut file_bytes: usize,
+    ) -> io::Result<Sent> {
+        while !self.segments.is_empty() || tls.unsent() > 0 {
+            if *share == 0 {
+                return Ok(Sent::Yield);
+            }
+            if tls.unsent() == 0 && self.front_file().is_some() && file_bytes == 0 {
+                return Ok(Sent::AtFile);
+            }
+            match tls.send(socket, |room| self.fill(room, &mut file_bytes)) {
+                Ok(count) => {
+                    self.sent += count as u64;
+                    // A byte that is sealed takes the thread several times as long.
+                    *share = share.saturating_sub(4 * count);
+                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(Sent::Blocked),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Sent::All)
+    }
+
+    /// Moves what is at the front into `room`, of files no more than `file_bytes`; yields how much.
+    fn fill(&mut self, room: &mut [u8], file_bytes: &mut usize) -> io::Result<usize> {
+        let mut filled = 0;
+        while let Some(front) = self.segments.front() {
+            let most = if in_memory(front).is_some() {
+                front.len()
+            } else {
+                *file_bytes
+            };
+            let count = most.min(room.len() - filled);
+            let piece = &mut room[filled..filled + count];
+            match front {
+                _ if count == 0 => break,
+                Segment::Bytes(bytes) => piece.copy_from_slice(&bytes[..count]),
+                Segment::File(range) => {
+                    range
+                        .source
+                        .read_exact_at(piece, range.position)
+                        .map_err(io::Error::other)?;
+                    *file_bytes -= count;
+                }
+            }
+            self.advance(count)?;
+            filled += count;
+        }
+        Ok(filled)
     }
 
     /// One system call for what is at the front.
@@ -176,7 +245,6 @@ impl SendQueue {
             ));
         }
         self.bytes = self.bytes.saturating_sub(count);
-        self.sent += count as u64;
         let mut left = count;
         while let Some(front) = self.segments.front_mut() {
             let step = front.len().min(left);

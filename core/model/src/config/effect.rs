@@ -32,6 +32,10 @@ const REASONS: &[(&str, Effect)] = &[
         "remote.storage.enable",
         Refused("`true`, when a topic is made or altered, because tiered storage is not served yet"),
     ),
+    (
+        "ssl.",
+        NoSuchPart("TLS is not Java's here; ssl.enabled.protocols chooses its versions"),
+    ),
     ("purgatory", NoSuchPart("waiting requests need no purging")),
     (
         "config.providers",
@@ -46,8 +50,8 @@ const REASONS: &[(&str, Effect)] = &[
         NoSuchPart("metrics are not sampled as in Java; see `http.listener`"),
     ),
     (
-        "ssl. sasl. delegation. reauth authentication",
-        NotServedYet("TLS, SASL and delegation tokens"),
+        "sasl. delegation. reauth authentication",
+        NotServedYet("SASL and delegation tokens"),
     ),
     ("early.start.listeners", NotServedYet("authorizers")),
     ("remote. local.retention. tiered", NotServedYet("tiered storage")),

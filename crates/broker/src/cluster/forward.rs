@@ -161,7 +161,7 @@ async fn envelope(node: &Arc<Node>, connection: &ConnectionInfo, frame: Bytes) -
     let (sender, receiver) = oneshot::channel();
     node.peers.ask(
         &address,
-        Lane::Clients,
+        Lane::Forwarded,
         PATIENCE,
         |_| request,
         move |answer| drop(sender.send(answer)),

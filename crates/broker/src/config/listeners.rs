@@ -3,9 +3,9 @@
 use super::cluster::Roles;
 use super::reader::Mistakes;
 use model::config::ConfigError;
+pub use security::SecurityProtocol;
 use std::collections::BTreeMap;
 use std::fmt;
-pub use security::SecurityProtocol;
 
 /// An address under a listener's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,6 +72,8 @@ pub(super) struct Listeners {
     pub(super) advertised: Vec<Endpoint>,
     /// What other nodes are told of this controller, in the order of `controller.listener.names`.
     pub(super) controllers: Vec<Endpoint>,
+    /// What controllers are spoken to in.
+    pub(super) controller_protocol: SecurityProtocol,
 }
 
 pub(super) fn invalid(key: &str, value: &str, expected: impl Into<String>) -> ConfigError {
@@ -86,6 +88,11 @@ impl Listeners {
     /// Reads them all, and notes all that is wrong with them.
     pub(super) fn read(texts: &Texts, mistakes: &Mistakes, host_name: impl Fn() -> String) -> Listeners {
         let protocols = protocol_map(texts, mistakes);
+        let first = texts.controller_names.first();
+        let controller_protocol = first
+            .and_then(|name| protocols.get(name))
+            .copied()
+            .unwrap_or_default();
         let mut bound: Vec<Listener> = Vec::new();
         for text in &texts.listeners {
             match listener(text, texts, &bound, &protocols) {
@@ -94,11 +101,12 @@ impl Listeners {
             }
         }
         // Whether one is lacking can be told when all are understood.
-        if bound.len() < texts.listeners.len() || !fit_the_roles(texts, &bound, &protocols, mistakes) {
+        if bound.len() < texts.listeners.len() || !fit_the_roles(texts, &bound, mistakes) {
             return Listeners {
                 bound,
                 advertised: Vec::new(),
                 controllers: Vec::new(),
+                controller_protocol,
             };
         }
         let given = texts
@@ -136,6 +144,7 @@ impl Listeners {
             bound,
             advertised,
             controllers,
+            controller_protocol,
         }
     }
 }
@@ -174,12 +183,7 @@ fn listener(
 }
 
 /// Whether the listeners are those that the node's roles need, and no others.
-fn fit_the_roles(
-    texts: &Texts,
-    bound: &[Listener],
-    protocols: &BTreeMap<String, SecurityProtocol>,
-    mistakes: &Mistakes,
-) -> bool {
+fn fit_the_roles(texts: &Texts, bound: &[Listener], mistakes: &Mistakes) -> bool {
     let all = texts.listeners.join(",");
     let of = |used_by| {
         bound
@@ -200,20 +204,12 @@ fn fit_the_roles(
             );
             wrong("listeners", &all, expected);
         }
-    } else {
-        if let Some(name) = of(ListenerUse::Controller).next() {
-            let expected = format!(
-                "{name} is in controller.listener.names, and this node is a broker only: it must not be among the \
+    } else if let Some(name) = of(ListenerUse::Controller).next() {
+        let expected = format!(
+            "{name} is in controller.listener.names, and this node is a broker only: it must not be among the \
                  `listeners`"
-            );
-            wrong("listeners", &all, expected);
-        }
-        for name in &texts.controller_names {
-            if protocols.get(name) != Some(&SecurityProtocol::Plaintext) {
-                let expected = "this version speaks PLAINTEXT to controllers only";
-                wrong("controller.listener.names", name, expected.to_owned());
-            }
-        }
+        );
+        wrong("listeners", &all, expected);
     }
     let for_clients = of(ListenerUse::Broker).next();
     match (texts.roles.is_broker(), for_clients) {
@@ -277,12 +273,7 @@ fn protocol_of(
     protocols: &BTreeMap<String, SecurityProtocol>,
 ) -> Result<SecurityProtocol, ConfigError> {
     match protocols.get(&endpoint.name) {
-        Some(SecurityProtocol::Plaintext) => Ok(SecurityProtocol::Plaintext),
-        Some(_) => Err(invalid(
-            "listeners",
-            text,
-            "this version serves PLAINTEXT listeners only",
-        )),
+        Some(protocol) => Ok(*protocol),
         None => Err(invalid(
             "listeners",
             text,
@@ -453,7 +444,6 @@ mod tests {
                 None,
                 "listener.security.protocol.map must say",
             ),
-            (&["SAFE://:1", CONTROLLER], None, "PLAINTEXT listeners only"),
             (&[CONTROLLER], None, "so that clients have one"),
             (&["PLAINTEXT://:1"], None, "as in CONTROLLER://:9093"),
             (

@@ -90,6 +90,7 @@ fn fix(mistake: &ConfigError, properties: &Properties) -> Option<Option<String>>
         "listeners" => return with_both_uses(properties).map(Some),
         "log.dir" | "log.dirs" | "metadata.log.dir" | "listener.security.protocol.map" => return None,
         "authorizer.class.name" | "client.quota.callback.class" => return None,
+        name if name.starts_with("ssl.") || name.starts_with("security.") => return None,
         name if name.ends_with(".policy.class.name") => return None,
         // Where the others are nobody here knows.
         "controller.quorum.voters" | "controller.quorum.bootstrap.servers" => return None,

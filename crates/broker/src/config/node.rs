@@ -9,6 +9,7 @@ use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
 use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::scrubber::ScrubberConfig;
+use super::secured::SecuredConfig;
 use super::share_groups::ShareGroupsConfig;
 use super::share_partitions::SharePartitionsConfig;
 use super::streams_groups::StreamsGroupsConfig;
@@ -54,6 +55,8 @@ pub struct NodeConfig {
     pub metadata_log_dir: PathBuf,
     /// Connections, requests and threads.
     pub network: NetworkConfig,
+    /// TLS, and how other nodes are reached.
+    pub secured: SecuredConfig,
     /// Answers to fetches.
     pub fetch: FetchConfig,
     /// How topics come and go.
@@ -271,6 +274,9 @@ impl NodeConfig {
             mistakes: &mistakes,
         };
         let mut config = read(&reader, node_id);
+        config
+            .secured
+            .check(&reader, &config.listeners, &config.inter_broker_listener);
         config.properties = properties;
         mistakes.or(config)
     }
@@ -296,6 +302,7 @@ impl NodeConfig {
             network: network(&reader),
             replication: ReplicationConfig::read(&reader),
             logs: logs(&reader),
+            secured: SecuredConfig::read(&reader, self.secured.controller_protocol),
             consumer_groups: consumer_groups(&reader),
             share_groups: ShareGroupsConfig::read(&reader),
             scrubber: ScrubberConfig::read(&reader),
@@ -325,6 +332,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         advertised_controllers: listeners.controllers,
         controller_listeners,
         quorum: QuorumConfig::read(reader, node_id, roles),
+        secured: SecuredConfig::read(reader, listeners.controller_protocol),
         sessions: SessionsConfig::read(reader),
         replication: ReplicationConfig::read(reader),
         leaders: LeadersConfig::read(reader),

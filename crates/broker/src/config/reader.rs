@@ -19,6 +19,13 @@ pub(super) const THREADS_MAX: usize = 1024;
 pub struct ConfigErrors(Vec<ConfigError>);
 
 impl ConfigErrors {
+    /// These, each once.
+    pub(crate) fn of(all: Vec<ConfigError>) -> ConfigErrors {
+        let mistakes = Mistakes::default();
+        all.into_iter().for_each(|mistake| mistakes.add(mistake));
+        ConfigErrors(mistakes.0.into_inner())
+    }
+
     /// One after the other.
     pub fn iter(&self) -> impl Iterator<Item = &ConfigError> {
         self.0.iter()

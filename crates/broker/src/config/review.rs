@@ -6,6 +6,7 @@ use super::cluster::SessionsConfig;
 use super::given::{Given, Origin, Properties};
 use super::node::NodeConfig;
 use super::reader::ConfigErrors;
+use super::secured::tls_setting;
 
 /// What settings come to.
 #[derive(Debug)]
@@ -125,6 +126,13 @@ impl Given {
     }
 }
 
+impl NodeConfig {
+    /// Whether it names no other node.
+    pub(crate) fn is_alone(&self) -> bool {
+        is_alone(&self.properties)
+    }
+}
+
 /// Whether the node is broker and controller, and names no other; said of configurations with mistakes too. Others may
 /// still join it.
 fn is_alone(properties: &Properties) -> bool {
@@ -154,7 +162,7 @@ fn doubtful(node: &NodeConfig) -> Vec<String> {
 }
 
 fn is_idle(name: &str) -> bool {
-    broker_key(name).map_or_else(
+    broker_key(name).or_else(|| tls_setting(name)).map_or_else(
         || has_free_name(name) && listener_setting(name).is_none(),
         |key| !key.is_honoured(),
     )

@@ -15,6 +15,7 @@ use crate::peers::Peers;
 use crate::quotas::Quotas;
 use crate::replicas::{ProducerIds, Replicas};
 use crate::running::Running;
+use crate::secured::Secured;
 use crate::share_partitions::SharePartitions;
 use crate::telemetry::Telemetry;
 
@@ -34,6 +35,8 @@ pub struct Node {
     pub(crate) member: QuorumMember,
     /// The way to other nodes.
     pub(crate) peers: Arc<Peers>,
+    /// The certificates of its listeners, and what it shows to other nodes.
+    pub(crate) secured: Arc<Secured>,
     /// The internal topics that are asked of the controller for streams groups.
     pub(crate) creations: Creations,
     /// What clients may use.

@@ -24,6 +24,7 @@ use parking_lot::Mutex;
 
 use crate::halt::Halt;
 use crate::replicas::{HostedPartition, Replicas};
+use crate::secured::Way;
 use assignment::FetcherId;
 use inbox::{Change, Inbox};
 use leader::Leader;
@@ -36,6 +37,7 @@ type PartitionKey = (Uuid, i32);
 pub(crate) struct Followers {
     replicas: Arc<Replicas>,
     node_id: BrokerId,
+    way: Way,
     halt: Arc<Halt>,
     state: Mutex<State>,
 }
@@ -57,7 +59,12 @@ struct Running {
 
 impl Followers {
     /// Follows nothing yet.
-    pub(crate) fn new(replicas: Arc<Replicas>, node_id: BrokerId, halt: Arc<Halt>) -> Arc<Followers> {
+    pub(crate) fn new(
+        replicas: Arc<Replicas>,
+        node_id: BrokerId,
+        way: Way,
+        halt: Arc<Halt>,
+    ) -> Arc<Followers> {
         let state = State {
             fetchers_wanted: replicas.replication().fetchers,
             fetchers: BTreeMap::new(),
@@ -68,6 +75,7 @@ impl Followers {
         Arc::new(Followers {
             replicas,
             node_id,
+            way,
             halt,
             state: Mutex::new(state),
         })
@@ -198,7 +206,12 @@ impl Followers {
             return;
         }
         let inbox = Arc::new(Inbox::new(leader));
-        let thread = FetcherThread::new(self.replicas.clone(), self.node_id, inbox.clone());
+        let thread = FetcherThread::new(
+            self.replicas.clone(),
+            self.node_id,
+            self.way.clone(),
+            inbox.clone(),
+        );
         let guard = self.halt.on_panic("fetcher");
         let started = std::thread::Builder::new()
             .name(format!("fetcher-{}-{}", id.leader, id.index))

@@ -20,11 +20,13 @@ use super::leader::{Counts, Leader};
 use super::request::{self, Follower};
 use crate::dispatch::steady_ms;
 use crate::replicas::{HostedPartition, Replicas, ReplicationSettings, sync_now};
+use crate::secured::Way;
 
 /// See the module.
 pub(super) struct FetcherThread {
     pub(super) replicas: Arc<Replicas>,
     node_id: BrokerId,
+    way: Way,
     inbox: Arc<Inbox>,
     pub(super) fetcher: RefCell<Fetcher<PartitionKey>>,
     pub(super) partitions: RefCell<BTreeMap<PartitionKey, Arc<HostedPartition>>>,
@@ -39,10 +41,16 @@ pub(super) struct Link {
 }
 
 impl FetcherThread {
-    pub(super) fn new(replicas: Arc<Replicas>, node_id: BrokerId, inbox: Arc<Inbox>) -> FetcherThread {
+    pub(super) fn new(
+        replicas: Arc<Replicas>,
+        node_id: BrokerId,
+        way: Way,
+        inbox: Arc<Inbox>,
+    ) -> FetcherThread {
         FetcherThread {
             replicas,
             node_id,
+            way,
             inbox,
             fetcher: RefCell::default(),
             partitions: RefCell::default(),
@@ -225,6 +233,7 @@ impl FetcherThread {
                     client_id: format!("broker-{}-fetcher", self.node_id),
                     ..OpenOptions::default()
                 };
+                let options = self.way.secure(&leader.address, options)?;
                 let opened = RequestConnection::open(&leader.address, &options).await?;
                 (leader.address.clone(), opened)
             }

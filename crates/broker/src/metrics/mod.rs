@@ -111,6 +111,37 @@ fn write_connections(page: &mut Page, metrics: &Metrics) {
     );
 }
 
+fn write_tls(page: &mut Page, node: &Node) {
+    let listeners = node.secured.all();
+    let mut ends = page.family(
+        "gracchus_tls_certificate_expiry_timestamp_seconds",
+        Kind::Gauge,
+        "When the certificate that a listener shows expires.",
+    );
+    for (listener, tls) in &listeners {
+        ends.add(
+            &[("listener", listener.as_str())],
+            tls.acceptor.certificate().not_after,
+        );
+    }
+    if listeners.is_empty() {
+        return;
+    }
+    let mut handshakes = page.family(
+        "gracchus_tls_handshakes_total",
+        Kind::Counter,
+        "Handshakes of TLS on all listeners.",
+    );
+    let counts = &node.secured.handshakes;
+    for (outcome, count) in [
+        ("completed", &counts.completed),
+        ("failed", &counts.failed),
+        ("refused", &counts.refused),
+    ] {
+        handshakes.add(&[("outcome", outcome)], count.load(Ordering::Relaxed));
+    }
+}
+
 fn write_telemetry(page: &mut Page, node: &Node) {
     let Some(outbox) = &node.telemetry.outbox else {
         return;
@@ -143,6 +174,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
     cluster::write(&mut page, node).await;
     write_connections(&mut page, &node.metrics);
     write_telemetry(&mut page, node);
+    write_tls(&mut page, node);
     if node.broker.get().is_some() {
         page.one(
             "kafka_log_logcleanermanager_uncleanable_partitions_count",

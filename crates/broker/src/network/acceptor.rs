@@ -1,4 +1,5 @@
-//! An acceptor: one thread per listener that takes connections and hands each to a processor.
+//! An acceptor: one thread per listener that takes connections and hands each to a processor, after its handshake where
+//! the listener has TLS.
 
 use std::io;
 use std::net::SocketAddr;
@@ -15,12 +16,14 @@ use tokio::sync::oneshot;
 use transport::TcpOptions;
 
 use super::connection::Accepted;
+use super::handshakes::Handshakes;
 use super::limits::{ListenerLimits, Refused};
 use super::log_limit::LogLimit;
 use super::processors::Processors;
 use super::server::{Bound, bind_one};
 use crate::config::{Listener, NetworkConfig};
 use crate::dispatch::{ANONYMOUS, ApiTable, ConnectionInfo, ListenerInfo};
+use crate::secured::Secured;
 
 /// The pause when the process or the system has no room for another connection (rule 111).
 const BACK_OFF: Duration = Duration::from_millis(100);
@@ -48,6 +51,8 @@ pub(super) struct Acceptor {
     pub(super) own: Arc<Processors>,
     pub(super) shared: Arc<Processors>,
     pub(super) refusals: LogLimit,
+    pub(super) secured: Arc<Secured>,
+    pub(super) handshake_rate_per_ip: u32,
 }
 
 impl Acceptor {
@@ -73,13 +78,20 @@ impl Acceptor {
         socket: impl Future<Output = (TcpListener, Arc<ListenerInfo>)>,
         closed: oneshot::Receiver<()>,
     ) {
+        let (handshakes, mut finished) = Handshakes::new(self.secured.clone(), self.handshake_rate_per_ip);
         let serving = async {
             let (socket, listener) = socket.await;
-            self.accept_for_ever(&socket, &listener).await;
+            self.accept_for_ever(&socket, &listener, &handshakes).await;
+        };
+        let handing_over = async {
+            while let Some(accepted) = finished.recv().await {
+                self.own.take(accepted, &self.shared).await;
+            }
         };
         tokio::select! {
             _ = closed => {}
             () = serving => {}
+            () = handing_over => {}
         }
         // Only starting a thread can fail.
         let _ = self.own.resize(0);
@@ -102,11 +114,16 @@ impl Acceptor {
         }
     }
 
-    async fn accept_for_ever(&self, socket: &TcpListener, listener: &Arc<ListenerInfo>) {
+    async fn accept_for_ever(
+        &self,
+        socket: &TcpListener,
+        listener: &Arc<ListenerInfo>,
+        handshakes: &Arc<Handshakes>,
+    ) {
         loop {
             self.limits.wait_for_room().await;
             match socket.accept().await {
-                Ok((socket, peer)) => self.accepted(socket, peer, listener).await,
+                Ok((socket, peer)) => self.accepted(socket, peer, listener, handshakes).await,
                 Err(error) if is_shortage(&error) => {
                     self.limits.none_left();
                     if let Some(left_out) = self.refusals.permit() {
@@ -123,7 +140,13 @@ impl Acceptor {
         }
     }
 
-    async fn accepted(&self, socket: tokio::net::TcpStream, peer: SocketAddr, listener: &Arc<ListenerInfo>) {
+    async fn accepted(
+        &self,
+        socket: tokio::net::TcpStream,
+        peer: SocketAddr,
+        listener: &Arc<ListenerInfo>,
+        handshakes: &Arc<Handshakes>,
+    ) {
         let wait = self.limits.throttle();
         if !wait.is_zero() {
             tokio::time::sleep(wait).await;
@@ -158,11 +181,15 @@ impl Acceptor {
         });
         let accepted = Accepted {
             socket,
+            tls: None,
             info,
             apis: self.apis.clone(),
             permit,
         };
-        self.own.take(accepted, &self.shared).await;
+        match listener.protocol.has_tls() {
+            true => handshakes.begin(accepted, self.limits.connections_max()).await,
+            false => self.own.take(accepted, &self.shared).await,
+        }
     }
 }
 

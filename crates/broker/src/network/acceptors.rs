@@ -14,6 +14,7 @@ use super::processors::Processors;
 use super::server::tcp_options;
 use crate::config::{Listener, ListenerUse, NodeConfig};
 use crate::dispatch::{Api, ApiTable};
+use crate::secured::Secured;
 
 /// See the module.
 pub(super) struct Acceptors {
@@ -21,6 +22,7 @@ pub(super) struct Acceptors {
     apis: Arc<ApiTable>,
     limits: Arc<ConnectionLimits>,
     shared: Arc<Processors>,
+    secured: Arc<Secured>,
     state: Mutex<State>,
 }
 
@@ -52,12 +54,14 @@ impl Acceptors {
         apis: &'static [Api],
         limits: Arc<ConnectionLimits>,
         shared: Arc<Processors>,
+        secured: Arc<Secured>,
     ) -> Acceptors {
         Acceptors {
             used_by,
             apis: Arc::new(ApiTable::new(apis, used_by)),
             limits,
             shared,
+            secured,
             state: Mutex::default(),
         }
     }
@@ -105,6 +109,8 @@ impl Acceptors {
             own: own.clone(),
             shared: self.shared.clone(),
             refusals: LogLimit::default(),
+            secured: self.secured.clone(),
+            handshake_rate_per_ip: now.secured.handshake_rate_per_ip,
         };
         let (open, closed) = oneshot::channel();
         Ok(Started {

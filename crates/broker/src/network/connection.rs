@@ -40,6 +40,8 @@ const TURNS_MAX: usize = 64;
 /// A socket that was accepted, with all that belongs to it.
 pub(super) struct Accepted {
     pub(super) socket: std::net::TcpStream,
+    /// What the handshake on it has agreed on, where its listener has TLS.
+    pub(super) tls: Option<transport::tls::Session>,
     pub(super) info: Arc<ConnectionInfo>,
     pub(super) apis: Arc<ApiTable>,
     pub(super) permit: ConnectionPermit,
@@ -136,7 +138,7 @@ impl Connection {
         let socket = tokio::net::TcpStream::from_std(accepted.socket)?;
         let connected = shared.node.metrics.connected(&accepted.info.listener.name);
         Ok(Connection {
-            framed: FramedConnection::new(socket, shared.settings.frame_max),
+            framed: FramedConnection::new(socket, shared.settings.frame_max).secured(accepted.tls),
             info: accepted.info,
             apis: accepted.apis,
             awaited: VecDeque::new(),

@@ -285,6 +285,13 @@ impl ListenerLimits {
         }
     }
 
+    /// How many connections it may have, if other listeners have none.
+    pub(super) fn connections_max(&self) -> usize {
+        self.max
+            .load(Ordering::SeqCst)
+            .min(self.of_all.allowed.load().max)
+    }
+
     /// See [`ConnectionLimits::throttle`].
     pub(super) fn throttle(&self) -> Duration {
         let own = self.rate.throttle(Instant::now());

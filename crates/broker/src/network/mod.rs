@@ -8,6 +8,7 @@ mod cold_read;
 mod connection;
 mod deadlines;
 mod end_log;
+mod handshakes;
 mod limits;
 mod log_limit;
 mod port_holder;

@@ -307,6 +307,7 @@ mod tests {
         };
         Accepted {
             socket: std::net::TcpStream::connect(address).unwrap(),
+            tls: None,
             info: Arc::new(info),
             apis: Arc::new(ApiTable::new(&[], ListenerUse::Broker)),
             permit: Arc::new(ConnectionLimits::new(&config.network))

@@ -245,7 +245,13 @@ impl NetworkServer {
         };
         let processors = Processors::start(parts, phase_receiver, network_threads)?;
         let limits = Arc::new(ConnectionLimits::new(config));
-        let acceptors = Acceptors::new(serves.listeners(), apis, limits.clone(), processors.clone());
+        let acceptors = Acceptors::new(
+            serves.listeners(),
+            apis,
+            limits.clone(),
+            processors.clone(),
+            node.secured.clone(),
+        );
         // The sockets are those of the node's file, and the metadata may say otherwise.
         acceptors.become_as(&now, |listener| {
             let place = bound.iter().position(|it| it.info.name == listener.endpoint.name);

@@ -9,6 +9,7 @@ use transport::{OpenOptions, RequestConnection, RequestError};
 use wire::Request;
 
 use super::PeerError;
+use crate::secured::Way;
 
 /// Requests that may wait for one node on one lane.
 const WAITING_MAX: usize = 1024;
@@ -16,6 +17,7 @@ const WAITING_MAX: usize = 1024;
 pub(super) struct Line {
     address: String,
     options: OpenOptions,
+    way: Way,
     /// Locked while a connection is opened, and until a request is on its way: they leave in the order they came.
     place: Mutex<Place>,
     /// Attempts to connect that came to an end.
@@ -43,10 +45,11 @@ impl Drop for Waiting<'_> {
 
 impl Line {
     /// A line to `host:port`, not connected yet.
-    pub(super) fn new(address: String, options: OpenOptions) -> Line {
+    pub(super) fn new(address: String, options: OpenOptions, way: Way) -> Line {
         Line {
             address,
             options,
+            way,
             place: Mutex::default(),
             attempts: Cell::new(0),
             waiting: Cell::new(0),
@@ -119,7 +122,8 @@ impl Line {
             return Err(failure.clone());
         }
         place.failure = None;
-        let opened = RequestConnection::open(&self.address, &self.options).await;
+        let options = self.way.secure(&self.address, self.options.clone())?;
+        let opened = RequestConnection::open(&self.address, &options).await;
         self.attempts.set(self.attempts.get() + 1);
         match &opened {
             Ok(connection) => place.connection = Some(connection.clone()),
@@ -176,7 +180,7 @@ mod tests {
             },
             ..OpenOptions::default()
         };
-        let line = Rc::new(Line::new("node:9092".to_owned(), options));
+        let line = Rc::new(Line::new("node:9092".to_owned(), options, Way::default()));
         let asking = async {
             assert_eq!(ask_at_once(&line, &GATE, 20).await, (0, 20));
             assert_eq!(line.attempts.get(), 1);
@@ -196,7 +200,7 @@ mod tests {
             },
             ..OpenOptions::default()
         };
-        let line = Rc::new(Line::new("node:9092".to_owned(), options));
+        let line = Rc::new(Line::new("node:9092".to_owned(), options, Way::default()));
         let asking = ask_at_once(&line, &GATE, WAITING_MAX + 3);
         assert_eq!(LocalSet::new().run_until(asking).await, (3, WAITING_MAX));
         assert_eq!(line.waiting.get(), 0);

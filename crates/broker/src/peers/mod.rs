@@ -29,6 +29,7 @@ use wire::Request;
 pub(crate) use crate::config::Address;
 
 use self::line::Line;
+use crate::secured::{Secured, Way};
 
 /// Requests that the thread has not taken up yet. It only waits for callers, so that more than a few mean a flood.
 const HANDOVER_MAX: usize = 1024;
@@ -45,6 +46,8 @@ pub(crate) enum Lane {
     /// Registrations, heartbeats, and whatever else brokers ask controllers.
     Control,
     /// What clients ask of the controller, of any size and number.
+    Forwarded,
+    /// What is asked of other brokers for clients and for monitoring.
     Clients,
     /// Records that are fetched to repair a segment.
     Repair,
@@ -143,18 +146,47 @@ impl<T> Drop for Caller<T> {
 struct Settings {
     options: OpenOptions,
     idle_max: Duration,
+    to_brokers: Way,
+    to_controllers: Way,
 }
 
-impl Peers {
-    /// Starts the thread; it ends with [`Peers::stop`]. Nothing is connected to yet.
-    pub(crate) fn start(client_id: String) -> io::Result<Arc<Peers>> {
-        Peers::start_with(Settings {
+impl Settings {
+    /// Nothing is secured.
+    fn plain(client_id: String) -> Settings {
+        Settings {
             options: OpenOptions {
                 client_id,
                 ..OpenOptions::default()
             },
             idle_max: IDLE_MAX,
+            to_brokers: Way::default(),
+            to_controllers: Way::default(),
+        }
+    }
+
+    /// A lane leads to one kind of listener.
+    fn way(&self, lane: Lane) -> Way {
+        match lane {
+            Lane::Quorum | Lane::Control | Lane::Forwarded => self.to_controllers.clone(),
+            _ => self.to_brokers.clone(),
+        }
+    }
+}
+
+impl Peers {
+    /// Starts the thread; it ends with [`Peers::stop`]. Nothing is connected to yet.
+    pub(crate) fn start_secured(client_id: String, secured: &Secured) -> io::Result<Arc<Peers>> {
+        Peers::start_with(Settings {
+            to_brokers: secured.to_brokers.clone(),
+            to_controllers: secured.to_controllers.clone(),
+            ..Settings::plain(client_id)
         })
+    }
+
+    /// The same without TLS and SASL.
+    #[cfg(test)]
+    pub(crate) fn start(client_id: String) -> io::Result<Arc<Peers>> {
+        Peers::start_with(Settings::plain(client_id))
     }
 
     fn start_with(settings: Settings) -> io::Result<Arc<Peers>> {
@@ -256,7 +288,7 @@ async fn run(
                 let address = to.to_string();
                 let line = lines
                     .entry((to, lane))
-                    .or_insert_with(|| Rc::new(Line::new(address, settings.options.clone())));
+                    .or_insert_with(|| Rc::new(Line::new(address, settings.options.clone(), settings.way(lane))));
                 line.touch();
                 errands.spawn_local(errand(line.clone()));
             }

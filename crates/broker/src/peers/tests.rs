@@ -161,6 +161,7 @@ fn a_node_that_moved_is_found_at_its_new_address() {
             ..OpenOptions::default()
         },
         idle_max: IDLE_MAX,
+        ..Settings::plain(String::new())
     };
     let peers = Peers::start_with(settings).unwrap();
     let to = Address {
@@ -187,8 +188,8 @@ fn an_idle_connection_is_closed_and_opened_again_when_it_is_needed() {
     let node = heartbeats(|_, _| None);
     let idle_max = Duration::from_millis(20);
     let settings = Settings {
-        options: OpenOptions::default(),
         idle_max,
+        ..Settings::plain(String::new())
     };
     let peers = Peers::start_with(settings).unwrap();
     let to = address(node.address);

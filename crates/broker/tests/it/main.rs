@@ -21,5 +21,6 @@ mod start;
 mod streams_groups;
 mod support;
 mod telemetry;
+mod tls;
 mod topics;
 mod transactions;

@@ -47,16 +47,24 @@ impl Node {
 
     /// Nodes that are formatted with `--initial-controllers`, and know of each other by nothing else.
     pub(crate) fn quorum<const N: usize>() -> [Node; N] {
+        Node::quorum_with("PLAINTEXT://127.0.0.1:0", &[])
+    }
+
+    /// The same with these listeners for clients, and `more`.
+    pub(crate) fn quorum_with<const N: usize>(for_clients: &str, more: &[(&str, &str)]) -> [Node; N] {
         // An address that no connection of another test comes from.
         let free = [(); N].map(|()| TcpListener::bind("127.0.0.10:0").unwrap());
         let addresses = free.map(|socket| socket.local_addr().unwrap());
         let voter = |(id, address): (u8, SocketAddr)| format!("{id}@{address}:{}", model::Uuid([id; 16]));
         let voters: Vec<String> = (1..).zip(addresses).map(voter).collect();
         let start = |place: usize| {
-            let listeners = format!("PLAINTEXT://127.0.0.1:0,CONTROLLER://{}", addresses[place]);
+            let listeners = format!("{for_clients},CONTROLLER://{}", addresses[place]);
             let id = (place + 1).to_string();
             let own = [("node.id", &*id), ("listeners", &*listeners)];
-            Node::formatted(&own, InitialControllers::Given(voters.join(",")))
+            Node::formatted(
+                &[&own, more].concat(),
+                InitialControllers::Given(voters.join(",")),
+            )
         };
         // Each waits for a majority.
         std::thread::scope(|scope| {

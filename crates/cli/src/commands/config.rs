@@ -59,7 +59,7 @@ fn check(args: &CheckArgs) -> anyhow::Result<()> {
     if args.fix {
         return fix(&args.file, &given);
     }
-    let review = given.review();
+    let review = given.review().with_stores();
     output::text(&report(&args.file, &given, &review))?;
     match review.config {
         Ok(_) => Ok(()),

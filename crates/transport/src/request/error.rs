@@ -44,6 +44,14 @@ pub enum RequestError {
         /// Its answer; `UNKNOWN_SERVER_ERROR` for a code of a later version.
         code: ErrorCode,
     },
+    /// One side does not believe who the other says that it is. Another try would end the same way.
+    #[error("authentication with {address} failed: {reason}")]
+    Authentication {
+        /// The peer's address.
+        address: Arc<str>,
+        /// Why. It holds no secret.
+        reason: Arc<str>,
+    },
     /// An answer that is not what the protocol says.
     #[error("{api} answered what cannot be read: {error}")]
     Malformed {

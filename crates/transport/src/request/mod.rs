@@ -60,20 +60,23 @@ impl RequestConnection {
     pub async fn open(address: &str, options: &OpenOptions) -> Result<RequestConnection, RequestError> {
         let address: Arc<str> = address.into();
         let connecting = options.connect(&address).await;
-        let socket = connecting.map_err(|reason| RequestError::Disconnected {
+        let mut socket = connecting.map_err(|reason| RequestError::Disconnected {
             address: address.clone(),
             reason: reason.into(),
         })?;
+        let tls = options.shake_hands(&mut socket, &address).await?;
+        let verdict = tls.as_ref().map(|tls| tls.verdict.clone());
         let (outbox, inbox) = mpsc::channel(QUEUE_LENGTH);
         let ending = Arc::<Ending>::default();
         let task = Task {
             address: address.clone(),
-            connection: FramedConnection::new(socket, FRAME_MAX),
+            connection: FramedConnection::new(socket, FRAME_MAX).secured(tls),
             ending: ending.clone(),
             flush_timeout: options.request_timeout,
             waiting: VecDeque::new(),
         };
         tokio::spawn(task.run(inbox));
+        let explained = |error| open::explained(error, verdict.as_ref());
         let mut shared = Shared {
             address,
             client_id: options.client_id.as_str().into(),
@@ -82,7 +85,7 @@ impl RequestConnection {
             outbox,
             ending,
         };
-        shared.versions = shared.learn_versions(options).await?;
+        shared.versions = shared.learn_versions(options).await.map_err(explained)?;
         Ok(RequestConnection {
             shared: Arc::new(shared),
         })

@@ -4,13 +4,16 @@
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::error::RequestError;
 use crate::options::TcpOptions;
 use crate::security::Security;
+use crate::tls::{HandshakeError, Session, Verdict};
 
 /// Finds the addresses of `host:port`, the best first. It may wait: it has a thread to itself.
 pub type Lookup = fn(&str) -> io::Result<Vec<SocketAddr>>;
@@ -63,7 +66,43 @@ impl Default for OpenOptions {
     }
 }
 
+/// The end of a new connection as a refusal, where the peer has said that it is one.
+pub(super) fn explained(error: RequestError, verdict: Option<&Verdict>) -> RequestError {
+    match error {
+        RequestError::Disconnected { address, reason } if verdict.is_some_and(Verdict::is_refusal) => {
+            RequestError::Authentication { address, reason }
+        }
+        other => other,
+    }
+}
+
 impl OpenOptions {
+    /// The handshake of TLS with `host:port`, if there is to be one.
+    pub(super) async fn shake_hands(
+        &self,
+        socket: &mut TcpStream,
+        address: &Arc<str>,
+    ) -> Result<Option<Session>, RequestError> {
+        let Some(tls) = &self.security.tls else {
+            return Ok(None);
+        };
+        let host = address.rsplit_once(':').map_or(&**address, |(host, _)| host);
+        // Boxed, so that no plain connection carries the room for it.
+        let shaken = Box::pin(timeout(self.connection_setup_timeout, tls.connect(socket, host))).await;
+        let shaken = shaken.unwrap_or_else(|_| Err(HandshakeError::Io(io::ErrorKind::TimedOut.into())));
+        shaken.map(Some).map_err(|error| {
+            let (address, reason) = (address.clone(), error.to_string().into());
+            match error {
+                HandshakeError::Refused(_) | HandshakeError::NotTls => {
+                    RequestError::Authentication { address, reason }
+                }
+                HandshakeError::Closed | HandshakeError::Io(_) => {
+                    RequestError::Disconnected { address, reason }
+                }
+            }
+        })
+    }
+
     /// Connects to the first address of `host:port` that takes it; the error is the reason of the last that did not.
     pub(super) async fn connect(&self, address: &str) -> Result<TcpStream, String> {
         let deadline = Instant::now() + self.connection_setup_timeout;

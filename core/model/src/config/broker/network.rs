@@ -36,6 +36,8 @@ broker_keys! {
         "Incremental fetch sessions that are kept, of 1,000,000 partitions together at most.";
     "max.request.partition.size.limit" Int "2000", at_least(1), ReadOnly,
         "The most partitions one answer of DescribeTopicPartitions lists.";
+    "max.handshake.rate.per.ip" Int "500", at_least(1), ReadOnly,
+        "Handshakes of TLS that one address may begin a second on each listener, four times as many at once; one that fails counts five times. Further connections are closed. Gracchus's own.";
     "num.io.threads" Int "8", at_least(1), ClusterWide, "Threads for requests that may wait for a disk.";
     "num.network.threads" Int "3", at_least(1), ClusterWide,
         "Threads that serve connections. Each owns its share of them. Listeners share these threads, except those that have a number of their own or are not advertised.";

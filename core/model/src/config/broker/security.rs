@@ -31,8 +31,10 @@ broker_keys! {
     "sasl.login.refresh.window.jitter" Double "0.05", ANY, PerBroker, LATER;
     "sasl.login.retry.backoff.max.ms" Long "10000", ANY, ReadOnly, LATER;
     "sasl.login.retry.backoff.ms" Long "100", ANY, ReadOnly, LATER;
-    "sasl.mechanism.controller.protocol" String "GSSAPI", ANY, ReadOnly, LATER;
-    "sasl.mechanism.inter.broker.protocol" String "GSSAPI", ANY, PerBroker, LATER;
+    "sasl.mechanism.controller.protocol" String "GSSAPI", ANY, ReadOnly,
+        "The mechanism by which nodes log in to controllers whose listener has SASL.";
+    "sasl.mechanism.inter.broker.protocol" String "GSSAPI", ANY, PerBroker,
+        "The mechanism by which brokers log in to each other where their listener has SASL.";
     "sasl.oauthbearer.allow.unverified.audience" Boolean "false", ANY, ReadOnly, LATER;
     "sasl.oauthbearer.allow.unverified.issuer" Boolean "false", ANY, ReadOnly, LATER;
     "sasl.oauthbearer.assertion.algorithm" String "RS256", ONE_OF_ANY_CASE(&["ES256", "RS256"]), ReadOnly, LATER;
@@ -66,27 +68,45 @@ broker_keys! {
     "security.inter.broker.protocol" String "PLAINTEXT", ONE_OF(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), ReadOnly,
         "The protocol brokers use among themselves, when inter.broker.listener.name is unset.";
     "security.providers" String NONE, ANY, ReadOnly, LATER;
-    "ssl.allow.dn.changes" Boolean "false", ANY, ReadOnly, LATER;
-    "ssl.allow.san.changes" Boolean "false", ANY, ReadOnly, LATER;
-    "ssl.cipher.suites" List "", ANY, PerBroker, LATER;
-    "ssl.client.auth" String "none", ONE_OF(&["required", "requested", "none"]), PerBroker, LATER;
-    "ssl.enabled.protocols" List "TLSv1.2,TLSv1.3", ANY, PerBroker, LATER;
-    "ssl.endpoint.identification.algorithm" String "https", ANY, PerBroker, LATER;
-    "ssl.engine.factory.class" Class NONE, ANY, PerBroker, LATER;
-    "ssl.key.password" Password NONE, ANY, PerListener, LATER;
+    "ssl.allow.dn.changes" Boolean "false", ANY, ReadOnly,
+        "Whether a certificate may be replaced by one of another subject while the node runs.";
+    "ssl.allow.san.changes" Boolean "false", ANY, ReadOnly,
+        "Whether a certificate may be replaced by one that lacks some of its alternative names while the node runs.";
+    "ssl.cipher.suites" List "", ANY, PerBroker,
+        "The suites by Java's names, the preferred one first. Only those with AES-GCM or ChaCha20 and, in TLS 1.2, ECDHE count; all of them when empty.";
+    "ssl.client.auth" String "none", ONE_OF(&["required", "requested", "none"]), PerBroker,
+        "Whether clients are asked for certificates, which the truststore must vouch for. A listener with SASL goes by its own setting only.";
+    "ssl.enabled.protocols" List "TLSv1.2,TLSv1.3", ANY, PerBroker,
+        "The versions of TLS. Older ones than TLSv1.2 are never spoken, also where they are named.";
+    "ssl.endpoint.identification.algorithm" String "https", ANY, PerBroker,
+        "`https` if the certificate of another node must be for the host that was connected to; empty if not.";
+    "ssl.engine.factory.class" Class NONE, ANY, PerBroker,
+        "Refused unless it names Apache Kafka's own: no Java class is loaded.";
+    "ssl.key.password" Password NONE, ANY, PerListener,
+        "The password of the private key; that of the keystore when unset.";
     "ssl.keymanager.algorithm" String "SunX509", ANY, PerBroker, LATER;
-    "ssl.keystore.certificate.chain" Password NONE, ANY, PerListener, LATER;
-    "ssl.keystore.key" Password NONE, ANY, PerListener, LATER;
-    "ssl.keystore.location" String NONE, ANY, PerListener, LATER;
-    "ssl.keystore.password" Password NONE, ANY, PerListener, LATER;
-    "ssl.keystore.type" String "JKS", ANY, PerListener, LATER;
-    "ssl.principal.mapping.rules" String "DEFAULT", ANY, ReadOnly, LATER;
+    "ssl.keystore.certificate.chain" Password NONE, ANY, PerListener,
+        "The certificates of ssl.keystore.key, in PEM.";
+    "ssl.keystore.key" Password NONE, ANY, PerListener,
+        "The private key in PEM, in place of a keystore.";
+    "ssl.keystore.location" String NONE, ANY, PerListener,
+        "The file with the private key and its certificates; it is read anew when it changes. The first key counts.";
+    "ssl.keystore.password" Password NONE, ANY, PerListener,
+        "The password of the keystore.";
+    "ssl.keystore.type" String "JKS", ANY, PerListener,
+        "PEM, PKCS12 or JKS. The file's content tells which it is, whichever is named.";
+    "ssl.principal.mapping.rules" String "DEFAULT", ANY, ReadOnly,
+        "How the subject of a client's certificate becomes its name: RULE:pattern/replacement/[L|U] or DEFAULT. The first that fits counts; who fits none is refused.";
     "ssl.protocol" String "TLSv1.3", ANY, PerBroker, LATER;
     "ssl.provider" String NONE, ANY, PerBroker, LATER;
     "ssl.secure.random.implementation" String NONE, ANY, PerBroker, LATER;
     "ssl.trustmanager.algorithm" String "PKIX", ANY, PerBroker, LATER;
-    "ssl.truststore.certificates" Password NONE, ANY, PerListener, LATER;
-    "ssl.truststore.location" String NONE, ANY, PerListener, LATER;
-    "ssl.truststore.password" Password NONE, ANY, PerListener, LATER;
-    "ssl.truststore.type" String "JKS", ANY, PerListener, LATER;
+    "ssl.truststore.certificates" Password NONE, ANY, PerListener,
+        "The trusted certificates in PEM, in place of a truststore.";
+    "ssl.truststore.location" String NONE, ANY, PerListener,
+        "The file with the trusted certificates; it is read anew when it changes. Without one, other nodes are judged by the system's authorities.";
+    "ssl.truststore.password" Password NONE, ANY, PerListener,
+        "The password of the truststore.";
+    "ssl.truststore.type" String "JKS", ANY, PerListener,
+        "PEM, PKCS12 or JKS. The file's content tells which it is, whichever is named.";
 }

@@ -179,7 +179,12 @@ impl Node {
                 std::thread::spawn(move || serve(connection, &replicas));
             }
         });
-        let followers = Followers::new(replicas, fixture.config.node_id, fixture.halt.clone());
+        let followers = Followers::new(
+            replicas,
+            fixture.config.node_id,
+            crate::secured::Way::default(),
+            fixture.halt.clone(),
+        );
         Node {
             fixture,
             followers,

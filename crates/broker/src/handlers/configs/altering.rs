@@ -241,9 +241,18 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
             Err(_) => return Err(wrong(format!("Node id must be an integer, but it is: {name}"))),
         },
     };
-    node.running
-        .check(&node.metadata.image(), &wanted(change), reach)
-        .map_err(wrong)
+    let wanted = wanted(change);
+    let then = node
+        .running
+        .check(&node.metadata.image(), &wanted, reach)
+        .map_err(wrong)?;
+    // Also where a value stays the same: its file may not have.
+    if wanted.iter().any(|(name, _)| {
+        name.contains("ssl.") || matches!(*name, "listeners" | "listener.security.protocol.map")
+    }) {
+        node.secured.check(&then).map_err(wrong)?;
+    }
+    Ok(())
 }
 
 /// The controller's decisions know no regular expressions.

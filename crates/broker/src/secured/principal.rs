@@ -1,0 +1,154 @@
+//! From the name in a certificate to a principal, by `ssl.principal.mapping.rules` (KIP-371).
+
+use regex::bytes::{Captures, Regex, RegexBuilder};
+
+use crate::pattern;
+
+/// The rules; the first that fits counts.
+#[derive(Debug)]
+pub(crate) struct Rules(Vec<Rule>);
+
+#[derive(Debug)]
+enum Rule {
+    Default,
+    Replace {
+        /// Says whether the rule fits.
+        whole: Regex,
+        /// Finds what is replaced: in Java that need not be the whole name.
+        anywhere: Regex,
+        by: String,
+        case: fn(&str) -> String,
+    },
+}
+
+impl Rules {
+    /// `None` for a text that is not rules through and through: Apache Kafka passes over what it does not understand.
+    pub(crate) fn parse(text: &str) -> Option<Rules> {
+        let mut rules = Vec::new();
+        let mut rest = text;
+        loop {
+            rest = rest.trim_start_matches(|letter: char| letter == ',' || letter.is_whitespace());
+            if rest.is_empty() {
+                return Some(Rules(rules));
+            }
+            if let Some(after) = rest.strip_prefix("DEFAULT") {
+                rules.push(Rule::Default);
+                rest = after;
+                continue;
+            }
+            let (wanted, after) = until_slash(rest.strip_prefix("RULE:")?)?;
+            let (by, after) = until_slash(after)?;
+            let (flag, after) = after.split_once(',').unwrap_or((after, ""));
+            rules.push(Rule::Replace {
+                whole: pattern::whole(wanted)?,
+                anywhere: RegexBuilder::new(&pattern::unquoted(wanted))
+                    .unicode(false)
+                    .build()
+                    .ok()?,
+                by: by.to_owned(),
+                case: match flag.trim() {
+                    "" => str::to_owned,
+                    "L" => str::to_lowercase,
+                    "U" => str::to_uppercase,
+                    _ => return None,
+                },
+            });
+            rest = after;
+        }
+    }
+
+    /// `User:` and what the first rule that fits makes of a distinguished name.
+    pub(crate) fn principal(&self, name: &str) -> Option<String> {
+        let fits = |rule: &&Rule| match rule {
+            Rule::Default => true,
+            Rule::Replace { whole, .. } => whole.is_match(name.as_bytes()),
+        };
+        Some(match self.0.iter().find(fits)? {
+            Rule::Default => format!("User:{name}"),
+            Rule::Replace {
+                anywhere, by, case, ..
+            } => {
+                let made = anywhere.replace_all(name.as_bytes(), |found: &Captures<'_>| expand(by, found));
+                format!("User:{}", case(std::str::from_utf8(&made).ok()?))
+            }
+        })
+    }
+}
+
+/// What stands before the first slash that is not escaped, and what behind it.
+fn until_slash(text: &str) -> Option<(&str, &str)> {
+    let mut is_escaped = false;
+    for (at, letter) in text.char_indices() {
+        if letter == '/' && !is_escaped {
+            return Some((&text[..at], &text[at + 1..]));
+        }
+        is_escaped = letter == '\\' && !is_escaped;
+    }
+    None
+}
+
+/// A replacement of Java's: `$1`, `${name}`, and `\` before what stands for itself. So does a group that there is not.
+fn expand(by: &str, found: &Captures<'_>) -> Vec<u8> {
+    let (mut made, mut at) = (Vec::new(), 0);
+    let bytes = by.as_bytes();
+    while let Some(&byte) = bytes.get(at) {
+        at += 1;
+        let reference = if byte == b'$' {
+            group(&by[at..], found)
+        } else {
+            None
+        };
+        if let Some((length, text)) = reference {
+            made.extend_from_slice(text);
+            at += length;
+        } else if byte == b'\\' {
+            made.extend(bytes.get(at));
+            at += 1;
+        } else {
+            made.push(byte);
+        }
+    }
+    made
+}
+
+/// The length of the reference that a text begins with, and what its group has found. As many digits count as name a group.
+fn group<'h>(text: &str, found: &Captures<'h>) -> Option<(usize, &'h [u8])> {
+    let (length, part) = match text.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
+        Some((name, _)) => (name.len() + 2, found.name(name)),
+        None => {
+            let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+            let number = |length: usize| {
+                text[..length]
+                    .parse::<usize>()
+                    .ok()
+                    .filter(|it| *it < found.len())
+            };
+            (1..=digits)
+                .rev()
+                .find_map(|length| Some((length, found.get(number(length)?))))?
+        }
+    };
+    Some((length, part.map(|part| part.as_bytes()).unwrap_or_default()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_rule_that_fits_the_whole_name_makes_the_principal() {
+        let rules =
+            r"RULE:^CN=(.*?),OU=Service.*$/$1/L, RULE:^CN=([^,]*),O=a\/(b)$/$10@$2\/$4/U,RULE:CN=x/y/";
+        let principal = |rules: &str, name| Rules::parse(rules).unwrap().principal(name);
+        assert_eq!(principal(rules, "CN=Jörg,OU=Services,C=DE").unwrap(), "User:jörg");
+        assert_eq!(principal(rules, "CN=n,O=a/b").unwrap(), "User:N0@B/$4");
+        assert_eq!(principal(rules, "CN=x,O=z"), None);
+        assert_eq!(
+            principal(&format!("{rules},DEFAULT"), "CN=x,O=z").unwrap(),
+            "User:CN=x,O=z"
+        );
+        for wrong in ["RULE:a/b", "RULE:(/b/", "RULE:a/b/X", "default"] {
+            assert!(Rules::parse(wrong).is_none(), "{wrong}");
+        }
+    }
+}

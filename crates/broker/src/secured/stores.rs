@@ -1,0 +1,173 @@
+//! From settings and files to what a listener shakes hands with, and to what this node shows to others. It may wait for a disk.
+
+use model::config::{ConfigError, broker_key};
+use transport::tls::{Acceptor, Certificate};
+use transport::{Security, SettingError};
+
+use super::principal::Rules;
+use crate::config::{Listener, NodeConfig, SecurityProtocol};
+use crate::dispatch::now_ms;
+
+const DAY_SECONDS: i64 = 24 * 3600;
+/// So long before its end a certificate is warned of, or for the last fifth of a shorter life.
+const WARNED_SECONDS: i64 = 30 * DAY_SECONDS;
+
+/// TLS of one listener.
+#[derive(Debug)]
+pub(crate) struct ListenerTls {
+    pub(crate) acceptor: Acceptor,
+    pub(crate) rules: Rules,
+}
+
+impl ListenerTls {
+    pub(super) fn read(config: &NodeConfig, listener: &Listener) -> Result<ListenerTls, Vec<ConfigError>> {
+        const RULES: &str = "ssl.principal.mapping.rules";
+        let (secured, name) = (&config.secured, &listener.endpoint.name);
+        let acceptor = Acceptor::read(&|key| match key {
+            // KIP-684: what is set for all was never meant for those who log in by SASL.
+            "ssl.client.auth" if listener.protocol.has_sasl() => secured.own(name, key),
+            // Not librdkafka's names, which are no keys of a node.
+            _ => broker_key(key).and_then(|_| secured.of(name, key)),
+        });
+        let rules = Rules::parse(secured.of(name, RULES).as_deref().unwrap_or("DEFAULT")).ok_or_else(|| SettingError {
+            key: RULES.to_owned(),
+            problem: "each must be DEFAULT or RULE:pattern/replacement/ with L or U behind it at most, and a pattern \
+                      may not look around or refer back"
+                .to_owned(),
+        });
+        match (acceptor, rules) {
+            (Ok(acceptor), Ok(rules)) => Ok(ListenerTls { acceptor, rules }),
+            (acceptor, rules) => {
+                let all = acceptor.err().into_iter().flatten().chain(rules.err());
+                Err(all.map(|error| secured.mistake(name, &error)).collect())
+            }
+        }
+    }
+
+    /// Whether it may take the place of another while clients and nodes rely on that one's names.
+    pub(super) fn may_follow(&self, before: &ListenerTls, config: &NodeConfig) -> Result<(), String> {
+        let (new, old) = (self.acceptor.certificate(), before.acceptor.certificate());
+        let is_allowed = |key: &str| {
+            config
+                .secured
+                .given
+                .get(key)
+                .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+        };
+        if !new.subject.eq_ignore_ascii_case(&old.subject) && !is_allowed("ssl.allow.dn.changes") {
+            return Err(format!(
+                "its certificate is of {} and was of {}; that takes ssl.allow.dn.changes or a restart",
+                new.subject, old.subject
+            ));
+        }
+        match old
+            .other_names
+            .iter()
+            .find(|name| !new.other_names.contains(name))
+        {
+            Some(lost) if !is_allowed("ssl.allow.san.changes") => Err(format!(
+                "its certificate lacks the name {lost:?}; that takes ssl.allow.san.changes or a restart"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// A sentence, if its certificate is not valid or soon will not be.
+    pub(super) fn doubt(&self, listener: &str) -> Option<String> {
+        let state = validity(self.acceptor.certificate(), now_ms() / 1000)?;
+        Some(format!(
+            "the certificate of listener {listener} {state}; replace its keystore, no restart is needed"
+        ))
+    }
+}
+
+fn validity(certificate: &Certificate, now: i64) -> Option<String> {
+    let (left, life) = (
+        certificate.not_after - now,
+        certificate.not_after - certificate.not_before,
+    );
+    match left {
+        ..0 => Some("has expired".to_owned()),
+        _ if now < certificate.not_before => Some("is not valid yet".to_owned()),
+        _ if left < WARNED_SECONDS.min(life / 5) => Some(format!("expires in {} hours", left / 3600)),
+        _ => None,
+    }
+}
+
+/// What connections to other brokers are secured with.
+pub(super) fn to_brokers(config: &NodeConfig) -> Result<Security, ConfigError> {
+    let name = &config.inter_broker_listener;
+    let listener = config.listeners.iter().find(|it| it.endpoint.name == *name);
+    let protocol = listener
+        .filter(|_| config.roles.is_broker())
+        .map(|it| it.protocol);
+    to_listener(
+        config,
+        name,
+        protocol.unwrap_or_default(),
+        "sasl.mechanism.inter.broker.protocol",
+    )
+}
+
+/// What connections to controllers are secured with.
+pub(super) fn to_controllers(config: &NodeConfig) -> Result<Security, ConfigError> {
+    let name = config.controller_listeners.first().map_or("", String::as_str);
+    to_listener(
+        config,
+        name,
+        config.secured.controller_protocol,
+        "sasl.mechanism.controller.protocol",
+    )
+}
+
+fn to_listener(
+    config: &NodeConfig,
+    name: &str,
+    protocol: SecurityProtocol,
+    mechanism_key: &str,
+) -> Result<Security, ConfigError> {
+    let secured = &config.secured;
+    let mechanism = secured
+        .of(name, mechanism_key)
+        .map_or_else(|| "GSSAPI".to_owned(), |it| it.trim().to_owned());
+    let read = Security::read(protocol, &|key| match key {
+        "sasl.mechanism" => Some(mechanism.clone()),
+        "sasl.jaas.config" => {
+            let entry = config.sasl.own_entry(&secured.given, name, &mechanism);
+            entry.map(|entry| entry.expose().to_owned())
+        }
+        _ => {
+            broker_key(key)?;
+            let of_mechanism = format!("{}.{key}", mechanism.to_lowercase());
+            secured.own(name, &of_mechanism).or_else(|| secured.of(name, key))
+        }
+    });
+    read.map_err(|mut error| {
+        if error.key.starts_with("sasl.") {
+            error.problem += &format!("; nodes log in to each other by {mechanism}, as {mechanism_key} says");
+        }
+        secured.mistake(name, &error)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_is_warned_of_towards_the_end_of_its_life() {
+        let told = |days: i64, today: i64| {
+            let mut certificate = Certificate::default();
+            certificate.not_after = days * DAY_SECONDS;
+            validity(&certificate, today * DAY_SECONDS).unwrap_or_default()
+        };
+        assert_eq!(
+            [told(365, 300), told(365, 364), told(365, 366)],
+            ["", "expires in 24 hours", "has expired"]
+        );
+        assert_eq!(
+            [told(10, 1), told(10, 9), told(10, -1)],
+            ["", "expires in 24 hours", "is not valid yet"]
+        );
+    }
+}

@@ -1,0 +1,89 @@
+//! The side of TLS that opens a connection.
+
+use std::fmt;
+use std::sync::Arc;
+
+use rustls::ClientConfig;
+use rustls::client::{Resumption, UnbufferedClientConnection};
+use rustls::pki_types::ServerName;
+use rustls::sign::SingleCertAndKey;
+use tokio::net::TcpStream;
+
+use super::handshake::{HandshakeError, Session, shake_hands};
+use super::settings::{Identity, identity, offer, system_roots, trusted, wrong};
+use super::trust::{HostCheck, OfServers, Trust};
+use crate::security::{SettingError, Settings};
+
+/// Whom a client trusts, and who it is.
+pub struct Connector {
+    config: Arc<ClientConfig>,
+    pub(super) servers: Arc<OfServers>,
+    pub(super) identity: Option<Identity>,
+}
+
+impl Connector {
+    /// Reads the `ssl.*` keys of a client, and the files that they name. Without a truststore the system's authorities count.
+    pub fn read(settings: Settings<'_>) -> Result<Connector, SettingError> {
+        const HOSTS: &str = "ssl.endpoint.identification.algorithm";
+        let (provider, versions) = offer(settings)?;
+        let (trusted, identity) = (trusted(settings)?, identity(settings)?);
+        let hosts = match settings(HOSTS).map(|it| it.trim().to_lowercase()).as_deref() {
+            Some("" | "none") => HostCheck::None,
+            None | Some("https") if trusted.is_some() => HostCheck::OrCommonName,
+            None | Some("https") => HostCheck::Strict,
+            Some(_) => {
+                return Err(wrong(
+                    HOSTS,
+                    "it must be https, or empty for no check of the host's name",
+                ));
+            }
+        };
+        let servers = Arc::new(OfServers {
+            trust: Trust::new(trusted.unwrap_or_else(system_roots)),
+            hosts,
+        });
+        let builder = ClientConfig::builder_with_provider(provider)
+            .with_protocol_versions(&versions)
+            .map_err(|error| wrong("ssl.enabled.protocols", error.to_string()))?
+            .dangerous()
+            .with_custom_certificate_verifier(servers.clone());
+        let mut config = match &identity {
+            Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.key.clone()))),
+            None => builder.with_no_client_auth(),
+        };
+        config.resumption = Resumption::disabled();
+        config.enable_secret_extraction = true;
+        Ok(Connector {
+            config: Arc::new(config),
+            servers,
+            identity,
+        })
+    }
+
+    /// The same for other protocols than Kafka's: `rustls::StreamOwned` makes a blocking stream of it.
+    pub fn client_config(&self) -> Arc<ClientConfig> {
+        self.config.clone()
+    }
+
+    /// Shakes hands with `host`, a name or an address. The caller bounds the time.
+    pub async fn connect(&self, socket: &mut TcpStream, host: &str) -> Result<Session, HandshakeError> {
+        let bare = host
+            .trim_start_matches('[')
+            .split([']', '%'])
+            .next()
+            .unwrap_or_default();
+        let name = ServerName::try_from(bare.to_owned())
+            .map_err(|_| HandshakeError::Refused(format!("no certificate can be for the host {host:?}")))?;
+        shake_hands(
+            UnbufferedClientConnection::new(self.config.clone(), name)?,
+            socket,
+        )
+        .await
+    }
+}
+
+impl fmt::Debug for Connector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Connector").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,31 @@
+//! TLS for both sides: stores of keys and certificates, who is trusted, the handshake, and the records after it (ADR 0049).
+//!
+//! Nothing below TLS 1.2 and no suite without authenticated encryption and forward secrecy can be had, whatever is set.
+
+mod acceptor;
+mod certificate;
+mod connector;
+mod der;
+mod handshake;
+mod incoming;
+mod outgoing;
+mod records;
+mod self_made;
+mod settings;
+pub mod stores;
+#[cfg(test)]
+mod tests;
+mod trust;
+
+pub use rustls;
+
+pub use self::acceptor::Acceptor;
+pub use self::certificate::{Certificate, OtherName};
+pub use self::connector::Connector;
+pub(crate) use self::handshake::Verdict;
+pub use self::handshake::{HandshakeError, Session};
+pub(crate) use self::incoming::Incoming;
+pub(crate) use self::outgoing::Outgoing;
+pub(crate) use self::records::RECORD_MAX;
+pub use self::self_made::{SelfMade, SelfMadeError, self_made};
+pub use self::settings::provider;

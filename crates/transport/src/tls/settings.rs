@@ -1,0 +1,300 @@
+//! The `ssl.*` keys that both sides have, under the names of Apache Kafka and of librdkafka, and the files that they name.
+
+use std::io::{self, Read};
+use std::sync::Arc;
+
+use rustls::crypto::CryptoProvider;
+use rustls::crypto::ring::{cipher_suite, sign::any_supported_type};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SigningKey};
+use rustls::version::{TLS12, TLS13};
+use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
+
+use super::certificate::Certificate;
+use super::der::{BITS, Der, OCTETS, SEQUENCE, TAGGED, short};
+use super::stores::{Passwords, STORE_BYTES_MAX, Store, read_store};
+use super::trust::{CHAIN_MAX, public_key};
+use crate::security::{SettingError, Settings};
+
+/// Where systems keep the authorities they trust.
+const SYSTEM_ROOTS: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// Among so many certificates of a keystore that of its key is looked for.
+const CANDIDATES_MAX: usize = 64;
+
+pub(super) fn wrong(key: &str, problem: impl Into<String>) -> SettingError {
+    SettingError {
+        key: key.to_owned(),
+        problem: problem.into(),
+    }
+}
+
+/// A setting that is not blank.
+pub(super) fn text(settings: Settings<'_>, key: &str) -> Option<String> {
+    settings(key)
+        .map(|text| text.trim().to_owned())
+        .filter(|text| !text.is_empty())
+}
+
+fn list(settings: Settings<'_>, key: &str) -> Option<Vec<String>> {
+    Some(
+        text(settings, key)?
+            .split([',', ':'])
+            .map(|item| item.trim().to_owned())
+            .collect(),
+    )
+}
+
+/// The cryptography of ring.
+#[expect(
+    deprecated,
+    reason = "for want of post-quantum key exchange, which would take a library in C"
+)]
+pub fn provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
+/// The suites there are, the fastest first.
+fn suites() -> [SupportedCipherSuite; 9] {
+    [
+        cipher_suite::TLS13_AES_128_GCM_SHA256,
+        cipher_suite::TLS13_AES_256_GCM_SHA384,
+        cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
+        cipher_suite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+        cipher_suite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+        cipher_suite::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+        cipher_suite::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+        cipher_suite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+        cipher_suite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+    ]
+}
+
+fn java_name(suite: &SupportedCipherSuite) -> String {
+    suite
+        .suite()
+        .as_str()
+        .unwrap_or_default()
+        .replace("TLS13_", "TLS_")
+}
+
+/// Those of the wanted suites and versions that can be had. Lists that were written for Java name older ones too.
+pub(super) fn offer(
+    settings: Settings<'_>,
+) -> Result<(Arc<CryptoProvider>, Vec<&'static SupportedProtocolVersion>), SettingError> {
+    let protocols = list(settings, "ssl.enabled.protocols");
+    let is_enabled = |name: &str| {
+        protocols
+            .as_ref()
+            .is_none_or(|all| all.iter().any(|it| it == name))
+    };
+    let all = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)].into_iter();
+    let mut versions: Vec<_> = all
+        .filter(|(name, _)| is_enabled(name))
+        .map(|(_, it)| it)
+        .collect();
+    if versions.is_empty() {
+        return Err(wrong(
+            "ssl.enabled.protocols",
+            "it must have TLSv1.3 or TLSv1.2; nothing older is spoken",
+        ));
+    }
+    let named = |name: &String| suites().into_iter().find(|suite| java_name(suite) == *name);
+    let mut cipher_suites: Vec<_> = match list(settings, "ssl.cipher.suites") {
+        Some(names) => names.iter().filter_map(named).collect(),
+        None => suites().to_vec(),
+    };
+    cipher_suites.retain(|suite| versions.contains(&suite.version()));
+    versions.retain(|version| cipher_suites.iter().any(|suite| suite.version() == *version));
+    if versions.is_empty() {
+        let all = suites().each_ref().map(java_name).join(", ");
+        return Err(wrong(
+            "ssl.cipher.suites",
+            format!("it must have one for an enabled protocol among {all}"),
+        ));
+    }
+    Ok((
+        Arc::new(CryptoProvider {
+            cipher_suites,
+            ..provider()
+        }),
+        versions,
+    ))
+}
+
+/// A pipe or a device would never end.
+fn read_file(path: &str) -> io::Result<Vec<u8>> {
+    if !std::fs::metadata(path)?.is_file() {
+        return Err(io::Error::other("it is not a file"));
+    }
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?
+        .take(STORE_BYTES_MAX as u64 + 1)
+        .read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// The store of the first of these keys that is set, and that key. It names a file, or is PEM itself.
+fn store(
+    settings: Settings<'_>,
+    keys: &[&'static str],
+    passwords: Passwords<'_>,
+) -> Result<Option<(&'static str, Store)>, SettingError> {
+    let Some((key, value)) = keys.iter().find_map(|key| Some((*key, text(settings, key)?))) else {
+        return Ok(None);
+    };
+    let bytes = match key.ends_with(".location") {
+        true => read_file(&value).map_err(|error| wrong(key, format!("the file cannot be read: {error}")))?,
+        false => value.into_bytes(),
+    };
+    let store = read_store(&bytes, passwords).map_err(|error| wrong(key, error.to_string()))?;
+    Ok(Some((key, store)))
+}
+
+/// The content tells which of them it is, as it does in Java between the last two.
+fn check_type(settings: Settings<'_>, key: &str) -> Result<(), SettingError> {
+    match text(settings, key).map(|it| it.to_uppercase()).as_deref() {
+        None | Some("PEM" | "PKCS12" | "JKS") => Ok(()),
+        Some(_) => Err(wrong(key, "it must be PEM, PKCS12 or JKS")),
+    }
+}
+
+/// The certificates of the truststore, if one is named.
+pub(super) fn trusted(settings: Settings<'_>) -> Result<Option<Vec<CertificateDer<'static>>>, SettingError> {
+    const KEYS: [&str; 4] = [
+        "ssl.truststore.certificates",
+        "ssl.truststore.location",
+        "ssl.ca.pem",
+        "ssl.ca.location",
+    ];
+    check_type(settings, "ssl.truststore.type")?;
+    let password = text(settings, "ssl.truststore.password");
+    match store(
+        settings,
+        &KEYS,
+        Passwords {
+            store: password.as_deref(),
+            keys: None,
+        },
+    )? {
+        Some((key, store)) if !store.trusted.iter().any(|der| Certificate::parse(der).is_some()) => {
+            Err(wrong(key, "it has no certificate to trust"))
+        }
+        found => Ok(found.map(|(_, store)| store.trusted)),
+    }
+}
+
+/// The authorities of the system; none where it has none.
+pub(super) fn system_roots() -> Vec<CertificateDer<'static>> {
+    let chosen = std::env::var("SSL_CERT_FILE").ok();
+    let bytes = chosen
+        .as_deref()
+        .into_iter()
+        .chain(SYSTEM_ROOTS)
+        .find_map(|path| read_file(path).ok());
+    let store = bytes.and_then(|bytes| read_store(&bytes, Passwords::default()).ok());
+    store.unwrap_or_default().trusted
+}
+
+/// Who this side is.
+#[derive(Clone, Debug)]
+pub(super) struct Identity {
+    pub(super) key: Arc<CertifiedKey>,
+    pub(super) certificate: Certificate,
+}
+
+/// The first key of the keystore with its chain, if one is named.
+pub(super) fn identity(settings: Settings<'_>) -> Result<Option<Identity>, SettingError> {
+    const KEYS: [&str; 4] = [
+        "ssl.keystore.key",
+        "ssl.keystore.location",
+        "ssl.key.pem",
+        "ssl.key.location",
+    ];
+    const CHAINS: [&str; 3] = [
+        "ssl.keystore.certificate.chain",
+        "ssl.certificate.pem",
+        "ssl.certificate.location",
+    ];
+    check_type(settings, "ssl.keystore.type")?;
+    let (of_store, of_key) = (
+        text(settings, "ssl.keystore.password"),
+        text(settings, "ssl.key.password"),
+    );
+    let passwords = Passwords {
+        store: of_store.as_deref(),
+        keys: Some(of_key.as_deref().or(of_store.as_deref()).unwrap_or_default()),
+    };
+    let (name, store) = match (
+        store(settings, &KEYS, passwords)?,
+        store(settings, &CHAINS, Passwords::default())?,
+    ) {
+        (None, None) => return Ok(None),
+        (None, Some((name, _))) => {
+            return Err(wrong(
+                name,
+                "its key is missing; set ssl.keystore.key or ssl.key.location",
+            ));
+        }
+        (Some(alone), None) => alone,
+        (Some((name, store)), Some((_, chain))) => (
+            name,
+            Store {
+                certificates: chain.certificates,
+                ..store
+            },
+        ),
+    };
+    assemble(&store).map(Some).map_err(|problem| wrong(name, problem))
+}
+
+fn assemble(store: &Store) -> Result<Identity, &'static str> {
+    let key = store.keys.first().ok_or("it has no private key")?;
+    let parsed = store
+        .certificates
+        .iter()
+        .filter_map(|der| Some((der, Certificate::parse(der)?)));
+    let mut rest: Vec<_> = parsed.take(CANDIDATES_MAX).collect();
+    let loaded = any_supported_type(key).ok();
+    let own = rest.iter().find_map(|(der, certificate)| {
+        let signer = loaded.clone().or_else(|| completed(key, certificate))?;
+        let fits = signer.public_key()?.as_ref() == certificate.public_key_der;
+        fits.then(|| (signer, *der, certificate.clone()))
+    });
+    let (signer, der, certificate) = own.ok_or(match loaded {
+        Some(_) => "the certificate of its key is missing",
+        None => "its key must be RSA of 2048 to 4096 bits, EC on P-256 or P-384, or Ed25519, and have its certificate",
+    })?;
+    // Stores keep no order.
+    let (mut chain, mut issuer) = (vec![der.clone()], certificate.issuer_der.clone());
+    while chain.len() < CHAIN_MAX
+        && let Some(at) = rest
+            .iter()
+            .position(|(der, it)| it.subject_der == issuer && !chain.contains(der))
+    {
+        let (der, next) = rest.remove(at);
+        chain.push(der.clone());
+        issuer = next.issuer_der;
+    }
+    Ok(Identity {
+        key: Arc::new(CertifiedKey::new(chain, signer)),
+        certificate,
+    })
+}
+
+/// Java writes a key on a curve without its public half, and ring takes none without: the certificate has it.
+fn completed(key: &PrivateKeyDer<'_>, certificate: &Certificate) -> Option<Arc<dyn SigningKey>> {
+    let mut outer = Der(key.secret_der()).enter(SEQUENCE)?;
+    outer.number()?;
+    outer.take(SEQUENCE)?;
+    let mut inner = outer.enter(OCTETS)?.enter(SEQUENCE)?;
+    let (version, secret) = (inner.any()?, inner.element(OCTETS)?);
+    let (_, point) = public_key(certificate)?;
+    let public = short(TAGGED + 1, &short(BITS, &[&[0], point].concat())?)?;
+    let whole = short(SEQUENCE, &[version.whole, secret.whole, &public].concat())?;
+    any_supported_type(&PrivateKeyDer::Sec1(whole.into())).ok()
+}

@@ -1,0 +1,100 @@
+//! Java's own format of stores. It is read for those who have such files: its protection of keys is of no worth today.
+
+use ring::digest::{Digest, SHA1_FOR_LEGACY_USE_ONLY, digest};
+use rustls::pki_types::PrivateKeyDer;
+
+use super::super::der::{Der, OCTETS, SEQUENCE};
+use super::{Passwords, Store, StoreError, sound, utf16};
+
+const HASH_BYTES: usize = 20;
+/// What the format hashes between the password and the content.
+const WHITENER: &[u8] = b"Mighty Aphrodite";
+const KEY_PROTECTOR: &str = "1.3.6.1.4.1.42.2.17.1.1";
+
+/// Reads a store of JKS.
+pub fn read_jks(bytes: &[u8], passwords: Passwords<'_>) -> Result<Store, StoreError> {
+    let mut store = Store::for_bytes(bytes)?;
+    let (content, hash) = sound(bytes.split_last_chunk::<HASH_BYTES>())?;
+    if passwords
+        .store
+        .is_some_and(|it| sha1(&[&utf16(it), WHITENER, content]).as_ref() != hash)
+    {
+        return Err(StoreError::StorePassword);
+    }
+    let mut fields = Fields(content);
+    let (0xfeed_feed, version @ (1 | 2)) = (fields.number(4)?, fields.number(4)?) else {
+        return Err(StoreError::Malformed);
+    };
+    for _ in 0..fields.number(4)? {
+        let kind = fields.number(4)?;
+        // Its alias, and when it was made.
+        fields.counted(2)?;
+        fields.bytes(8)?;
+        let certificates = match kind {
+            1 => {
+                let key = fields.counted(4)?;
+                if let Some(password) = passwords.keys {
+                    store.add_key(open_key(key, &utf16(password))?)?;
+                }
+                fields.number(4)?
+            }
+            2 => 1,
+            _ => return Err(StoreError::Malformed),
+        };
+        for place in 0..certificates {
+            if version == 2 {
+                fields.counted(2)?;
+            }
+            store.add_certificate(fields.counted(4)?, place == 0)?;
+        }
+    }
+    Ok(store)
+}
+
+fn open_key(der: &[u8], password: &[u8]) -> Result<PrivateKeyDer<'static>, StoreError> {
+    let mut protected = sound(Der(der).enter(SEQUENCE))?;
+    let algorithm = sound(protected.enter(SEQUENCE).and_then(|mut it| it.oid()))?;
+    if algorithm != KEY_PROTECTOR {
+        return Err(StoreError::Unsupported(algorithm));
+    }
+    let (salt, rest) = sound(
+        protected
+            .take(OCTETS)
+            .and_then(<[u8]>::split_first_chunk::<HASH_BYTES>),
+    )?;
+    let (hidden, check) = sound(rest.split_last_chunk::<HASH_BYTES>())?;
+    let (mut key, mut stream) = (Vec::new(), sha1(&[password, salt]));
+    for piece in hidden.chunks(HASH_BYTES) {
+        key.extend(piece.iter().zip(stream.as_ref()).map(|(a, b)| a ^ b));
+        stream = sha1(&[password, stream.as_ref()]);
+    }
+    match sha1(&[password, &key]).as_ref() == check {
+        true => Ok(PrivateKeyDer::Pkcs8(key.into())),
+        false => Err(StoreError::KeyPassword),
+    }
+}
+
+fn sha1(parts: &[&[u8]]) -> Digest {
+    digest(&SHA1_FOR_LEGACY_USE_ONLY, &parts.concat())
+}
+
+struct Fields<'a>(&'a [u8]);
+
+impl<'a> Fields<'a> {
+    fn bytes(&mut self, count: usize) -> Result<&'a [u8], StoreError> {
+        sound(self.0.split_off(..count))
+    }
+
+    fn number(&mut self, width: usize) -> Result<usize, StoreError> {
+        Ok(self
+            .bytes(width)?
+            .iter()
+            .fold(0, |sum, digit| (sum << 8) | usize::from(*digit)))
+    }
+
+    /// Bytes behind their number.
+    fn counted(&mut self, width: usize) -> Result<&'a [u8], StoreError> {
+        let count = self.number(width)?;
+        self.bytes(count)
+    }
+}
