@@ -20,7 +20,7 @@ use crate::cluster::{
     CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, load_in_time, register, register_controller,
     wait_for_quorum,
 };
-use crate::config::{Endpoint, ListenerUse, NodeConfig};
+use crate::config::{ConfigErrors, Endpoint, ListenerUse, NodeConfig};
 use crate::controller::{ControllerThread, OpenController, OpenControllerError};
 use crate::coordinators::{Groups, NodeCatalog, ShareErrands, ShareStates, Transactions, carry_out_all};
 use crate::descriptors::Descriptors;
@@ -39,6 +39,7 @@ use crate::probes::{Probes, Progress, Step};
 use crate::quotas::Quotas;
 use crate::replicas::{AskController, OpenReplicas, ProducerIds, Repairs, Replicas, ReplicasError};
 use crate::running::Running;
+use crate::secured::Secured;
 use crate::share_partitions::SharePartitions;
 use crate::storage_dirs::{OpenedDirs, StorageDirsError, open_log_dirs, random_uuid};
 use crate::telemetry::Telemetry;
@@ -52,6 +53,9 @@ pub enum StartError {
     /// A listener cannot be opened.
     #[error(transparent)]
     Bind(#[from] BindError),
+    /// A keystore or a truststore cannot be used.
+    #[error(transparent)]
+    Stores(ConfigErrors),
     /// A log directory is missing, foreign, locked or unwritable.
     #[error(transparent)]
     Directories(#[from] StorageDirsError),
@@ -291,6 +295,7 @@ impl Parts {
         }
         self.node.peers.stop();
         self.node.audit.stop();
+        self.node.secured.stop();
     }
 }
 
@@ -312,21 +317,16 @@ impl Opened {
         bound: &[Bound],
         progress: &Arc<Progress>,
     ) -> Result<Opened, StartError> {
+        let secured = Secured::open(&config).map_err(|all| StartError::Stores(ConfigErrors::of(all)))?;
         let halt = Arc::<Halt>::default();
         let served = bound.iter().map(|bound| bound.info.name.as_str());
         let offers = Offers::open(&config.sasl, served).map_err(StartError::Sasl)?;
         let dirs = open_log_dirs(&disk, &config)?;
-        tracing::info!(
-            "gracchus {}, node {} of cluster {}",
-            env!("CARGO_PKG_VERSION"),
-            config.node_id,
-            dirs.cluster_id
-        );
-        tell_of_offline(&dirs);
+        log_start(&config, &dirs);
         let audit = Audit::start(config.audit.as_ref()).map_err(StartError::Audit)?;
         let metrics = Arc::<Metrics>::default();
         let controllers = with_ports(&config.advertised_controllers, bound);
-        let peers = Peers::start(format!("node-{}", config.node_id))?;
+        let peers = Peers::start_secured(format!("node-{}", config.node_id), &secured)?;
         let controller = OpenController {
             disk,
             config: config.clone(),
@@ -344,6 +344,7 @@ impl Opened {
             member: controller.member.clone(),
             peers,
             logins: Arc::new(Logins::new(&config.sasl, offers, controller.early_users.clone())),
+            secured,
             creations: Creations::default(),
             audit: Arc::new(audit),
             token_index: crate::handlers::users::TokenIndex::default(),
@@ -362,6 +363,7 @@ impl Opened {
             .watch(Box::new(move |image, delta| running.apply(image, delta)));
         progress.is_of(&node);
         progress.reached(Step::Joins);
+        node.running.attach(&node.secured);
         Ok(Opened {
             progress: progress.clone(),
             parts: Parts {
@@ -391,6 +393,7 @@ impl Opened {
         let image = wait_for_quorum(&node)?;
         // Only the loader sets what runs: from here an older image could overwrite a newer one.
         self.parts.controller.loader.settle();
+        node.secured.settle();
         self.progress.reached(Step::Opens);
         let begun = Instant::now();
         let replicas = Replicas::open(OpenReplicas {
@@ -412,7 +415,12 @@ impl Opened {
         let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), catalog, halt)?;
         let epoch = self.register_broker(&image, &replicas)?;
         replicas.set_broker_epoch(epoch);
-        let followers = Followers::new(replicas.clone(), node.config.node_id, node.halt.clone());
+        let followers = Followers::new(
+            replicas.clone(),
+            config.node_id,
+            node.secured.to_brokers.clone(),
+            halt.clone(),
+        );
         node.running.attach(&replicas);
         let (share_partitions, arrivals) = SharePartitions::new(node.config.share_partitions.max_sessions);
         let parts = BrokerParts {
@@ -465,11 +473,18 @@ impl Opened {
     }
 }
 
-fn tell_of_offline(dirs: &OpenedDirs) {
+/// Says who this node is, and which of its directories it cannot use.
+fn log_start(config: &NodeConfig, dirs: &OpenedDirs) {
+    tracing::info!(
+        "gracchus {}, node {} of cluster {}",
+        env!("CARGO_PKG_VERSION"),
+        config.node_id,
+        dirs.cluster_id
+    );
     for error in &dirs.offline {
         tracing::error!(
-            "a log directory is offline, and what it holds is not served until it is in order and the node starts again: \
-             {error}"
+            "a log directory is offline, and what it holds is not served until it is in order and the node starts \
+                 again: {error}"
         );
     }
 }

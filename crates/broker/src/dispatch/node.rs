@@ -18,6 +18,7 @@ use crate::peers::Peers;
 use crate::quotas::Quotas;
 use crate::replicas::{ProducerIds, Replicas};
 use crate::running::Running;
+use crate::secured::Secured;
 use crate::share_partitions::SharePartitions;
 use crate::telemetry::Telemetry;
 
@@ -39,6 +40,8 @@ pub struct Node {
     pub(crate) peers: Arc<Peers>,
     /// What logins by SASL share.
     pub(crate) logins: Arc<Logins>,
+    /// The certificates of its listeners, and what it shows to other nodes.
+    pub(crate) secured: Arc<Secured>,
     /// The internal topics that are asked of the controller for streams groups.
     pub(crate) creations: Creations,
     /// Where it is written down who did what.

@@ -25,6 +25,7 @@ mod streams_groups;
 mod support;
 mod telemetry;
 mod tokens;
+mod tls;
 mod topics;
 mod transactions;
 mod users;
