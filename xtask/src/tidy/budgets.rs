@@ -15,6 +15,7 @@ const ROOMS: &[(&str, &[&str])] = &[
     ),
     ("coordinator", &["core/coordinator/", "core/share/"]),
     ("broker", &["crates/broker/", "crates/transport/"]),
+    ("identity", &["crates/identity/"]),
     ("client", &["crates/client/"]),
     ("tools", &["crates/cli/"]),
     ("proof", &["core/sim/", "crates/conformance/", "xtask/"]),

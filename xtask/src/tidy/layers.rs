@@ -38,7 +38,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "share",
         ],
     ),
-    ("transport", &["model", "wire", "security"]),
+    ("identity", &["security"]),
+    ("transport", &["model", "wire", "security", "identity"]),
     (
         "broker",
         &[
@@ -53,6 +54,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "coordinator",
             "share",
             "security",
+            "identity",
             "transport",
         ],
     ),

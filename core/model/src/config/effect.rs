@@ -32,6 +32,18 @@ const REASONS: &[(&str, Effect)] = &[
         "remote.storage.enable",
         Refused("`true`, when a topic is made or altered, because tiered storage is not served yet"),
     ),
+    (
+        "sasl.kerberos.",
+        NoSuchPart("no kinit is run; tickets are renewed when a connection needs them"),
+    ),
+    (
+        "oauthbearer.assertion.",
+        NotServedYet("asking for a token with a signed assertion"),
+    ),
+    (
+        "oauthbearer.scope.claim",
+        NoSuchPart("only ACLs give rights, and they do not look at scopes"),
+    ),
     ("purgatory", NoSuchPart("waiting requests need no purging")),
     (
         "config.providers",

@@ -1,0 +1,148 @@
+//! A server's keys, loaded again and again by a thread of their own, so that no exchange waits for them.
+
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex};
+
+/// Anybody can name a key that is unknown: that brings a load forward only once in this time.
+const HURRY_GAP: Duration = Duration::from_secs(10);
+
+/// When to load.
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
+    /// After a success.
+    pub(crate) period: Duration,
+    /// After the first failure; it doubles with each further one.
+    pub(crate) backoff: Duration,
+    pub(crate) backoff_max: Duration,
+}
+
+impl Pace {
+    /// For a small file. Reading it is as cheap as asking whether it has changed, and cannot be wrong.
+    pub(crate) const FILE: Pace = Pace {
+        period: Duration::from_secs(2),
+        backoff: Duration::from_secs(2),
+        backoff_max: Duration::from_secs(2),
+    };
+
+    pub(crate) fn after(&self, failures: u32) -> Duration {
+        let pause = match failures.checked_sub(1) {
+            None => self.period,
+            Some(doublings) => self
+                .backoff
+                .saturating_mul(1 << doublings.min(20))
+                .min(self.backoff_max),
+        };
+        pause.max(Duration::from_millis(50))
+    }
+}
+
+struct State<T> {
+    value: Arc<T>,
+    is_hurried: bool,
+    is_over: bool,
+}
+
+/// What was last loaded with success.
+pub(crate) struct Fresh<T> {
+    state: Mutex<State<T>>,
+    bell: Condvar,
+}
+
+impl<T> Fresh<T> {
+    pub(crate) fn get(&self) -> Arc<T> {
+        Arc::clone(&self.state.lock().value)
+    }
+
+    /// Asks for a load before its time, and does not wait for it.
+    pub(crate) fn hurry(&self) {
+        if !std::mem::replace(&mut self.state.lock().is_hurried, true) {
+            self.bell.notify_one();
+        }
+    }
+
+    /// Whether there is to be another load.
+    fn wait(&self, due: Instant, may_hurry: &mut Instant) -> bool {
+        let mut state = self.state.lock();
+        while !state.is_over {
+            let until = if state.is_hurried {
+                due.min(*may_hurry)
+            } else {
+                due
+            };
+            let now = Instant::now();
+            if now >= until {
+                if std::mem::take(&mut state.is_hurried) {
+                    *may_hurry = now + HURRY_GAP;
+                }
+                return true;
+            }
+            self.bell.wait_until(&mut state, until);
+        }
+        false
+    }
+
+    fn keep(&self, pace: Pace, load: impl Fn() -> Result<T, String>) {
+        let (mut failures, mut may_hurry) = (0_u32, Instant::now());
+        while self.wait(Instant::now() + pace.after(failures), &mut may_hurry) {
+            match load() {
+                Ok(value) => {
+                    self.state.lock().value = Arc::new(value);
+                    failures = 0;
+                }
+                Err(problem) => {
+                    failures = failures.saturating_add(1);
+                    if failures.is_power_of_two() {
+                        tracing::warn!(failures, "{problem}; the keys that are known stay in use");
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Owns the thread. Dropping it waits for a load that is under way.
+pub(crate) struct Keeper<T> {
+    pub(crate) fresh: Arc<Fresh<T>>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl<T: Send + Sync + 'static> Keeper<T> {
+    pub(crate) fn start(
+        name: &str,
+        first: T,
+        pace: Pace,
+        load: impl Fn() -> Result<T, String> + Send + 'static,
+    ) -> Result<Keeper<T>, String> {
+        let state = State {
+            value: Arc::new(first),
+            is_hurried: false,
+            is_over: false,
+        };
+        let fresh = Arc::new(Fresh {
+            state: Mutex::new(state),
+            bell: Condvar::new(),
+        });
+        let kept = Arc::clone(&fresh);
+        let thread = thread::Builder::new()
+            .name(name.to_owned())
+            .spawn(move || kept.keep(pace, load));
+        let thread = thread.map_err(|error| format!("cannot start the thread that reloads it: {error}"))?;
+        Ok(Keeper {
+            fresh,
+            thread: Some(thread),
+        })
+    }
+}
+
+impl<T> Drop for Keeper<T> {
+    fn drop(&mut self) {
+        self.fresh.state.lock().is_over = true;
+        self.fresh.bell.notify_one();
+        if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
+            tracing::error!("the thread that reloads keys has panicked");
+        }
+    }
+}

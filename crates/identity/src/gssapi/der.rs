@@ -1,0 +1,244 @@
+//! As much of DER as Kerberos needs. Reading borrows and never recurses; what is malformed is `None`.
+
+const INTEGER: u8 = 0x02;
+const BITS: u8 = 0x03;
+const OCTETS: u8 = 0x04;
+const TIME: u8 = 0x18;
+const TEXT: u8 = 0x1b;
+const SEQUENCE: u8 = 0x30;
+const APPLICATION: u8 = 0x60;
+const CONTEXT: u8 = 0xa0;
+
+/// No list of Kerberos is nearly so long.
+const ITEMS_MAX: usize = 64;
+
+/// The first element's tag, its content, and what follows it.
+fn split(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+    let (&[tag, first], rest) = bytes.split_first_chunk()?;
+    let (length, rest) = match first {
+        0..=0x7f => (usize::from(first), rest),
+        0x81..=0x84 => {
+            let (digits, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
+            (
+                digits.iter().fold(0, |sum, it| (sum << 8) | usize::from(*it)),
+                rest,
+            )
+        }
+        _ => return None,
+    };
+    let (content, rest) = rest.split_at_checked(length)?;
+    Some((tag, content, rest))
+}
+
+/// The content of the one element that `bytes` are.
+pub(super) fn content(tag: u8, bytes: &[u8]) -> Option<&[u8]> {
+    split(bytes)
+        .filter(|it| it.0 == tag && it.2.is_empty())
+        .map(|it| it.1)
+}
+
+/// The elements of a `SEQUENCE OF`.
+pub(super) fn items(bytes: &[u8]) -> Option<Vec<&[u8]>> {
+    let (mut rest, mut items) = (content(SEQUENCE, bytes)?, Vec::new());
+    while !rest.is_empty() && items.len() < ITEMS_MAX {
+        let (item, after) = rest.split_at(rest.len() - split(rest)?.2.len());
+        items.push(item);
+        rest = after;
+    }
+    rest.is_empty().then_some(items)
+}
+
+pub(super) fn text_of(bytes: &[u8]) -> Option<String> {
+    str::from_utf8(content(TEXT, bytes)?).ok().map(str::to_owned)
+}
+
+/// A `SEQUENCE` whose members are numbered, as all of Kerberos are.
+pub(super) struct Fields<'a>([Option<&'a [u8]>; 16]);
+
+impl<'a> Fields<'a> {
+    pub(super) fn of(bytes: &'a [u8]) -> Option<Fields<'a>> {
+        let (mut rest, mut fields, mut next) = (content(SEQUENCE, bytes)?, [None; 16], 0);
+        while !rest.is_empty() {
+            let (tag, field, after) = split(rest)?;
+            let number = usize::from(tag.checked_sub(CONTEXT)?);
+            if number < next {
+                return None;
+            }
+            *fields.get_mut(number)? = Some(field);
+            (rest, next) = (after, number + 1);
+        }
+        Some(Fields(fields))
+    }
+
+    pub(super) fn of_message(application: u8, bytes: &'a [u8]) -> Option<Fields<'a>> {
+        Fields::of(content(APPLICATION | application, bytes)?)
+    }
+
+    pub(super) fn raw(&self, number: usize) -> Option<&'a [u8]> {
+        *self.0.get(number)?
+    }
+
+    /// `Some(None)` where it is absent, `None` where it is there and malformed.
+    pub(super) fn optional<T>(
+        &self,
+        number: usize,
+        read: impl Fn(&Self, usize) -> Option<T>,
+    ) -> Option<Option<T>> {
+        self.raw(number)
+            .map_or(Some(None), |_| read(self, number).map(Some))
+    }
+
+    pub(super) fn fields(&self, number: usize) -> Option<Fields<'a>> {
+        Fields::of(self.raw(number)?)
+    }
+
+    pub(super) fn integer(&self, number: usize) -> Option<i64> {
+        let digits = content(INTEGER, self.raw(number)?).filter(|it| it.len() <= 8)?;
+        let sign = -i64::from(digits.first()? >> 7);
+        Some(digits.iter().fold(sign, |sum, it| (sum << 8) | i64::from(*it)))
+    }
+
+    pub(super) fn octets(&self, number: usize) -> Option<&'a [u8]> {
+        content(OCTETS, self.raw(number)?)
+    }
+
+    pub(super) fn text(&self, number: usize) -> Option<String> {
+        text_of(self.raw(number)?)
+    }
+
+    /// The first 32 flags, number 0 in the highest bit.
+    pub(super) fn flags(&self, number: usize) -> Option<u32> {
+        let bits = content(BITS, self.raw(number)?)?.get(1..)?;
+        Some(u32::from_be_bytes(std::array::from_fn(|at| {
+            bits.get(at).copied().unwrap_or(0)
+        })))
+    }
+
+    /// In seconds since 1970.
+    pub(super) fn time(&self, number: usize) -> Option<i64> {
+        let digits = content(TIME, self.raw(number)?)?.strip_suffix(b"Z")?;
+        if digits.len() != 14 || !digits.iter().all(u8::is_ascii_digit) {
+            return None;
+        }
+        let part = |from: usize, to: usize| {
+            digits[from..to]
+                .iter()
+                .fold(0, |sum, it| sum * 10 + i64::from(it - b'0'))
+        };
+        let (month, day, hour, minute, second) =
+            (part(4, 6), part(6, 8), part(8, 10), part(10, 12), part(12, 14));
+        let is_time =
+            (1..=12).contains(&month) && (1..=31).contains(&day) && hour < 24 && minute < 60 && second <= 60;
+        is_time
+            .then(|| (days_before(part(0, 4), month) + day - 1) * 86_400 + hour * 3600 + minute * 60 + second)
+    }
+}
+
+/// From 1970 to the first of a month. Years are taken to begin in March, which puts the leap day at their end.
+fn days_before(year: i64, month: i64) -> i64 {
+    let (year, month) = if month > 2 {
+        (year, month - 3)
+    } else {
+        (year - 1, month + 9)
+    };
+    year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 - 719_468
+}
+
+pub(super) fn element(tag: u8, content: &[u8]) -> Vec<u8> {
+    let length = content.len().to_be_bytes();
+    let digits = &length[length.iter().take_while(|it| **it == 0).count()..];
+    match content.len() {
+        short @ 0..0x80 => [&[tag, short as u8], content].concat(),
+        _ => [&[tag, 0x80 | digits.len() as u8], digits, content].concat(),
+    }
+}
+
+pub(super) fn integer(value: i64) -> Vec<u8> {
+    let bytes = value.to_be_bytes();
+    let is_padding = |pair: &&[u8]| matches!(pair, [0, 0..0x80] | [0xff, 0x80..=0xff]);
+    element(INTEGER, &bytes[bytes.windows(2).take_while(is_padding).count()..])
+}
+
+pub(super) fn octets(bytes: &[u8]) -> Vec<u8> {
+    element(OCTETS, bytes)
+}
+
+pub(super) fn text(text: &str) -> Vec<u8> {
+    element(TEXT, text.as_bytes())
+}
+
+pub(super) fn flags(flags: u32) -> Vec<u8> {
+    element(BITS, &u64::from(flags).to_be_bytes()[3..])
+}
+
+pub(super) fn time(seconds: i64) -> Vec<u8> {
+    let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
+    let year = (1970..9999)
+        .find(|year| days_before(year + 1, 1) > days)
+        .unwrap_or(9999);
+    let month = (1..12)
+        .find(|month| days_before(year, month + 1) > days)
+        .unwrap_or(12);
+    let day = days - days_before(year, month) + 1;
+    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
+    element(
+        TIME,
+        format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}Z").as_bytes(),
+    )
+}
+
+pub(super) fn list(items: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {
+    element(SEQUENCE, &items.flatten().collect::<Vec<u8>>())
+}
+
+/// A member without bytes is left out.
+pub(super) fn fields(members: &[(u8, Vec<u8>)]) -> Vec<u8> {
+    let present = members.iter().filter(|(_, bytes)| !bytes.is_empty());
+    list(present.map(|(number, bytes)| element(CONTEXT | number, bytes)))
+}
+
+pub(super) fn message(application: u8, members: &[(u8, Vec<u8>)]) -> Vec<u8> {
+    element(APPLICATION | application, &fields(members))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_and_times_are_read_as_they_were_written() {
+        for (seconds, written) in [
+            (0, "19700101000000Z"),
+            (951_868_799, "20000229235959Z"),
+            (4_133_980_799, "21001231235959Z"),
+        ] {
+            assert_eq!(&time(seconds)[2..], written.as_bytes());
+            assert_eq!(
+                Fields::of(&fields(&[(3, time(seconds))])).unwrap().time(3),
+                Some(seconds)
+            );
+        }
+        for (value, length) in [
+            (0, 1),
+            (127, 1),
+            (128, 2),
+            (-128, 1),
+            (-129, 2),
+            (0xffff_ffff, 5),
+            (i64::MIN, 8),
+        ] {
+            assert_eq!(integer(value).len(), 2 + length);
+            assert_eq!(
+                Fields::of(&fields(&[(0, integer(value))])).unwrap().integer(0),
+                Some(value)
+            );
+        }
+    }
+
+    #[test]
+    fn a_member_that_comes_twice_or_claims_more_than_there_is_is_malformed() {
+        assert!(Fields::of(&fields(&[(1, integer(1)), (1, integer(2))])).is_none());
+        assert!(Fields::of(&[0x30, 0x84, 0xff, 0xff, 0xff, 0xff]).is_none());
+        assert!(Fields::of(&[0x30, 0x80, 0, 0]).is_none());
+    }
+}

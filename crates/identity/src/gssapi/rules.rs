@@ -1,0 +1,200 @@
+//! `sasl.kerberos.principal.to.local.rules`: the name of a user, out of a principal of Kerberos.
+
+use regex::Regex;
+
+use super::messages::Principal;
+
+enum Rule {
+    /// The first part, of principals of the default realm.
+    Default,
+    Written(Written),
+}
+
+/// `RULE:[parts:format](filter)s/from/to/g/L`
+struct Written {
+    parts: usize,
+    /// Texts, each with the number that follows it: 0 for the realm, else a part.
+    format: Vec<(String, Option<usize>)>,
+    filter: Option<Regex>,
+    /// From, to, and how often; 0 is without a limit.
+    substitution: Option<(Regex, String, usize)>,
+    case: fn(&str) -> String,
+}
+
+pub(super) struct Rules {
+    rules: Vec<Rule>,
+    default_realm: String,
+}
+
+impl Rules {
+    pub(super) fn read(texts: &[String], default_realm: &str) -> Result<Rules, String> {
+        let rule = |text: &String| {
+            match text.as_str() {
+            "DEFAULT" => Ok(Rule::Default),
+            _ => Written::read(text).map(Rule::Written).ok_or_else(|| {
+                format!("`{text}` is neither DEFAULT nor RULE:[n:format](regex)s/regex/to/[g][/L|/U], with regexes that do not look around")
+            }),
+        }
+        };
+        Ok(Rules {
+            rules: texts.iter().map(rule).collect::<Result<_, _>>()?,
+            default_realm: default_realm.to_owned(),
+        })
+    }
+
+    /// What the first rule that applies makes of it, if that is a simple name.
+    pub(super) fn name_of(&self, principal: &Principal) -> Option<String> {
+        // With a separator inside a part, one principal could pass for another.
+        let is_simple =
+            |it: &String| !it.is_empty() && !it.contains(|c: char| c == '/' || c == '@' || c.is_control());
+        let words: Vec<&String> = std::iter::once(&principal.realm)
+            .chain(&principal.parts)
+            .collect();
+        if !(2..=3).contains(&words.len()) || !words.iter().all(|it| is_simple(it)) {
+            return None;
+        }
+        let name = self.rules.iter().find_map(|rule| match rule {
+            Rule::Default => (principal.realm == self.default_realm).then(|| words[1].clone()),
+            Rule::Written(written) => written.apply(&words),
+        });
+        name.filter(is_simple)
+    }
+}
+
+impl Written {
+    fn read(text: &str) -> Option<Written> {
+        let (head, mut rest) = text.strip_prefix("RULE:[")?.split_once(']')?;
+        let (parts, format) = head.split_once(':')?;
+        let parts = parts.parse().ok()?;
+        let (mut filter, mut substitution) = (None, None);
+        if let Some(after) = rest.strip_prefix('(') {
+            let (pattern, after) = after.split_once(')')?;
+            (filter, rest) = (Some(Regex::new(&format!("^(?:{pattern})$")).ok()?), after);
+        }
+        if let Some(after) = rest.strip_prefix("s/") {
+            let (from, after) = after.split_once('/')?;
+            let (to, after) = after.split_once('/')?;
+            let from = Regex::new(from).ok()?;
+            let to = replacement(to, from.captures_len())?;
+            substitution = Some((from, to, usize::from(!after.starts_with('g'))));
+            rest = after.strip_prefix('g').unwrap_or(after);
+        }
+        let case: fn(&str) -> String = match rest.strip_prefix('/').unwrap_or(rest) {
+            "" => str::to_owned,
+            "L" => str::to_lowercase,
+            "U" => str::to_uppercase,
+            _ => return None,
+        };
+        Some(Written {
+            parts,
+            format: pieces(format, parts)?,
+            filter,
+            substitution,
+            case,
+        })
+    }
+
+    fn apply(&self, words: &[&String]) -> Option<String> {
+        if words.len() - 1 != self.parts {
+            return None;
+        }
+        let word = |number: &Option<usize>| number.map_or("", |it| words[it].as_str());
+        let base: String = self
+            .format
+            .iter()
+            .flat_map(|(text, number)| [text.as_str(), word(number)])
+            .collect();
+        if !self.filter.as_ref().is_none_or(|it| it.is_match(&base)) {
+            return None;
+        }
+        Some(match &self.substitution {
+            Some((from, to, limit)) => (self.case)(&from.replacen(&base, *limit, to)),
+            None => (self.case)(&base),
+        })
+    }
+}
+
+fn pieces(mut format: &str, parts: usize) -> Option<Vec<(String, Option<usize>)>> {
+    let mut pieces = Vec::new();
+    while let Some((text, after)) = format.split_once('$') {
+        let (digits, after) = after.split_at(after.bytes().take_while(u8::is_ascii_digit).count());
+        pieces.push((
+            text.to_owned(),
+            Some(digits.parse().ok().filter(|it| *it <= parts)?),
+        ));
+        format = after;
+    }
+    pieces.push((format.to_owned(), None));
+    Some(pieces)
+}
+
+/// Java's replacement in the words of `regex`, where `$1x` would name a group `1x`.
+fn replacement(java: &str, groups: usize) -> Option<String> {
+    let (mut ours, mut letters) = (String::new(), java.chars());
+    while let Some(letter) = letters.next() {
+        match letter {
+            '$' => {
+                let group = letters
+                    .next()?
+                    .to_digit(10)
+                    .filter(|it| (*it as usize) < groups)?;
+                ours.push_str(&format!("${{{group}}}"));
+            }
+            '\\' => match letters.next()? {
+                '$' => ours.push_str("$$"),
+                other => ours.push(other),
+            },
+            _ => ours.push(letter),
+        }
+    }
+    Some(ours)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_rule_that_applies_gives_the_name() {
+        let rules = [
+            "RULE:[1:$1@$0](.*@OTHER)s/@.*///L",
+            "RULE:[2:$1.$2](app\\..*)s/app\\.(.*)/$1x/",
+            "RULE:[2:$1](banana)s/a/o/g/U",
+            "RULE:[1:$1@$0](.*@RAW)",
+            "DEFAULT",
+        ];
+        let rules = Rules::read(&rules.map(str::to_owned), "HOME").unwrap();
+        for (principal, name) in [
+            ("Alice@OTHER", Some("alice")),
+            ("Alice@OTHERS", None),
+            ("app/one@ANY", Some("onex")),
+            ("banana/h@ANY", Some("BONONO")),
+            ("kafka/h@HOME", Some("kafka")),
+            ("bob@RAW", None),
+            ("admin@x@OTHER", None),
+            ("a/b/c@HOME", None),
+        ] {
+            assert_eq!(
+                rules
+                    .name_of(&Principal::parse(principal, None).unwrap())
+                    .as_deref(),
+                name,
+                "{principal}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_rule_that_could_not_be_applied_is_refused() {
+        for text in [
+            "default",
+            "RULE:[1:$2]",
+            "RULE:[1:$]",
+            "RULE:[1:$1](",
+            "RULE:[1:$1]s/a/$1/",
+            "RULE:[1:$1]/X",
+        ] {
+            assert!(Rules::read(&[text.to_owned()], "R").is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! The side that shows a token: one from a file, or from a provider by the grant `client_credentials` (RFC 6749).
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use parking_lot::Mutex;
+use security::{ClientExchange, Refusal, Secret};
+use serde_json::Value;
+
+use super::endpoint::{Endpoint, Https, Web};
+use super::jwt::stated_end_ms;
+use super::{check_class, is_token, pair};
+use crate::LoginError;
+use crate::held::Held;
+use crate::settings::{SettingError, Settings, is_true, list, text, window, wrong};
+use crate::system::{now_ms, read_file};
+
+const URL: &str = "sasl.oauthbearer.token.endpoint.url";
+const EXTENSIONS: &str = "sasl.oauthbearer.extensions";
+
+/// A client's OAUTHBEARER. All its connections share one token.
+pub struct Client {
+    source: Source,
+    /// Each with the separator behind it.
+    extensions: String,
+    window: f64,
+    token: Mutex<Option<Arc<Held<Secret>>>>,
+}
+
+enum Source {
+    File(PathBuf),
+    Provider(Box<Grant>),
+}
+
+struct Grant {
+    web: Web,
+    authorization: Secret,
+    form: String,
+}
+
+impl Client {
+    /// Reads the keys of Java's client or of librdkafka. Nobody is asked yet.
+    pub fn read(
+        settings: Settings<'_>,
+        jaas_option: Settings<'_>,
+        https: Https<'_>,
+    ) -> Result<Client, SettingError> {
+        let retrievers = [
+            "DefaultJwtRetriever",
+            "ClientCredentialsJwtRetriever",
+            "FileJwtRetriever",
+        ];
+        check_class(settings, "sasl.oauthbearer.jwt.retriever.class", &retrievers)?;
+        let url = text(settings, URL);
+        let url = url.ok_or_else(|| {
+            wrong(
+                URL,
+                "set it to where tokens are given out, https:, or to a file: that holds one",
+            )
+        })?;
+        let source = match Endpoint::read(URL, &url, settings, https)? {
+            Endpoint::File(path) => Source::File(path),
+            Endpoint::Web(web) => Source::Provider(Box::new(Grant::read(web, settings, jaas_option)?)),
+        };
+        let extensions = list(settings, EXTENSIONS);
+        if !extensions
+            .iter()
+            .all(|it| pair(it).is_some_and(|(key, _)| key != "auth"))
+        {
+            return Err(wrong(
+                EXTENSIONS,
+                "must be name=value,.. with names of letters, none of them `auth`",
+            ));
+        }
+        Ok(Client {
+            source,
+            extensions: extensions.into_iter().map(|it| it + "\x01").collect(),
+            window: window(settings, "sasl.login.refresh.window.factor")?,
+            token: Mutex::new(None),
+        })
+    }
+
+    /// One authentication; the token is the same for every host. Waits for the provider when a new one is due.
+    pub fn exchange(&self, _host: &str) -> Result<Box<dyn ClientExchange>, LoginError> {
+        let mut slot = self.token.lock();
+        let token = match &self.source {
+            // Whoever writes the file knows best when it is time.
+            Source::File(path) => Held::current(&mut slot, 0.0, || token_in(path)),
+            Source::Provider(grant) => Held::current(&mut slot, self.window, || grant.ask()),
+        }?;
+        Ok(Box::new(Exchange {
+            token,
+            extensions: self.extensions.clone(),
+            is_refused: false,
+        }))
+    }
+}
+
+impl fmt::Debug for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").finish_non_exhaustive()
+    }
+}
+
+/// Only a JWT leaves the machine, whichever file the URL names.
+fn token_in(path: &Path) -> Result<(Secret, i64), LoginError> {
+    let bytes = read_file(path).map_err(LoginError::Refused)?;
+    let token = str::from_utf8(&bytes).unwrap_or_default().trim();
+    match stated_end_ms(token) {
+        Some(ends_ms) if is_token(token) => Ok((Secret::new(token), ends_ms)),
+        _ => Err(LoginError::Refused(format!(
+            "{} holds no JWT that says when it expires",
+            path.display()
+        ))),
+    }
+}
+
+fn form_encoded(text: &str) -> String {
+    let encoded = |byte: u8| match byte {
+        b' ' => "+".to_owned(),
+        _ if byte.is_ascii_alphanumeric() || b"-._*".contains(&byte) => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encoded).collect()
+}
+
+/// The short word that an error of OAuth has; anything else might be a token that is sent back.
+fn error_word(json: &Value) -> String {
+    let is_word =
+        |it: &&str| it.len() <= 40 && it.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+    json["error"]
+        .as_str()
+        .filter(is_word)
+        .unwrap_or("no reason given")
+        .to_owned()
+}
+
+impl Grant {
+    fn read(web: Web, settings: Settings<'_>, jaas_option: Settings<'_>) -> Result<Grant, SettingError> {
+        let credential = |part: &str, option: &str| -> Result<String, SettingError> {
+            let key = format!("sasl.oauthbearer.client.credentials.client.{part}");
+            let value = text(settings, &key)
+                .or_else(|| text(settings, &format!("sasl.oauthbearer.client.{part}")))
+                .or_else(|| text(jaas_option, option))
+                .ok_or_else(|| wrong(&key, "the provider needs it; assertions cannot take its place"))?;
+            let is_encoded = is_true(settings, "sasl.oauthbearer.header.urlencode");
+            Ok(if is_encoded { form_encoded(&value) } else { value })
+        };
+        let both = format!(
+            "{}:{}",
+            credential("id", "clientId")?,
+            credential("secret", "clientSecret")?
+        );
+        let scope = text(settings, "sasl.oauthbearer.scope").or_else(|| text(jaas_option, "scope"));
+        let scope = scope
+            .map(|it| format!("&scope={}", form_encoded(&it)))
+            .unwrap_or_default();
+        Ok(Grant {
+            web,
+            authorization: Secret::new(STANDARD.encode(both)),
+            form: format!("grant_type=client_credentials{scope}"),
+        })
+    }
+
+    fn ask(&self) -> Result<(Secret, i64), LoginError> {
+        let headers = format!(
+            "Authorization: Basic {}\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n",
+            self.authorization.expose(),
+            self.form.len()
+        );
+        let asked_ms = now_ms();
+        let answer = self
+            .web
+            .ask("POST", &headers, &self.form)
+            .map_err(LoginError::Unreachable)?;
+        let json: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+        let (address, status) = (self.web.address(), answer.status);
+        if !matches!(status, 200 | 201) {
+            let problem = format!("{address} gives no token: status {status}, {}", error_word(&json));
+            return Err(match status {
+                408 | 429 | 500.. => LoginError::Unreachable(problem),
+                _ => LoginError::Refused(problem),
+            });
+        }
+        let token = json["access_token"].as_str().filter(|it| is_token(it));
+        let token = token
+            .ok_or_else(|| LoginError::Refused(format!("the answer of {address} has no access_token")))?;
+        let by_answer = json["expires_in"]
+            .as_i64()
+            .map(|it| asked_ms.saturating_add(it.saturating_mul(1000)));
+        // One that does not say how long it lasts is used once.
+        let ends_ms = by_answer
+            .into_iter()
+            .chain(stated_end_ms(token))
+            .min()
+            .unwrap_or(asked_ms);
+        Ok((Secret::new(token), ends_ms))
+    }
+}
+
+struct Exchange {
+    token: Arc<Held<Secret>>,
+    extensions: String,
+    is_refused: bool,
+}
+
+impl ClientExchange for Exchange {
+    fn begin(&mut self) -> Vec<u8> {
+        format!(
+            "n,,\x01auth=Bearer {}\x01{}\x01",
+            self.token.value.expose(),
+            self.extensions
+        )
+        .into_bytes()
+    }
+
+    fn step(&mut self, answer: &[u8]) -> Result<Option<Vec<u8>>, Refusal> {
+        if self.is_refused {
+            let reason = "the server has refused the token".to_owned();
+            return Err(Refusal {
+                told: reason.clone(),
+                reason,
+            });
+        }
+        if answer.is_empty() {
+            return Ok(None);
+        }
+        // The server ends the exchange, with its reason, when this has arrived.
+        self.is_refused = true;
+        self.token.doubt();
+        Ok(Some(vec![1]))
+    }
+}

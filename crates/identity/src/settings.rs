@@ -1,0 +1,81 @@
+//! Reading keys and the options of a JAAS entry.
+
+use std::time::Duration;
+
+/// The value of a key, or of an option of the JAAS entry, where it is set.
+pub type Settings<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// A setting that cannot be used. It holds no secret.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{key}: {problem}")]
+pub struct SettingError {
+    /// Which.
+    pub key: String,
+    /// What is wrong, and what would be right.
+    pub problem: String,
+}
+
+pub(crate) const JAAS: &str = "sasl.jaas.config";
+
+pub(crate) fn wrong(key: &str, problem: impl Into<String>) -> SettingError {
+    SettingError {
+        key: key.to_owned(),
+        problem: problem.into(),
+    }
+}
+
+/// An empty value is none.
+pub(crate) fn text(settings: Settings<'_>, key: &str) -> Option<String> {
+    settings(key)
+        .map(|it| it.trim().to_owned())
+        .filter(|it| !it.is_empty())
+}
+
+pub(crate) fn is_true(settings: Settings<'_>, key: &str) -> bool {
+    text(settings, key).is_some_and(|it| it.eq_ignore_ascii_case("true"))
+}
+
+pub(crate) fn list(settings: Settings<'_>, key: &str) -> Vec<String> {
+    let all = text(settings, key).unwrap_or_default();
+    all.split(',')
+        .map(str::trim)
+        .filter(|it| !it.is_empty())
+        .map(str::to_owned)
+        .collect()
+}
+
+/// At most `u32::MAX`, so that sums of times cannot overflow.
+pub(crate) fn number(settings: Settings<'_>, key: &str, default: u32) -> Result<u32, SettingError> {
+    let Some(value) = text(settings, key) else {
+        return Ok(default);
+    };
+    let number: u64 = value
+        .parse()
+        .map_err(|_| wrong(key, format!("`{value}` is no whole number of 0 or more")))?;
+    Ok(u32::try_from(number).unwrap_or(u32::MAX))
+}
+
+pub(crate) fn millis(settings: Settings<'_>, key: &str, default: u32) -> Result<Duration, SettingError> {
+    number(settings, key, default).map(|it| Duration::from_millis(it.into()))
+}
+
+/// After which part of its life a token or a ticket is replaced.
+pub(crate) fn window(settings: Settings<'_>, key: &str) -> Result<f64, SettingError> {
+    let Some(value) = text(settings, key) else {
+        return Ok(0.8);
+    };
+    let factor = value.parse().ok().filter(|it| (0.0..=1.0).contains(it));
+    factor.ok_or_else(|| wrong(key, format!("`{value}` is no number from 0 to 1")))
+}
+
+/// What Apache Kafka takes from a system property of Java: here a key of that name, or `-Dname=value` in `KAFKA_OPTS`.
+pub(crate) fn property(settings: Settings<'_>, name: &str) -> Option<String> {
+    text(settings, name).or_else(|| {
+        let (options, prefix) = (std::env::var("KAFKA_OPTS").ok()?, format!("-D{name}="));
+        options
+            .split_whitespace()
+            .rev()
+            .find_map(|it| it.strip_prefix(&prefix))
+            .map(str::to_owned)
+    })
+}
