@@ -182,7 +182,9 @@ fn layered(first: &Settings, second: &Settings, third: &[(&str, &str)]) -> Prope
     let all = stored.chain(third.iter().copied());
     // What only a restart changes may be there from another time.
     let changes = |name: &str| {
-        let key = broker_key(name).or_else(|| sasl_setting(name)).or_else(|| tls_setting(name));
+        let key = broker_key(name)
+            .or_else(|| sasl_setting(name))
+            .or_else(|| tls_setting(name));
         key.is_some_and(|key| key.update != Update::ReadOnly)
     };
     all.filter(|(name, _)| changes(name) || listener_setting(name).is_some())

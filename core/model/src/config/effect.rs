@@ -35,6 +35,18 @@ const REASONS: &[(&str, Effect)] = &[
         "ssl.",
         NoSuchPart("TLS is not Java's here; ssl.enabled.protocols chooses its versions"),
     ),
+    (
+        "sasl.kerberos.",
+        NoSuchPart("no kinit is run; tickets are renewed when a connection needs them"),
+    ),
+    (
+        "oauthbearer.assertion.",
+        NotServedYet("asking for a token with a signed assertion"),
+    ),
+    (
+        "oauthbearer.scope.claim",
+        NoSuchPart("only ACLs give rights, and they do not look at scopes"),
+    ),
     ("purgatory", NoSuchPart("waiting requests need no purging")),
     (
         "config.providers",
@@ -49,8 +61,10 @@ const REASONS: &[(&str, Effect)] = &[
         NoSuchPart("metrics are not sampled as in Java; see `http.listener`"),
     ),
     (
-        "sasl. delegation. reauth authentication",
-        NotServedYet("SASL and delegation tokens"),
+        "sasl.login.",
+        NoSuchPart(
+            "no thread of Java's logs in; tokens are fetched and renewed when a connection needs them",
+        ),
     ),
     (
         "early.start.listeners",

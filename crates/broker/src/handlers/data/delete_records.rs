@@ -80,7 +80,9 @@ pub(crate) fn delete_records(
     let rights = rights.clone();
     Reply::after(committed, Keeps::Request, move |_| {
         drop(waits);
-        Reply::Blocking(Box::new(move || delete_committed(&replicas, &image, &rights, &request)))
+        Reply::Blocking(Box::new(move || {
+            delete_committed(&replicas, &image, &rights, &request)
+        }))
     })
 }
 
