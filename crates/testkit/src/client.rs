@@ -7,6 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use wire::header::{RequestHeader, ResponseHeader};
 use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use wire::messages::sasl_authenticate::SaslAuthenticateRequest;
+use wire::messages::sasl_handshake::SaslHandshakeRequest;
 use wire::{ApiKey, Message, Reader, Request, Writer};
 
 /// How long an answer may take: enough for a busy machine, short enough for a test that fails.
@@ -102,6 +104,20 @@ impl Client {
     #[track_caller]
     pub fn api_versions(&mut self) -> ApiVersionsResponse {
         self.call(4, &api_versions_request())
+    }
+
+    /// Logs in by PLAIN, or panics.
+    #[track_caller]
+    pub fn log_in_plain(&mut self, user: &str, password: &str) {
+        let handshake = SaslHandshakeRequest {
+            mechanism: "PLAIN".into(),
+        };
+        assert_eq!(self.call(1, &handshake).error_code, 0, "PLAIN is not enabled");
+        let request = SaslAuthenticateRequest {
+            auth_bytes: format!("\0{user}\0{password}").into(),
+        };
+        let answer = self.call(2, &request);
+        assert_eq!(answer.error_code, 0, "{user}: {:?}", answer.error_message);
     }
 
     /// The correlation id of the next answer, whatever it is; `None` when the broker closed the connection.

@@ -1,10 +1,11 @@
-//! What the tests of several rooms need: the least that a node must be told, a connection that can send anything, and a
-//! node that answers anything.
+//! What the tests of several rooms need: the least that a node must be told, a connection that can send anything, a
+//! node that answers anything, and a scenario of who may do what.
 //!
 //! It knows the wire and no part of the node, so that the broker's own unit tests can use it. Whoever is wrong here is a
 //! test: everything panics.
 #![expect(clippy::unwrap_used, reason = "for tests alone")]
 
+pub mod access;
 mod client;
 mod peer;
 
