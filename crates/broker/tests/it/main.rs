@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod acls;
+mod access_table;
 mod bad_input;
 mod cluster;
 mod compaction;
