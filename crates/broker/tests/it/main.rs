@@ -2,8 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-mod acls;
 mod access_table;
+mod acls;
 mod bad_input;
 mod cluster;
 mod compaction;

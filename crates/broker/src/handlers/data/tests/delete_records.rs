@@ -196,7 +196,7 @@ fn records_that_are_acknowledged_and_not_yet_committed_are_waited_for() {
             }],
         }];
         let request = DeleteRecordsRequest { topics, timeout_ms };
-        delete_records(fixture.replicas(), &fixture.image, &request)
+        delete_records(fixture.replicas(), &fixture.image, &Rights::all(), &request)
     };
     let told = |reply| outcome(&answer::<DeleteRecordsResponse>(reply).topics[0].partitions[0]);
     assert_eq!(told(begin(1)), (ErrorCode::OffsetOutOfRange, -1));
