@@ -76,6 +76,15 @@ fn format(file: &str, more: &[&str]) -> Done {
     )
 }
 
+fn assert_private(folder: &std::path::Path) {
+    for file in fs::read_dir(folder).unwrap() {
+        assert_eq!(
+            file.unwrap().metadata().unwrap().permissions().mode() & 0o777,
+            0o600
+        );
+    }
+}
+
 #[test]
 fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
@@ -111,12 +120,7 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     assert_eq!(text(&first), after, "nothing is left to change");
     assert!(!run(&["config", "check", &first], "").ok().contains("open"));
     let secrets = folder.path().join("secrets");
-    for file in fs::read_dir(&secrets).unwrap() {
-        assert_eq!(
-            file.unwrap().metadata().unwrap().permissions().mode() & 0o777,
-            0o600
-        );
-    }
+    assert_private(&secrets);
 
     let _servers = [Logged::start(&first), Logged::start(&second)];
     let server = format!("127.0.0.1:{}", port + 1);
@@ -147,13 +151,9 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     assert_ne!(tool(&of_eve, &["topic", "create", "mine"], "").code, 0);
     let guessed = of_admin.replace(password, "a-guess");
     assert_ne!(tool(&guessed, &["topic", "list"], "").code, 0);
-    for file in [first, second] {
-        let log = text(&format!("{file}.log"));
-        assert!(
-            [password, "of-eve", "a-guess", "PRIVATE KEY"]
-                .iter()
-                .all(|secret| !log.contains(secret))
-        );
+    let logs = [first, second].map(|file| text(&format!("{file}.log"))).concat();
+    for secret in [password, "of-eve", "a-guess", "PRIVATE KEY"] {
+        assert!(!logs.contains(secret), "{secret}");
     }
 }
 
