@@ -252,17 +252,18 @@ mod tests {
 
     #[test]
     fn what_keeps_somebody_out_is_never_taken_out() {
-        for line in [
-            "authorizer.class.name=org.example.Strict",
-            "listeners=SSL://:9092",
-            "create.topic.policy.class.name=org.example.Strict",
+        for (line, left) in [
+            ("authorizer.class.name=org.example.Strict", 1),
+            // Its key, and whether the controller is to be open.
+            ("listeners=SSL://:9092", 2),
+            ("create.topic.policy.class.name=org.example.Strict", 1),
         ] {
             let (mended, report) = mend(line);
             assert!(
                 mended.contains(&format!("\n{line}")) || mended.starts_with(line),
                 "{mended:?}"
             );
-            assert_eq!(report.left.len(), 1, "{report:?}");
+            assert_eq!(report.left.len(), left, "{report:?}");
         }
     }
 }

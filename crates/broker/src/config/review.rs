@@ -298,6 +298,31 @@ mod tests {
     }
 
     #[test]
+    fn a_setting_for_a_listener_in_capitals_is_told_to_do_nothing() {
+        let names = [
+            "listener.name.SSL.ssl.client.auth",
+            "listener.name.x.PLAIN.connections.max.reauth.ms",
+        ];
+        assert_eq!(review(&[(names[0], "required"), (names[1], "1")]).idle, names);
+    }
+
+    #[test]
+    fn a_node_that_is_closed_to_clients_has_no_open_controller_unless_it_asks_for_one() {
+        const MAP: &str = "listener.security.protocol.map";
+        let read = |map: &str| {
+            NodeConfig::from_properties(testkit::settings(&[
+                ("listeners", "USERS://127.0.0.1:0,CONTROLLER://127.0.0.1:0"),
+                ("sasl.enabled.mechanisms", "SCRAM-SHA-512"),
+                (MAP, map),
+            ]))
+        };
+        let refused = read("USERS:SASL_PLAINTEXT").unwrap_err();
+        assert!(refused.iter().any(|mistake| mistake.key() == Some(MAP)));
+        assert!(read("USERS:SASL_PLAINTEXT, controller:PLAINTEXT").is_ok());
+        assert!(read("USERS:PLAINTEXT").is_ok());
+    }
+
+    #[test]
     fn copies_that_one_node_cannot_hold_are_told_with_what_they_prevent() {
         let names = |pairs: &[(&str, &str)]| -> Vec<_> {
             review(pairs).lonely.iter().map(|lonely| lonely.name).collect()

@@ -18,6 +18,7 @@ use transport::SettingError;
 use super::given::Properties;
 use super::listeners::Listener;
 use super::reader::Reader;
+use super::secured::is_looked_for;
 
 const ENABLED: &str = "sasl.enabled.mechanisms";
 const JAAS: &str = "sasl.jaas.config";
@@ -222,7 +223,8 @@ fn refuse_foreign_classes(reader: &Reader<'_>) {
 
 /// The key behind a name, if it is one of SASL that is set for a listener and has an effect there.
 pub(crate) fn sasl_setting(name: &str) -> Option<&'static ConfigKey> {
-    let key = named_broker_key(name).filter(|key| key.is_honoured() && name != key.name)?;
+    let key =
+        named_broker_key(name).filter(|key| key.is_honoured() && name != key.name && is_looked_for(name))?;
     let is_of_node = key.name.starts_with("sasl.server.") && !key.name.ends_with(".class");
     (key.name == MAX_REAUTH || key.name.starts_with("sasl.") && !is_of_node).then_some(key)
 }

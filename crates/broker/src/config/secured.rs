@@ -6,7 +6,7 @@ use model::config::{ConfigError, ConfigKey, broker_key};
 use transport::SettingError;
 
 use super::given::Properties;
-use super::listeners::{Listener, SecurityProtocol, invalid};
+use super::listeners::{Listener, ListenerUse, SecurityProtocol, invalid};
 use super::reader::Reader;
 
 const ENGINE: &str = "ssl.engine.factory.class";
@@ -26,7 +26,7 @@ pub struct SecuredConfig {
 /// The key in `listener.name.NAME.ssl.*`, if it has an effect.
 pub(crate) fn tls_setting(name: &str) -> Option<&'static ConfigKey> {
     let (_, key) = name.strip_prefix("listener.name.")?.split_once('.')?;
-    broker_key(key).filter(|key| key.name.starts_with("ssl.") && key.is_honoured())
+    broker_key(key).filter(|key| key.name.starts_with("ssl.") && key.is_honoured() && is_looked_for(name))
 }
 
 impl SecuredConfig {
@@ -55,6 +55,7 @@ impl SecuredConfig {
     /// Notes what shows without a file being read.
     pub(super) fn check(&self, reader: &Reader<'_>, listeners: &[Listener], inter_broker: &str) {
         const PROTOCOL: &str = "security.inter.broker.protocol";
+        check_controllers(reader, listeners);
         for listener in listeners {
             let name = &listener.endpoint.name;
             let has = |key| self.of(name, key).is_some_and(|text| !text.trim().is_empty());
@@ -102,6 +103,34 @@ impl SecuredConfig {
             None => invalid(&key, "", format!("{} (listener {listener})", error.problem)),
         }
     }
+}
+
+/// A controller's listener that the map leaves out is plain. On a node that is closed otherwise it would be a way round
+/// every login, so there it has to be asked for.
+fn check_controllers(reader: &Reader<'_>, listeners: &[Listener]) {
+    const MAP: &str = "listener.security.protocol.map";
+    let of = |used_by: ListenerUse| listeners.iter().filter(move |it| it.used_by == used_by);
+    let is_plain = |listener: &Listener| listener.protocol == SecurityProtocol::Plaintext;
+    if of(ListenerUse::Broker).next().is_none() || of(ListenerUse::Broker).any(is_plain) {
+        return;
+    }
+    let map = reader.text(MAP).unwrap_or_default();
+    for listener in of(ListenerUse::Controller) {
+        let name = &listener.endpoint.name;
+        let mut items = map.split(',').filter_map(|item| item.split_once(':'));
+        if !items.any(|(named, _)| named.trim().to_uppercase() == *name) {
+            let expected = format!(
+                "the listeners for clients are secured, so it must say which protocol {name} is; {name}:PLAINTEXT \
+                 leaves the cluster open to whoever reaches that port"
+            );
+            reader.wrong(MAP, &map, expected);
+        }
+    }
+}
+
+/// Only a name in small letters is ever looked for: another one must not pass for a setting that holds.
+pub(super) fn is_looked_for(name: &str) -> bool {
+    !name.contains(char::is_uppercase)
 }
 
 fn prefixed(listener: &str, key: &str) -> String {
