@@ -15,6 +15,8 @@ use crate::{Authenticated, Refusal, Secret, ServerExchange, ServerStep};
 
 /// The letters of the salts that Apache Kafka's tools make.
 const SALT_LETTERS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
+/// A first message is kept several times over until the next one comes.
+const FIRST_BYTES_MAX: usize = 4096;
 const TOKEN_ITERATIONS: NonZeroU32 = NonZeroU32::new(ITERATIONS_MIN).expect("it is thousands");
 
 /// Whom a server knows.
@@ -149,6 +151,9 @@ impl<A: Accounts> ScramServer<A> {
     }
 
     fn challenge(&mut self, message: &[u8], own: &Nonce) -> Result<ServerStep, Refusal> {
+        if message.len() > FIRST_BYTES_MAX {
+            return Err(self.refusal("a first message that is longer than any name needs"));
+        }
         let first =
             ClientFirst::read(message).ok_or_else(|| self.refusal("a first message that is not SCRAM's"))?;
         if first.acts_as.is_some_and(|other| other != first.name) {
@@ -216,6 +221,10 @@ impl<A: Accounts> ScramServer<A> {
             Claim::Stranger => return Err(self.refusal("a user who has no credential for this mechanism")),
             Claim::User if !fits => {
                 return Err(self.refusal(format!("a wrong password for the user {name:?}")));
+            }
+            // A renewal may take its time between the two messages.
+            Claim::User if self.accounts.user(mechanism, &name).as_ref() != Some(credential) => {
+                return Err(self.refusal(format!("a password that the user {name:?} has no more")));
             }
             Claim::Token if !fits => return Err(self.refusal(format!("a wrong HMAC for the token {name:?}"))),
             _ if expires_ms.is_some_and(|end| end <= now_ms) => {

@@ -1,5 +1,6 @@
 //! Both sides against the RFC's example, each other, and whoever sits between them.
 
+use std::cell::Cell;
 use std::num::NonZeroU32;
 use std::sync::LazyLock;
 
@@ -304,4 +305,36 @@ fn row_51_iterations_out_of_all_proportion_and_foreign_nonces_are_refused() {
         assert!(challenge(first).is_err(), "{first}");
     }
     assert!(challenge("y,,n=user,r=a,unknown=ignored").is_ok());
+}
+
+#[test]
+fn a_stranger_cannot_have_much_kept_for_him() {
+    let with_nonce = |length: usize| challenge(&format!("n,,n=user,r={}", "a".repeat(length)));
+    assert!(with_nonce(1_000).is_ok());
+    assert!(with_nonce(60_000).is_err());
+}
+
+/// Knows a user the first time that it is asked.
+struct Once(Cell<bool>);
+
+impl Accounts for Once {
+    fn user(&self, mechanism: ScramMechanism, _name: &str) -> Option<Credential> {
+        self.0.replace(false).then(|| credential(mechanism))
+    }
+
+    fn token(&self, _mechanism: ScramMechanism, _id: &str, _salt: &[u8]) -> Option<Token> {
+        None
+    }
+
+    fn disguise(&self) -> Disguise {
+        Known.disguise()
+    }
+}
+
+#[test]
+fn a_user_who_is_removed_between_the_two_messages_is_refused() {
+    let mut server = ScramServer::new(Sha256, Once(Cell::new(true)), Nonce(SERVER_NONCE.to_owned()));
+    server.step(CLIENT_FIRST.as_bytes(), 0).unwrap();
+    let refusal = server.step(CLIENT_FINAL.as_bytes(), 0).unwrap_err();
+    assert!(refusal.reason.contains("no more"), "{refusal}");
 }

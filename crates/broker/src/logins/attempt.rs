@@ -39,7 +39,7 @@ pub(crate) enum Step {
     Done(Vec<u8>, Session),
     /// This may be told, and the connection ends.
     Refused(String),
-    /// It was not looked at. The connection ends without a word: clients try again then, and not after a refusal.
+    /// It was not looked at, or what came of it is not told. The connection ends without a word: clients try again then, and not after a refusal.
     TurnedAway,
 }
 
@@ -54,6 +54,8 @@ pub(crate) struct Attempt {
     /// The session that is to be renewed.
     before: Option<Session>,
     is_owed: bool,
+    /// Whether its address had failures left at its last message.
+    may_guess: bool,
 }
 
 impl Attempt {
@@ -76,6 +78,7 @@ impl Attempt {
             exchange,
             before: before.cloned(),
             is_owed: false,
+            may_guess: false,
         }))
     }
 
@@ -103,9 +106,15 @@ impl Attempt {
     }
 
     fn take(mut self: Box<Self>, message: &[u8]) -> Step {
-        let address = self.connection.peer.ip();
+        let (listener, address) = (&self.connection.listener.name, self.connection.peer.ip());
+        // A renewal has no deadline: it must not go by users that were taken out since its handshake.
+        let current = self.node.logins.offered(listener, &self.offered.config.name);
+        if !current.is_some_and(|(offered, _)| Arc::ptr_eq(&offered, &self.offered)) {
+            return self.turn_away("the settings of its mechanism have changed meanwhile");
+        }
+        self.may_guess = self.node.logins.failures.admits(listener, address, steady_ms());
         // Who has a session does not lose it to the guesses of a neighbour.
-        self.is_owed = self.before.is_some() || self.node.logins.failures.admits(address, steady_ms());
+        self.is_owed = self.before.is_some() || self.may_guess;
         if !self.is_owed {
             return self.turn_away(
                 "too many logins of its address have failed; see sasl.server.max.failure.rate.per.ip",
@@ -188,7 +197,11 @@ impl Attempt {
             &refusal.reason,
             self.before.as_ref(),
         );
-        Step::Refused(refusal.told)
+        // A renewal is told when the password of another is right: that must be no way round the rate.
+        match self.may_guess {
+            true => Step::Refused(refusal.told),
+            false => Step::TurnedAway,
+        }
     }
 
     /// The audit log is not told: nothing bounds how often this happens.
@@ -202,10 +215,11 @@ impl Attempt {
 impl Drop for Attempt {
     fn drop(&mut self) {
         if self.is_owed {
-            self.node
-                .logins
-                .failures
-                .charge(self.connection.peer.ip(), steady_ms());
+            self.node.logins.failures.charge(
+                &self.connection.listener.name,
+                self.connection.peer.ip(),
+                steady_ms(),
+            );
         }
     }
 }
@@ -218,8 +232,8 @@ pub(crate) fn not_offered(
     before: Option<&Session>,
 ) {
     let (failures, address) = (&node.logins.failures, connection.peer.ip());
-    if failures.admits(address, steady_ms()) {
-        failures.charge(address, steady_ms());
+    if failures.admits(&connection.listener.name, address, steady_ms()) {
+        failures.charge(&connection.listener.name, address, steady_ms());
         let name: String = mechanism.chars().take(NAME_LETTERS_MAX).collect();
         failed(node, connection, &name, "a mechanism that is not enabled", before);
     } else {

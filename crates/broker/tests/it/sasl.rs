@@ -373,9 +373,50 @@ fn the_users_of_plain_change_while_a_node_runs() {
     let node = start(&[]);
     let users = format!("{PLAIN_MODULE} required user_dave=new;");
     alter(&mut node.connect(), BROKER, "1", &[(USERS, Some(users.as_str()))]);
-    let code = |text: &str| having_chosen(&node, "PLAIN").call(2, &message(text)).error_code;
-    wait_until(|| code("\0alice\0sesame") == FAILED);
-    assert_eq!(code("\0dave\0new"), 0);
+    let code = |text: &str| answer_to_plain(&mut stranger(&node), text);
+    wait_until(|| code("\0alice\0sesame") == Some(FAILED));
+    assert_eq!(code("\0dave\0new"), Some(0));
+}
+
+#[test]
+fn a_renewal_that_was_begun_does_not_outlast_the_removal_of_its_user() {
+    let node = start(&[("connections.max.reauth.ms", "600000")]);
+    let mut client = stranger(&node);
+    client.log_in_plain("alice", "sesame");
+    assert_eq!(client.call(1, &handshake("PLAIN")).error_code, 0);
+    let users = format!("{PLAIN_MODULE} required user_dave=new;");
+    alter(&mut node.connect(), BROKER, "1", &[(USERS, Some(users.as_str()))]);
+    wait_until(|| answer_to_plain(&mut stranger(&node), "\0dave\0new") == Some(0));
+    client.send(2, &message("\0alice\0sesame"));
+    client.assert_closed();
+}
+
+/// The code that a login is answered with; `None` where the connection is closed instead.
+fn answer_to_plain(client: &mut Client, text: &str) -> Option<i16> {
+    assert_eq!(client.call(1, &handshake("PLAIN")).error_code, 0);
+    client.send(1, &message(text));
+    client
+        .read_frame()
+        .map(|frame| i16::from_be_bytes([frame[4], frame[5]]))
+}
+
+#[test]
+fn renewals_are_no_way_to_guess_faster() {
+    let node = start(&[
+        ("connections.max.reauth.ms", "600000"),
+        ("sasl.server.max.failure.rate.per.ip", "1"),
+    ]);
+    let mut clients = [(); 30].map(|()| {
+        let mut client = stranger(&node);
+        client.log_in_plain("alice", "sesame");
+        client
+    });
+    let [own, guessing @ ..] = &mut clients;
+    let mut answers = guessing
+        .iter_mut()
+        .map(|client| answer_to_plain(client, "\0bob\0other"));
+    assert!(answers.any(|answer| answer.is_none()));
+    assert_eq!(answer_to_plain(own, "\0alice\0sesame"), Some(0));
 }
 
 /// One of three nodes that have no listener without SASL: SCRAM between controllers, PLAIN between brokers.
