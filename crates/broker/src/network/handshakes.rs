@@ -26,8 +26,10 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Handshakes at one time, and at least so many however few connections there may be.
 const PLACES_MAX: usize = 1024;
 const PLACES_MIN: usize = 16;
-/// No handshake gives way before it had this long: places turn over 2,500 times a second at least.
+/// No handshake gives way before it had this long: the places of a flood turn over 2,500 times a second.
 const GRACE: Duration = Duration::from_millis(400);
+/// After this any gives way: else a few young ones of one address would shield the old ones of all others.
+const GRACE_OF_ANY: Duration = Duration::from_secs(2);
 /// The pause between two looks for a place.
 const PLACE_POLL: Duration = Duration::from_millis(2);
 /// An address may begin at once what it may in so long.
@@ -98,8 +100,10 @@ impl State {
             .under_way
             .iter()
             .min_by_key(|(_, place)| Reverse(counts.get(&place.address).copied()));
+        let oldest = self.under_way.first_key_value();
         let due = first
             .filter(|(_, place)| now.duration_since(place.since) >= GRACE)
+            .or(oldest.filter(|(_, place)| now.duration_since(place.since) >= GRACE_OF_ANY))
             .map(|(id, _)| *id);
         due.is_some_and(|id| self.under_way.remove(&id).is_some())
     }
@@ -254,5 +258,24 @@ mod tests {
         assert!(!state.make_room(3, since));
         assert!(state.make_room(3, since + GRACE));
         assert_eq!(state.under_way.keys().copied().collect::<Vec<_>>(), [1, 3]);
+    }
+
+    #[test]
+    fn young_handshakes_of_one_address_shield_no_old_ones_of_others() {
+        let (mut state, old) = (State::default(), Instant::now());
+        let now = old + GRACE_OF_ANY;
+        for (id, address, since) in [(1, OTHER, old), (2, FLOOD, now), (3, FLOOD, now)] {
+            let _held = oneshot::channel().0;
+            state.under_way.insert(
+                id,
+                Place {
+                    address,
+                    since,
+                    _held,
+                },
+            );
+        }
+        assert!(state.make_room(3, now));
+        assert_eq!(state.under_way.keys().copied().collect::<Vec<_>>(), [2, 3]);
     }
 }

@@ -17,6 +17,10 @@ use super::records::{
 
 /// Records in a row that bring no data: they would keep a thread busy past every quota.
 const EMPTY_MAX: u32 = 32;
+/// New keys cost what some kilobytes of data do, and are asked for with 27 bytes: a peer has them once for so many bytes of
+/// data, and a few times ahead of that.
+const BYTES_A_KEY: usize = 1024;
+const CREDIT_MAX: usize = 32 * BYTES_A_KEY;
 const NEW_SESSION_TICKET: u8 = 4;
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
@@ -30,6 +34,8 @@ pub(crate) struct Incoming {
     /// A message of the handshake that has begun.
     message: Vec<u8>,
     empty: u32,
+    /// The bytes of data that have not paid for keys yet.
+    credit: usize,
     is_closed: bool,
 }
 
@@ -41,6 +47,7 @@ impl Incoming {
             begun,
             message: Vec::new(),
             empty: 0,
+            credit: CREDIT_MAX,
             is_closed: false,
         }
     }
@@ -112,6 +119,7 @@ impl Incoming {
                 Some((DATA, content)) if !content.is_empty() && self.message.is_empty() => {
                     take(content);
                     (count, self.empty) = (count + content.len(), 0);
+                    self.credit = (self.credit + content.len()).min(CREDIT_MAX);
                 }
                 Some((kind, content)) => self.other(kind, content)?,
                 None => return Err(self.fail(AlertDescription::BadRecordMac)),
@@ -157,7 +165,8 @@ impl Incoming {
             match (kind, rest) {
                 (KEY_UPDATE, []) if length == 1 => break,
                 // Nothing may follow it under the old keys.
-                (KEY_UPDATE, &[asks @ (0 | 1)]) if length == 1 => {
+                (KEY_UPDATE, &[asks @ (0 | 1)]) if length == 1 && self.credit >= BYTES_A_KEY => {
+                    self.credit -= BYTES_A_KEY;
                     self.keys = self.shared.next_to_receive()?;
                     self.shared.owes_keys.fetch_or(asks == 1, Ordering::Relaxed);
                 }

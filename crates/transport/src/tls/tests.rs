@@ -350,6 +350,30 @@ async fn rustls_reads_our_records_and_we_read_its_in_every_suite() {
 }
 
 #[tokio::test]
+async fn a_peer_cannot_have_new_keys_made_for_every_byte() {
+    let (server, client) = being("renewed", &[]);
+    let (here, mut there) = pair().await;
+    let here = here.into_std().unwrap();
+    here.set_nonblocking(false).unwrap();
+    let theirs = tokio::task::spawn_blocking(move || {
+        let connection =
+            rustls::ClientConnection::new(client.client_config(), "localhost".try_into().unwrap());
+        let mut stream = rustls::StreamOwned::new(connection.unwrap(), here);
+        for byte in testkit::framed(&[7; 100]) {
+            if stream.write_all(&[byte]).is_err() || stream.conn.refresh_traffic_keys().is_err() {
+                break;
+            }
+        }
+    });
+    let session = server.accept(&mut there).await.unwrap();
+    let mut ours = FramedConnection::new(there, 1 << 20).secured(Some(session));
+    let error = ours.next_frame().await.unwrap_err();
+    assert!(error.to_string().contains("UnexpectedMessage"), "{error}");
+    drop(ours);
+    theirs.await.unwrap();
+}
+
+#[tokio::test]
 async fn a_record_that_the_peer_has_not_sealed_ends_the_connection() {
     let (server, client) = being("renewed", &[]);
     for (forged, words) in [
