@@ -11,6 +11,9 @@ use super::given::{Given, Origin, Properties};
 use super::node::NodeConfig;
 use super::review::retired;
 
+/// How the keys begin whose defaults may let in more, or tell of less, than somebody meant.
+const OF_SECURITY: [&str; 5] = ["audit.", "delegation.token.", "sasl.", "security.", "ssl."];
+
 /// What keys are to say from now on; `None` takes one out.
 pub type Changes = BTreeMap<String, Option<String>>;
 
@@ -90,7 +93,8 @@ fn fix(mistake: &ConfigError, properties: &Properties) -> Option<Option<String>>
         "listeners" => return with_both_uses(properties).map(Some),
         "log.dir" | "log.dirs" | "metadata.log.dir" | "listener.security.protocol.map" => return None,
         "authorizer.class.name" | "super.users" | "client.quota.callback.class" => return None,
-        name if name.starts_with("ssl.") || name.starts_with("security.") => return None,
+        "principal.builder.class" | "connections.max.reauth.ms" => return None,
+        name if OF_SECURITY.iter().any(|family| name.starts_with(family)) => return None,
         name if name.ends_with(".policy.class.name") => return None,
         // Where the others are nobody here knows.
         "controller.quorum.voters" | "controller.quorum.bootstrap.servers" => return None,
@@ -255,6 +259,10 @@ mod tests {
         for line in [
             "authorizer.class.name=org.example.Strict",
             "listeners=SSL://:9092",
+            "principal.builder.class=org.example.Strict",
+            "sasl.server.callback.handler.class=org.example.Strict",
+            "connections.max.reauth.ms=1h",
+            "delegation.token.max.lifetime.ms=1h",
             "create.topic.policy.class.name=org.example.Strict",
         ] {
             let (mended, report) = mend(line);

@@ -4,7 +4,7 @@
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -196,7 +196,12 @@ pub(super) fn replace(file: &Path, content: &[u8]) -> std::io::Result<()> {
 
 fn write_beside(file: &Path, beside: &Path, content: &[u8]) -> std::io::Result<()> {
     let old = file.metadata()?;
-    let mut new = File::create_new(beside)?;
+    // Who opened it before it has the old one's mode could read its passwords afterwards.
+    let mut new = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(beside)?;
     let made = new.metadata()?;
     if (made.uid(), made.gid()) != (old.uid(), old.gid()) {
         std::os::unix::fs::fchown(&new, Some(old.uid()), Some(old.gid()))?;
