@@ -24,6 +24,9 @@ pub struct Review {
     pub doubtful: Vec<String>,
 }
 
+/// So long a name without a dot is no slip for a key, but may be a line of a private key in PEM.
+const PIECE_LETTERS_MIN: usize = 24;
+
 /// A key nobody knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownKey {
@@ -39,6 +42,11 @@ impl std::fmt::Display for UnknownKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         if let Some(origin) = &self.origin {
             write!(f, "{origin}: ")?;
+        }
+        if self.name.len() >= PIECE_LETTERS_MIN && !self.name.contains('.') {
+            return f.write_str(
+                "this line is ignored, and may be a piece of a secret; does the one before lack its \\?",
+            );
         }
         write!(f, "unknown key {} is ignored", self.name)?;
         match &self.hint {
@@ -246,6 +254,15 @@ mod tests {
                 .map(|(key, value)| ((*key).to_owned(), (*value).to_owned())),
         );
         given.review()
+    }
+
+    #[test]
+    fn a_line_of_a_private_key_that_became_a_key_is_not_shown() {
+        let told = review(&[("MIGHAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBG0wawIBAQQg", "")]).unknown[0].to_string();
+        assert!(
+            told.starts_with("--override: ") && !told.contains("MIGH"),
+            "{told}"
+        );
     }
 
     #[test]
