@@ -16,5 +16,5 @@ pub use connection::{ConnectionError, FramedConnection};
 pub use frame::{ForeignProtocol, FrameBuffer, FrameError};
 pub use options::TcpOptions;
 pub use request::{ExpectedNode, Lookup, OpenOptions, RequestConnection, RequestError, Versions};
-pub use sasl::{Login, jaas_file, provider_tls};
+pub use sasl::{Login, jaas_file, jaas_path, provider_tls};
 pub use send::{SendQueue, Sent};

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use model::config::{broker_key, named_broker_key};
 use security::SecurityProtocol;
@@ -14,6 +14,10 @@ use super::given::{Given, Origin};
 use super::listeners::{Listener, ListenerUse};
 use super::node::NodeConfig;
 use crate::dispatch::ANONYMOUS;
+
+/// Rights of all users, in the mode of a file and of a folder.
+const READ: u32 = 0o004;
+const ENTER: u32 = 0o001;
 
 /// One way in.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,15 +62,16 @@ impl Given {
             advice,
         }));
         openings.extend(
-            self.files_of_secrets()
+            self.files_of_secrets(config)
                 .into_iter()
-                .filter(|path| is_for_all(path))
+                .filter(|path| is_for_all(path, READ))
                 .map(|path| Opening {
                     what: format!("{} holds secrets, and every user may read it", path.display()),
                     is_local: true,
                     advice: "take that right away with `chmod o-r`",
                 }),
         );
+        openings.extend(of_metadata(config));
         openings
     }
 
@@ -144,15 +149,19 @@ impl Given {
     }
 
     /// The files that have a password among their settings, and those with keys.
-    fn files_of_secrets(&self) -> Vec<&Path> {
-        let mut files = Vec::new();
+    fn files_of_secrets(&self, config: &NodeConfig) -> Vec<PathBuf> {
+        let mechanisms = config.sasl.listeners.values().flatten();
+        let entries = mechanisms.flat_map(|mechanism| &mechanism.entries);
+        let keytabs = entries.filter_map(|entry| entry.option("keyTab"));
+        let mut files: Vec<PathBuf> = keytabs.map(PathBuf::from).collect();
+        files.extend(transport::jaas_path());
         for (name, value) in self.properties() {
             let Some(key) = named_broker_key(&name).filter(|_| !value.trim().is_empty()) else {
                 continue;
             };
             let is_secret = match key.name {
                 "ssl.keystore.location" | "sasl.oauthbearer.assertion.private.key.file" => {
-                    files.extend(self.get(&name).map(Path::new));
+                    files.extend(self.get(&name).map(PathBuf::from));
                     false
                 }
                 // Apache Kafka hides them, but every peer is shown them.
@@ -161,13 +170,28 @@ impl Given {
                 _ => key.is_sensitive(),
             };
             if let Some(Origin::File(path, _)) = self.origin(&name).filter(|_| is_secret) {
-                files.push(path.as_path());
+                files.push(path.clone());
             }
         }
         files.sort();
         files.dedup();
         files
     }
+}
+
+/// The metadata log has the passwords that were set while nodes ran as they are, and the keys of SCRAM.
+fn of_metadata(config: &NodeConfig) -> Option<Opening> {
+    let mut listeners = config.listeners.iter();
+    let is_secured = listeners.any(|listener| listener.protocol != SecurityProtocol::Plaintext);
+    let folder = &config.metadata_log_dir;
+    (is_secured && is_for_all(folder, ENTER)).then(|| Opening {
+        what: format!(
+            "{} holds the cluster's secrets, and every user may enter it",
+            folder.display()
+        ),
+        is_local: true,
+        advice: "take that right away with `chmod o-rx`",
+    })
 }
 
 fn is_loopback(listener: &Listener) -> bool {
@@ -177,8 +201,8 @@ fn is_loopback(listener: &Listener) -> bool {
 }
 
 /// A group is somebody's choice, as that of a service is.
-fn is_for_all(path: &Path) -> bool {
-    std::fs::metadata(path).is_ok_and(|file| file.permissions().mode() & 0o004 != 0)
+fn is_for_all(path: &Path, right: u32) -> bool {
+    std::fs::metadata(path).is_ok_and(|file| file.permissions().mode() & right != 0)
 }
 
 #[cfg(test)]
@@ -192,7 +216,11 @@ mod tests {
 
     /// The protocols are put in afterwards: a node that has them would read its stores.
     fn node(listeners: &str, protocols: [SecurityProtocol; 2]) -> NodeConfig {
-        let mut config = NodeConfig::from_properties(testkit::settings(&[("listeners", listeners)])).unwrap();
+        let mut config = NodeConfig::from_properties(testkit::settings(&[
+            ("listeners", listeners),
+            ("log.dirs", "/nowhere"),
+        ]))
+        .unwrap();
         for (listener, protocol) in config.listeners.iter_mut().zip(protocols) {
             listener.protocol = protocol;
         }
@@ -254,6 +282,21 @@ mod tests {
             local("PLAINTEXT://:1,CONTROLLER://127.0.0.1:2"),
             [false, true, false]
         );
+    }
+
+    #[test]
+    fn the_metadata_of_a_secured_node_is_named_where_all_may_enter_it() {
+        let folder = tempfile::tempdir().unwrap();
+        for (protocol, mode, is_named) in [
+            (SaslSsl, 0o755, true),
+            (SaslSsl, 0o750, false),
+            (Plaintext, 0o755, false),
+        ] {
+            std::fs::set_permissions(folder.path(), Permissions::from_mode(mode)).unwrap();
+            let mut config = node("PLAINTEXT://a:1,CONTROLLER://a:2", [protocol; 2]);
+            config.metadata_log_dir = folder.path().to_owned();
+            assert_eq!(of_metadata(&config).is_some(), is_named, "{mode:o}");
+        }
     }
 
     #[test]

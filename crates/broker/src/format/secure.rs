@@ -198,9 +198,18 @@ fn changed(given: &Given, changes: &Changes) -> Result<NodeConfig, FormatError> 
     })
 }
 
-/// A directory that is made here is for its owner alone: it gets all records, and what is known of passwords.
+/// A directory that is made here is for its owner alone: it gets all records, and what is known of passwords. One that
+/// waits empty is closed to all but its group; one that has other things may be other people's too.
 fn make_private(path: &Path) -> Result<(), FormatError> {
-    if path.exists() {
+    if let Ok(found) = path.metadata() {
+        let is_empty = path
+            .read_dir()
+            .is_ok_and(|entries| entries.flatten().all(|entry| entry.file_name() == "lost+found"));
+        if is_empty {
+            // A volume may be somebody else's. Then the start names it as open.
+            let _ =
+                std::fs::set_permissions(path, Permissions::from_mode(found.permissions().mode() & 0o7770));
+        }
         return Ok(());
     }
     let made = std::fs::create_dir_all(path)

@@ -81,6 +81,10 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
     let [first, second] = [1, 2].map(|id| node_file(folder.path(), id, port));
     let before = text(&first);
+    // As a package leaves it.
+    let data = format!("{first}-data");
+    fs::create_dir(&data).unwrap();
+    fs::set_permissions(&data, fs::Permissions::from_mode(0o755)).unwrap();
     assert!(
         run(&["config", "check", &first], "")
             .ok()

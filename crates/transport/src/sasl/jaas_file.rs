@@ -1,6 +1,7 @@
 //! The file of credentials that Apache Kafka's scripts are told of in `KAFKA_OPTS`.
 
 use std::io::Read as _;
+use std::path::PathBuf;
 
 use security::jaas::Sections;
 
@@ -17,14 +18,23 @@ pub fn jaas_file() -> Result<Sections, SettingError> {
     named_in(&std::env::var(VARIABLE).unwrap_or_default())
 }
 
-pub(super) fn named_in(options: &str) -> Result<Sections, SettingError> {
+/// Where the [`jaas_file`] is, if one is named.
+pub fn jaas_path() -> Option<PathBuf> {
+    path_in(&std::env::var(VARIABLE).ok()?).map(PathBuf::from)
+}
+
+fn path_in(options: &str) -> Option<&str> {
     let mut words = options.split_whitespace().rev();
-    let Some(path) = words.find_map(|word| word.strip_prefix(OPTION)) else {
-        return Ok(Sections::default());
-    };
+    let path = words.find_map(|word| word.strip_prefix(OPTION))?;
     // Java takes a second `=` to mean this file alone, and a URL for a path.
     let path = path.trim_start_matches('=');
-    let path = path.strip_prefix("file:").unwrap_or(path);
+    Some(path.strip_prefix("file:").unwrap_or(path))
+}
+
+pub(super) fn named_in(options: &str) -> Result<Sections, SettingError> {
+    let Some(path) = path_in(options) else {
+        return Ok(Sections::default());
+    };
     let mut text = String::new();
     std::fs::File::open(path)
         .and_then(|file| file.take(BYTES_MAX).read_to_string(&mut text))

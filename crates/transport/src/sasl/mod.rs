@@ -15,7 +15,7 @@ use security::plain::{PLAIN, PlainClient};
 use security::scram::{Nonce, ScramClient, ScramLogin};
 use security::{ClientExchange, Secret, classes};
 
-pub use self::jaas_file::jaas_file;
+pub use self::jaas_file::{jaas_file, jaas_path};
 use crate::security::{SettingError, Settings};
 use crate::tls::Connector;
 
