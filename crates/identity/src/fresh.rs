@@ -42,6 +42,7 @@ impl Pace {
 struct State<T> {
     value: Arc<T>,
     is_hurried: bool,
+    is_loading: bool,
     is_over: bool,
 }
 
@@ -66,6 +67,7 @@ impl<T> Fresh<T> {
     /// Whether there is to be another load.
     fn wait(&self, due: Instant, may_hurry: &mut Instant) -> bool {
         let mut state = self.state.lock();
+        state.is_loading = false;
         while !state.is_over {
             let until = if state.is_hurried {
                 due.min(*may_hurry)
@@ -77,6 +79,7 @@ impl<T> Fresh<T> {
                 if std::mem::take(&mut state.is_hurried) {
                     *may_hurry = now + HURRY_GAP;
                 }
+                state.is_loading = true;
                 return true;
             }
             self.bell.wait_until(&mut state, until);
@@ -103,7 +106,7 @@ impl<T> Fresh<T> {
     }
 }
 
-/// Owns the thread. Dropping it waits for a load that is under way.
+/// Owns the thread. Dropping it waits for no load: whoever changes settings or ends a connection may be the one.
 pub(crate) struct Keeper<T> {
     pub(crate) fresh: Arc<Fresh<T>>,
     thread: Option<JoinHandle<()>>,
@@ -119,6 +122,7 @@ impl<T: Send + Sync + 'static> Keeper<T> {
         let state = State {
             value: Arc::new(first),
             is_hurried: false,
+            is_loading: false,
             is_over: false,
         };
         let fresh = Arc::new(Fresh {
@@ -139,10 +143,39 @@ impl<T: Send + Sync + 'static> Keeper<T> {
 
 impl<T> Drop for Keeper<T> {
     fn drop(&mut self) {
-        self.fresh.state.lock().is_over = true;
+        let is_loading = {
+            let mut state = self.fresh.state.lock();
+            state.is_over = true;
+            state.is_loading
+        };
         self.fresh.bell.notify_one();
-        if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
+        // A load has a deadline, and the thread ends after it.
+        let thread = self.thread.take().filter(|it| !is_loading || it.is_finished());
+        if thread.is_some_and(|thread| thread.join().is_err()) {
             tracing::error!("the thread that reloads keys has panicked");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::channel;
+
+    use super::*;
+
+    #[test]
+    fn who_drops_a_keeper_does_not_wait_for_a_provider_that_hangs() {
+        let ((began, has_begun), (answer, answers)) = (channel(), channel());
+        let load = move || {
+            began.send(()).unwrap();
+            answers
+                .recv_timeout(Duration::from_secs(20))
+                .map_err(|error| error.to_string())
+        };
+        let keeper = Keeper::start("test", 0, Pace::FILE, load).unwrap();
+        keeper.fresh.hurry();
+        has_begun.recv().unwrap();
+        drop(keeper);
+        assert!(answer.send(1).is_ok(), "the load has ended");
     }
 }

@@ -17,7 +17,7 @@ use crate::system::read_file;
 const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
-/// A listener's OAUTHBEARER. It owns a thread, and dropping it waits for a request to the provider that is under way.
+/// A listener's OAUTHBEARER. It owns a thread, which asks the provider for its keys.
 pub struct Server {
     keys: Keeper<KeySet>,
     expected: Arc<Expected>,
