@@ -231,6 +231,17 @@ impl Wording {
                 "`{host}` is no address and no network; names are not looked up"
             )));
         }
+        if self.prefix
+            && self
+                .resources
+                .named()
+                .iter()
+                .any(|it| it.name.ends_with(WILDCARD))
+        {
+            return Err(Usage(
+                "with --prefix a star is a letter like any other: leave it out, or name all by `*` without --prefix".to_owned(),
+            ));
+        }
         let mut hosts: Vec<&str> = self.host.iter().map(String::as_str).collect();
         if hosts.is_empty() {
             hosts.push(WILDCARD);
@@ -267,6 +278,25 @@ impl Wording {
         rules.sort();
         rules.dedup();
         Ok(rules)
+    }
+
+    /// What another cluster may have a use for, and is more likely a slip.
+    fn doubts(&self) -> Vec<String> {
+        let typed = self.principals.iter().filter(|it| !it.starts_with("User:"));
+        let mut doubts: Vec<String> = typed
+            .map(|it| {
+                format!("whoever logs in to Gracchus is a User; a name with a colon is written User:{it}")
+            })
+            .collect();
+        let starred = self
+            .resources
+            .topic
+            .iter()
+            .filter(|it| it.len() > 1 && it.contains(WILDCARD));
+        doubts.extend(
+            starred.map(|it| format!("no topic is called {it}; --prefix takes the beginning of names")),
+        );
+        doubts
     }
 
     /// Whether `remove` means a rule. Rules that deny go only where they are asked for: without them somebody may do more.
@@ -314,6 +344,9 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
 
 async fn add(args: AddArgs) -> anyhow::Result<()> {
     let rules = args.wording.rules()?;
+    for doubt in args.wording.doubts() {
+        eprintln!("warning: {doubt}");
+    }
     let client = args.cluster.connect.client().await?;
     client.create_acls(&rules).await?;
     show(args.cluster.output, &rules)
@@ -416,11 +449,24 @@ mod tests {
                 "a --operation read --topic t --host example.org",
                 "names are not looked up",
             ),
+            (
+                "a --deny --operation all --topic * --prefix",
+                "a star is a letter",
+            ),
             ("a --operation read", "name a resource"),
         ] {
             let refusal = wording(line).rules().unwrap_err().to_string();
             assert!(refusal.contains(words), "{line}: {refusal}");
         }
+    }
+
+    #[test]
+    fn a_rule_that_is_likely_to_hold_for_nobody_is_doubted() {
+        assert_eq!(
+            wording("system:serviceaccount:a --topic orders-*").doubts().len(),
+            2
+        );
+        assert!(wording("User:a:b * --topic *").doubts().is_empty());
     }
 
     #[test]
