@@ -240,6 +240,18 @@ mod tests {
     }
 
     #[test]
+    fn no_setting_of_logins_is_left_to_its_default() {
+        for line in [
+            "principal.builder.class=org.example.Strict",
+            "sasl.server.callback.handler.class=org.example.Strict",
+            "connections.max.reauth.ms=1h",
+            "delegation.token.max.lifetime.ms=1h",
+        ] {
+            assert_eq!(mend(line).1.left.len(), 1, "{line}");
+        }
+    }
+
+    #[test]
     fn where_the_controllers_are_is_for_a_person_to_say() {
         for line in [
             "process.roles=broker",
@@ -259,10 +271,6 @@ mod tests {
         for line in [
             "authorizer.class.name=org.example.Strict",
             "listeners=SSL://:9092",
-            "principal.builder.class=org.example.Strict",
-            "sasl.server.callback.handler.class=org.example.Strict",
-            "connections.max.reauth.ms=1h",
-            "delegation.token.max.lifetime.ms=1h",
             "create.topic.policy.class.name=org.example.Strict",
         ] {
             let (mended, report) = mend(line);

@@ -179,6 +179,17 @@ impl Given {
     }
 }
 
+fn is_loopback(listener: &Listener) -> bool {
+    let host = &listener.endpoint.host;
+    host.eq_ignore_ascii_case("localhost")
+        || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+/// A group is somebody's choice, as that of a service is.
+fn is_for_all(path: &Path, right: u32) -> bool {
+    std::fs::metadata(path).is_ok_and(|file| file.permissions().mode() & right != 0)
+}
+
 /// The metadata log has the passwords that were set while nodes ran as they are, and the keys of SCRAM.
 fn of_metadata(config: &NodeConfig) -> Option<Opening> {
     let mut listeners = config.listeners.iter();
@@ -192,17 +203,6 @@ fn of_metadata(config: &NodeConfig) -> Option<Opening> {
         is_local: true,
         advice: "take that right away with `chmod o-rx`",
     })
-}
-
-fn is_loopback(listener: &Listener) -> bool {
-    let host = &listener.endpoint.host;
-    host.eq_ignore_ascii_case("localhost")
-        || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-}
-
-/// A group is somebody's choice, as that of a service is.
-fn is_for_all(path: &Path, right: u32) -> bool {
-    std::fs::metadata(path).is_ok_and(|file| file.permissions().mode() & right != 0)
 }
 
 #[cfg(test)]
