@@ -114,7 +114,7 @@ impl Stage {
     }
 }
 
-fn create(client: &mut Client, name: &str) -> CreatableTopicResult {
+pub(crate) fn create(client: &mut Client, name: &str) -> CreatableTopicResult {
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {
             name: name.into(),
@@ -258,6 +258,11 @@ fn cve_2018_17196_a_transactional_batch_needs_the_right_to_its_transactional_id_
         TOPIC_REFUSED
     );
     assert_eq!(produce(&mut stage.client, "t", Some("x"), producer), 0);
+    // Nor does an internal topic join, whoever asks: markers would be written there.
+    assert_eq!(
+        produce(&mut stage.admin, model::TRANSACTION_STATE, Some("x"), producer),
+        ErrorCode::InvalidTopicException.code()
+    );
     let describe = DescribeTransactionsRequest {
         transactional_ids: vec!["x".into()],
     };

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use coordinator::{ProducerIdentity, TransactionPartition};
-use model::ErrorCode;
 use model::acl::{Operation, Resource};
+use model::{ErrorCode, is_internal};
 use wire::Str;
 use wire::messages::produce::{PartitionProduceData, ProduceRequest};
 use wire::records::BatchHeader;
@@ -91,8 +91,10 @@ impl Questions {
         for topic in &request.topic_data {
             let (_, found) = find(&topics, version, topic);
             // The coordinator believes a broker: what may not be written to must not join.
-            let found =
-                found.filter(|found| guide.rights.could(Operation::Write, Resource::topic(&found.name)));
+            let found = found.filter(|found| {
+                !is_internal(&found.name)
+                    && guide.rights.could(Operation::Write, Resource::topic(&found.name))
+            });
             for data in &topic.partition_data {
                 let here = place;
                 place += 1;
