@@ -46,12 +46,22 @@ impl Given {
                 };
                 Opening {
                     what: format!("{whose} {} {lack}", listener.endpoint),
-                    is_local: is_loopback(listener),
+                    is_local: is_loopback(&listener.endpoint.host),
                     advice,
                 }
             }));
         }
-        let is_local = config.listeners.iter().all(is_loopback);
+        // Without an authorizer it tells nothing that a listener would not.
+        if let Some(http) = &config.network.http_listener
+            && config.authorizer.is_some()
+        {
+            openings.push(Opening {
+                what: "http.listener asks nobody who it is".to_owned(),
+                is_local: is_loopback(&http.host),
+                advice: "/metrics names every topic and group; let only your monitoring reach it",
+            });
+        }
+        let is_local = config.listeners.iter().all(|it| is_loopback(&it.endpoint.host));
         openings.extend(self.of_node(config).into_iter().map(|(what, advice)| Opening {
             what: what.to_owned(),
             is_local,
@@ -170,8 +180,7 @@ impl Given {
     }
 }
 
-fn is_loopback(listener: &Listener) -> bool {
-    let host = &listener.endpoint.host;
+fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost")
         || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
@@ -240,6 +249,20 @@ mod tests {
                 "User:ANONYMOUS is among super.users",
                 "the host names of other nodes are not checked",
             ]
+        );
+    }
+
+    #[test]
+    fn the_page_of_metrics_is_a_way_around_the_rules() {
+        let settings = testkit::settings(&[
+            ("http.listener", "0.0.0.0:9404"),
+            ("authorizer.class.name", crate::config::STANDARD_AUTHORIZER),
+        ]);
+        let openings = Given::default().openings(&NodeConfig::from_properties(settings).unwrap());
+        assert!(
+            openings
+                .iter()
+                .any(|it| it.what.starts_with("http.listener") && !it.is_local)
         );
     }
 
