@@ -43,6 +43,11 @@ impl Line {
         self
     }
 
+    /// How long it is so far.
+    pub(super) fn bytes(&self) -> usize {
+        self.0.len()
+    }
+
     /// The line, with its end.
     pub(super) fn finish(mut self) -> String {
         self.0.push_str("}\n");

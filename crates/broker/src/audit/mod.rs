@@ -1,10 +1,12 @@
 //! The audit log: who did what to which resource, allowed or refused, a line of JSON each (ADR 0048).
 //!
 //! Nobody waits for it. Lines go through a bounded queue to a thread of their own; what finds no room there, or on the disk,
-//! is counted, and the log says how much it lacks. What anybody can cause has half of the queue: it crowds out no change.
+//! is counted, and the log says how much it lacks. What anybody can cause has half of the queue, and a ration of the
+//! files: it crowds out no change.
 
 mod file;
 mod line;
+mod ration;
 
 use std::io;
 use std::sync::Arc;
@@ -17,11 +19,12 @@ use parking_lot::Mutex;
 use wire::ApiKey;
 
 use crate::config::AuditConfig;
-use crate::dispatch::ConnectionInfo;
+use crate::dispatch::{ConnectionInfo, steady_ms};
 use crate::metrics::Metrics;
 use crate::network::LogLimit;
 use file::AuditFile;
 use line::Line;
+use ration::Rations;
 
 /// The bytes of lines that may wait.
 const QUEUE_BYTES_MAX: usize = 16 << 20;
@@ -82,6 +85,7 @@ pub(crate) struct Audit {
     has_data: bool,
     thread: Mutex<Option<JoinHandle<()>>>,
     told: LogLimit,
+    rations: Rations,
 }
 
 impl Audit {
@@ -101,13 +105,14 @@ impl Audit {
             has_data: config.has_data,
             thread: Mutex::new(Some(thread)),
             told: LogLimit::new(),
+            rations: Rations::default(),
         })
     }
 
     /// Somebody did not get in. `mechanism` is that of SASL, or `SSL`; `reason` holds no secret.
     pub(crate) fn authentication_failed(&self, connection: &ConnectionInfo, mechanism: &str, reason: &str) {
         Metrics::add(&self.counts.failed_authentications, 1);
-        self.queue(QUEUE_BYTES_MAX / 2, || {
+        self.queue_rationed(connection, || {
             let line = Line::of("authentication")
                 .by(connection)
                 .with("mechanism", mechanism);
@@ -119,7 +124,7 @@ impl Audit {
     pub(crate) fn refused(&self, origin: &Origin, deed: Deed<'_>) {
         Metrics::add(&self.counts.refusals, 1);
         let line = || with_deed(origin.line("authorization"), deed).with("outcome", "refused");
-        self.queue(QUEUE_BYTES_MAX / 2, line);
+        self.queue_rationed(&origin.connection, line);
         if let Some(left_out) = self.told.permit() {
             tracing::info!(left_out, "no ACL allows it: {}", line().finish().trim_end());
         }
@@ -145,6 +150,29 @@ impl Audit {
     /// Something was done of which the resource that was asked for says too little, such as which ACL was made.
     pub(crate) fn changed(&self, origin: &Origin, change: &str) {
         self.queue(QUEUE_BYTES_MAX, || origin.line("change").with("change", change));
+    }
+
+    /// The same of what takes no right.
+    pub(crate) fn changed_by_anybody(&self, origin: &Origin, change: &str) {
+        self.queue_rationed(&origin.connection, || {
+            origin.line("change").with("change", change)
+        });
+    }
+
+    /// Has a line written that anybody can cause, unless its sender has had its ration.
+    fn queue_rationed(&self, sender: &ConnectionInfo, line: impl FnOnce() -> Line) {
+        if self.lines.is_none() {
+            return;
+        }
+        let now_ms = steady_ms();
+        match self.rations.of(sender).filter(|it| it.has_room(now_ms)) {
+            Some(ration) => self.queue(QUEUE_BYTES_MAX / 2, || {
+                let line = line();
+                ration.take(line.bytes(), now_ms);
+                line
+            }),
+            None => Metrics::add(&self.counts.dropped, 1),
+        }
     }
 
     /// Has a line written, unless `room` bytes wait already. What is dropped is not made.
@@ -257,5 +285,36 @@ mod tests {
         }
         assert_eq!(log.lines().count(), 3, "{log}");
         assert_eq!(audit.counts.refusals.load(Ordering::Relaxed), 1);
+    }
+
+    #[test]
+    fn a_flood_of_refusals_pushes_no_change_out_of_the_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = AuditConfig {
+            file: dir.path().join("audit"),
+            max_bytes: 3 << 20,
+            max_files: 1,
+            has_data: false,
+        };
+        let audit = Audit::start(Some(&config)).unwrap();
+        let origin = Origin {
+            connection: RequestContext::for_test(0).connection,
+            client_id: "x".repeat(256),
+            api: ApiKey::Metadata,
+        };
+        audit.changed(&origin, "before");
+        for _ in 0..20_000 {
+            audit.refused(&origin, (Operation::Describe, ResourceType::Topic, Some("t")));
+        }
+        audit.changed(&origin, "after");
+        audit.stop();
+        let log = std::fs::read_to_string(&config.file).unwrap();
+        for part in [
+            r#""change":"before""#,
+            r#""change":"after""#,
+            r#""event":"dropped""#,
+        ] {
+            assert!(log.contains(part), "{part}");
+        }
     }
 }

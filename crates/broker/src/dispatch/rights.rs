@@ -200,4 +200,13 @@ impl Rights {
             sender.audit.changed(&sender.origin, &change.to_string());
         }
     }
+
+    /// The same of what anybody may do who has logged in: the log has only so much room for that.
+    pub fn did_as_anybody(&self, change: std::fmt::Arguments<'_>) {
+        if let Some(sender) = &self.0 {
+            sender
+                .audit
+                .changed_by_anybody(&sender.origin, &change.to_string());
+        }
+    }
 }

@@ -9,6 +9,7 @@ use security::Secret;
 use security::credential::token_hmac;
 use wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use wire::messages::create_delegation_token::{CreatableRenewers, CreateDelegationTokenRequest};
+use wire::messages::delete_topics::DeleteTopicsRequest;
 use wire::messages::describe_delegation_token::{
     DescribeDelegationTokenOwner, DescribeDelegationTokenRequest,
 };
@@ -16,6 +17,7 @@ use wire::messages::expire_delegation_token::ExpireDelegationTokenRequest;
 use wire::messages::renew_delegation_token::RenewDelegationTokenRequest;
 
 use crate::support::{Client, Node};
+use crate::{rights, users};
 
 /// Users log in on `USERS`. Who comes by `PLAINTEXT`, as nodes do, may do everything.
 pub(crate) const SECURED: [(&str, &str); 9] = [
@@ -193,4 +195,35 @@ fn there_are_no_tokens_without_a_key() {
         [disabled; 2]
     );
     assert_eq!(seen(ann, None), Err(disabled));
+}
+
+#[test]
+fn the_audit_log_names_the_tokens_users_and_topics_that_were_changed() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("audit");
+    let audited = [("audit.log.file", file.to_str().unwrap())];
+    let mut node = Node::start(&[&SECURED[..], &audited[..]].concat());
+    let (ann, admin) = (&mut logged_in(&node, "ann"), &mut node.connect());
+    let made = ann.call(3, &wanted(""));
+    assert_eq!(expire(ann, &made.hmac, -1), 0);
+    assert_eq!(users::alter(admin, &[], vec![users::set("eve", 1, 4096)]), [0]);
+    assert_eq!(users::alter(admin, &[("eve", 1)], Vec::new()), [0]);
+    assert_eq!(rights::create(admin, "t").error_code, 0);
+    let delete = DeleteTopicsRequest {
+        topic_names: vec!["t".into()],
+        ..DeleteTopicsRequest::default()
+    };
+    assert_eq!(admin.call(5, &delete).responses[0].error_code, 0);
+    node.stop();
+    let log = std::fs::read_to_string(&file).unwrap();
+    for change in [
+        format!("made the token {} of User:ann", &*made.token_id).as_str(),
+        format!("set the end of the token {} to ", &*made.token_id).as_str(),
+        "set a SCRAM credential of eve",
+        "removed a SCRAM credential of eve",
+        "made the topic t",
+        "deleted the topic t",
+    ] {
+        assert_eq!(log.matches(change).count(), 1, "{change} in {log}");
+    }
 }

@@ -8,7 +8,7 @@ use wire::messages::describe_user_scram_credentials::{DescribeUserScramCredentia
 
 use crate::support::{Client, Node};
 
-fn set(name: &str, mechanism: i8, iterations: i32) -> ScramCredentialUpsertion {
+pub(crate) fn set(name: &str, mechanism: i8, iterations: i32) -> ScramCredentialUpsertion {
     ScramCredentialUpsertion {
         name: name.into(),
         mechanism,
@@ -19,7 +19,11 @@ fn set(name: &str, mechanism: i8, iterations: i32) -> ScramCredentialUpsertion {
 }
 
 /// The codes, by the users' names.
-fn alter(client: &mut Client, deleted: &[(&str, i8)], upsertions: Vec<ScramCredentialUpsertion>) -> Vec<i16> {
+pub(crate) fn alter(
+    client: &mut Client,
+    deleted: &[(&str, i8)],
+    upsertions: Vec<ScramCredentialUpsertion>,
+) -> Vec<i16> {
     let deletion = |&(name, mechanism): &(&str, i8)| ScramCredentialDeletion {
         name: name.into(),
         mechanism,

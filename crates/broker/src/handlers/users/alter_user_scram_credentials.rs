@@ -30,16 +30,24 @@ impl Handler for AlterUserScramCredentials {
 
     fn handle(
         node: &Arc<Node>,
-        _: &RequestContext,
+        context: &RequestContext,
         request: AlterUserScramCredentialsRequest,
     ) -> Reply<AlterUserScramCredentialsResponse> {
-        let node = node.clone();
+        let (node, rights) = (node.clone(), node.rights(context));
         // Not by its place: what comes in an Envelope runs where that does.
         Reply::Blocking(Box::new(move || {
             let changes = changes(&request);
+            let deleted: BTreeSet<Arc<str>> =
+                request.deletions.iter().map(|it| Arc::from(&*it.name)).collect();
             decided(
                 &node,
                 move |context, _| alter_scram_credentials(context, &changes),
+                move |results| {
+                    for (user, _) in results.iter().flatten().filter(|(_, altered)| altered.is_ok()) {
+                        let did = if deleted.contains(user) { "removed" } else { "set" };
+                        rights.did(format_args!("{did} a SCRAM credential of {user}"));
+                    }
+                },
                 move |reply| match reply {
                     Ok(Ok(results)) => response(results.iter().map(|(user, altered)| match altered {
                         Ok(()) => result(user, ErrorCode::None, None),

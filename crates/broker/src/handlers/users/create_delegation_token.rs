@@ -52,10 +52,15 @@ impl Handler for CreateDelegationToken {
                 .collect(),
             max_lifetime_ms: request.max_lifetime_ms,
         };
-        let lifetimes = node.config.tokens.lifetimes;
+        let (lifetimes, rights) = (node.config.tokens.lifetimes, node.rights(context));
         decided(
             node,
             move |context, entropy| create_token(context, wanted, lifetimes, now_ms(), entropy),
+            move |made| {
+                if let Ok((id, token)) = made {
+                    rights.did_as_anybody(format_args!("made the token {id} of {}", token.owner));
+                }
+            },
             move |reply| match reply.and_then(|made| made.map_err(TokenError::code)) {
                 Ok((id, token)) => CreateDelegationTokenResponse {
                     issue_timestamp_ms: token.issue_timestamp_ms,

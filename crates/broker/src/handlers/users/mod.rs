@@ -20,15 +20,16 @@ use crate::handlers::topics::controller_code;
 
 pub(crate) use token_index::TokenIndex;
 
-/// Has this node's controller decide, and answers with what came of it.
+/// Has this node's controller decide, and answers with what came of it. `audit` is shown that also where the client does not
+/// wait for its answer.
 fn decided<D: Send + 'static, R: 'static>(
     node: &Node,
     decide: impl FnOnce(&Context<'_>, Entropy<'_>) -> Decision<D> + Send + 'static,
+    audit: impl FnOnce(&D) + Send + 'static,
     answer: impl FnOnce(Result<D, ErrorCode>) -> R + Send + 'static,
 ) -> Reply<R> {
     let (sender, receiver) = oneshot::channel();
-    // A connection that is gone waits for nothing.
-    let done = move |reply: Result<D, _>| drop(sender.send(reply.map_err(controller_code)));
+    let done = move |reply: Result<D, _>| drop(sender.send(reply.inspect(audit).map_err(controller_code)));
     node.controller.submit(None, decide, done);
     Reply::after(receiver, Keeps::Request, move |reply| Reply::Now(answer(reply)))
 }

@@ -96,6 +96,7 @@ where
         Ok(key) => key.clone(),
         Err(error) => return Reply::Now(C::response(error, 0)),
     };
+    let rights = node.rights(context);
     let (node, principal) = (node.clone(), context.connection.principal.clone());
     Reply::Blocking(Box::new(move || {
         let (hmac, period_ms) = C::asked(&request);
@@ -105,10 +106,15 @@ where
             principal,
             period_ms,
         };
-        let lifetimes = node.config.tokens.lifetimes;
+        let (lifetimes, id) = (node.config.tokens.lifetimes, change.id.clone());
         decided(
             &node,
             move |context, _| C::decide(context, &change, lifetimes, now_ms()),
+            move |changed: &Result<i64, TokenError>| {
+                if let (Ok(end_ms), Some(id)) = (changed, id) {
+                    rights.did_as_anybody(format_args!("set the end of the token {id} to {end_ms}"));
+                }
+            },
             |reply| match reply.and_then(|changed| changed.map_err(TokenError::code)) {
                 Ok(expiry_timestamp_ms) => C::response(ErrorCode::None, expiry_timestamp_ms),
                 Err(error) => C::response(error, 0),
