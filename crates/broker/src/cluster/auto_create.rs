@@ -138,6 +138,9 @@ fn remedy(name: &str, error: ErrorCode) -> String {
         ErrorCode::InvalidReplicationFactor => {
             format!(" Set {key}, which asks for that many, to the number of brokers at most, and restart.")
         }
+        ErrorCode::TopicAuthorizationFailed if model::is_internal(name) => {
+            " Name the brokers in super.users of the controllers.".to_owned()
+        }
         _ => String::new(),
     }
 }
@@ -210,4 +213,15 @@ fn template(config: &NodeConfig, name: &Arc<str>) -> CreatableTopic {
 pub(crate) fn may_be_asked_for(name: &str) -> bool {
     [CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE].contains(&name)
         || (model::validate_topic_name(name).is_ok() && !model::is_internal(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broker_that_may_not_make_the_topic_of_a_coordinator_says_what_to_set() {
+        assert!(remedy(CONSUMER_OFFSETS, ErrorCode::TopicAuthorizationFailed).contains("super.users"));
+        assert_eq!(remedy("t", ErrorCode::TopicAuthorizationFailed), "");
+    }
 }
