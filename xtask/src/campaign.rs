@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 use std::fs;
 use std::process::Command;
 
-/// Foreign clients (`suites`, `interop`, `rolling`) or faults (`crash`, `chaos`, `exactly-once`) for the build that the gate judges.
+/// Foreign clients (`suites`, `interop`, `rolling`, `security`) or faults (`crash`, `chaos`, `exactly-once`) for the build that the gate judges.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     let mut command = judge()?;
     if campaign == "rolling" {
@@ -94,10 +94,12 @@ pub(crate) fn fuzz(arguments: &[String]) -> Result<()> {
         bail!("no fuzz target {stranger}; there are {}", all.join(", "));
     }
     let ledger = Ledger::open("fuzz")?;
-    if !root().join("fuzz/corpus").exists() {
+    let targets = if chosen.is_empty() { &all } else { &chosen };
+    // Requests are among the seeds that are made.
+    if !root().join("fuzz/corpus/request").exists() && !targets.iter().all(|it| own_seeds(it).exists()) {
         run(nightly("run --quiet --bin seeds").current_dir(root().join("fuzz")))?;
     }
-    for target in if chosen.is_empty() { &all } else { &chosen } {
+    for target in targets {
         let mut done = ledger.executions(target);
         while done < runs {
             let slice = SLICE.min(runs - done);
@@ -109,6 +111,11 @@ pub(crate) fn fuzz(arguments: &[String]) -> Result<()> {
         println!("{target}: {done} executions, clean");
     }
     Ok(())
+}
+
+/// The committed seeds of a target, which those of security have. The others' are made by `fuzz/seeds.rs`.
+fn own_seeds(target: &str) -> std::path::PathBuf {
+    root().join("fuzz/seeds").join(target)
 }
 
 fn fuzz_targets() -> Result<Vec<String>> {
@@ -126,17 +133,27 @@ fn fuzz_slice(target: &str, runs: u64, seed: u64) -> Result<()> {
     // The threads of a node free what another execution allocated, which would have a search for leaks after each. And
     // how often something ran differs from one execution to the next: inputs kept and weighed for that took more time
     // than the handlers.
-    let given: &[&str] = if target == "handlers" {
+    // With the targets of security, inputs kept for that would be those that ask for more rounds of hashing.
+    let is_safe_code = target == "handlers" || own_seeds(target).exists();
+    let given: &[&str] = if is_safe_code {
         &["-detect_leaks=0", "-entropic=0", "-use_counters=0"]
     } else {
         &["-detect_leaks=1"]
     };
-    // Handlers are safe code, and the codecs in C have a target of their own: all that is needed of a sanitizer there is that
-    // it sees allocations.
-    let sanitizer = if target == "handlers" { "leak" } else { "address" };
-    run(nightly("fuzz run --codegen-units 16 --sanitizer")
-        .arg(sanitizer)
-        .arg(target)
+    // The codecs in C have a target of their own: all that is needed of a sanitizer for safe code is that it sees allocations.
+    let mut command = nightly("fuzz run --codegen-units 16 --sanitizer");
+    command.arg(if is_safe_code { "leak" } else { "address" });
+    if target == "handlers" {
+        command.args(["--features", "broker"]);
+    }
+    // What is learnt goes into the first folder.
+    let corpus = root().join("fuzz/corpus").join(target);
+    fs::create_dir_all(&corpus)?;
+    command.arg(target).arg(corpus);
+    command.args(Some(own_seeds(target)).filter(|seeds| seeds.exists()));
+    // A store may ask for a second of hashing, which takes many times that while each comparison is watched.
+    let seconds = if target == "stores" { 120 } else { 5 };
+    run(command
         .arg("--")
         // What is freed goes back soon, or the sanitizer's own store would count as ours; and a third of the time went into
         // remembering who allocated: an artifact run by itself tells.
@@ -145,10 +162,10 @@ fn fuzz_slice(target: &str, runs: u64, seed: u64) -> Result<()> {
         .args([
             "-rss_limit_mb=256",
             "-malloc_limit_mb=256",
-            "-timeout=5",
             "-print_final_stats=1",
         ])
         .args(given)
+        .arg(format!("-timeout={seconds}"))
         .arg(format!("-runs={runs}"))
         .arg(format!("-seed={}", seed % 1_000_000_007 + 1)))
 }
