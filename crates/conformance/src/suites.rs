@@ -100,6 +100,15 @@ const NO_AUTO_CREATE: Stage = Stage {
     flags: &["--noautocreate"],
 };
 
+/// An authorizer that stands in nobody's way, where Apache Kafka had one when it was scored.
+const AUTHORIZED: Stage = Stage {
+    settings: &[
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "allow.everyone.if.no.acl.found=true",
+    ],
+    ..ONE_NODE
+};
+
 const OWN_NODES: Stage = Stage {
     nodes: Nodes::Own,
     ..ONE_NODE
@@ -110,9 +119,13 @@ const SUITES: &[Suite] = &[
         settings: &["num.partitions=4"],
         ..Suite::new("kcat", "python3")
     },
-    Suite::new("confluent-python", "python3"),
+    Suite {
+        stages: &[AUTHORIZED],
+        ..Suite::new("confluent-python", "python3")
+    },
     Suite {
         settings: &["num.partitions=4", "group.min.session.timeout.ms=3000"],
+        stages: &[AUTHORIZED],
         selection: Selection::Words,
         ..Suite::new("kafka-python", "python3")
     },
@@ -129,7 +142,7 @@ const SUITES: &[Suite] = &[
         settings: &["message.max.bytes=200000000"],
         stages: &[Stage {
             nodes: Nodes::One { id: 1 },
-            ..ONE_NODE
+            ..AUTHORIZED
         }],
         selection: Selection::Pattern,
         ..Suite::new("go-kafka-go", "go")
@@ -138,6 +151,17 @@ const SUITES: &[Suite] = &[
         // Its share consumers wait for locks to run out.
         settings: &["num.partitions=4", "group.share.min.record.lock.duration.ms=1000"],
         stages: &[
+            // Its rules would be in the way of tests that run beside it.
+            Stage {
+                prefix: "0081",
+                suffix: "/consumer",
+                flags: &["--consumer-protocol"],
+                ..AUTHORIZED
+            },
+            Stage {
+                prefix: "0081",
+                ..AUTHORIZED
+            },
             Stage {
                 suffix: "/consumer",
                 flags: &["--consumer-protocol"],
