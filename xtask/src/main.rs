@@ -35,6 +35,8 @@ const HELP: &str = "cargo xtask CHORE
   rolling [ARGS..]        nodes are restarted one after the other under foreign clients; ARGS go to its `rolling`
   exactly-once [--minutes N] [--only LIST]
                           Apache Kafka's transactional copier and Kafka Streams while nodes and instances are killed
+  security [--only PREFIX]
+                          foreign clients by every mechanism on secured nodes; weak TLS; a flood of strangers
   interop [--only LIST]   one data directory, Apache Kafka and us in turns; its tools over our files; one cluster of both
   bench [ARGS..]          every broker under the same workloads, and docs/performance.md; ARGS go to its `bench`:
                           [--only REGEX] [--brokers LIST] [--repetitions N] [--minutes N] [--quick] [--publish] [--report]
@@ -46,7 +48,7 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, scrub, crowds, differ, rolling, exactly-once, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+Campaigns (crash, chaos, scrub, crowds, differ, rolling, exactly-once, security, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";
@@ -93,6 +95,7 @@ fn chore() -> Result<()> {
         ("differ", rest) => campaign::conformance("differ", rest),
         ("rolling", rest) => campaign::conformance("rolling", rest),
         ("exactly-once", rest) => campaign::conformance("exactly-once", rest),
+        ("security", rest) => campaign::conformance("security", rest),
         ("interop", rest) => campaign::conformance("interop", rest),
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),

@@ -18,6 +18,7 @@ mod raw;
 mod rolling;
 mod script;
 mod scrub;
+mod security;
 mod suites;
 mod thinned;
 mod three;
@@ -65,6 +66,8 @@ enum Command {
     Rolling(rolling::Options),
     /// Kill nodes and instances under transactional applications of Apache Kafka, and check that output equals input.
     ExactlyOnce(exactly_once::Options),
+    /// Connect other people's clients to secured nodes by every mechanism, try what TLS refuses, and flood a listener.
+    Security(security::Options),
     /// Pass a data directory between us and Apache Kafka, let its tools judge ours, and run one cluster with it.
     Interop(interop::Options),
     /// Measure brokers under the same workloads in one run, and render what came of it.
@@ -85,6 +88,7 @@ fn main() -> ExitCode {
         Command::Differ(options) => differ::run(&arguments.binary, &arguments.work, options),
         Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),
         Command::ExactlyOnce(options) => exactly_once::run(&arguments.binary, &arguments.work, options),
+        Command::Security(options) => security::run(&arguments.binary, &arguments.work, options),
         Command::Interop(options) => interop::run(&arguments.binary, &arguments.work, options),
         Command::Bench(options) => bench::run(&arguments.binary, &arguments.work, options),
         Command::Counts(options) => counts::run(&arguments.binary, &arguments.work, options),

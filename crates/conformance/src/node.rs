@@ -110,6 +110,11 @@ impl Node {
 
     /// Formats the data directory.
     pub(crate) fn format(&self) -> Result<()> {
+        self.format_with(&[])
+    }
+
+    /// The same with more arguments.
+    pub(crate) fn format_with(&self, arguments: &[&str]) -> Result<()> {
         let output = Command::new(&self.binary)
             .args([
                 "storage",
@@ -120,6 +125,7 @@ impl Node {
                 "-c",
             ])
             .arg(self.properties())
+            .args(arguments)
             .output()?;
         if !output.status.success() {
             bail!(

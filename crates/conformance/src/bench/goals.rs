@@ -93,6 +93,7 @@ fn goals() -> Vec<Goal> {
     large_logs(&mut list);
     three_nodes(&mut list);
     transactions_and_groups(&mut list);
+    over_tls(&mut list);
     list.0
 }
 
@@ -306,6 +307,19 @@ fn three_nodes(list: &mut List) {
         list.add("G7", &BOTH, (row, MB_S), Against::Ceiling, at_least(0.65, 0.65));
         list.add("G7", &BOTH, (row, MB_S), kafka, at_least(3.0, goal));
         list.add("G7", &BOTH, (row, CPU), kafka, at_most(0.333, 0.333));
+    }
+}
+
+/// Twice Kafka's throughput for a third of its CPU.
+fn over_tls(list: &mut List) {
+    let (twice, third) = (at_least(2.0, 2.0), at_most(1.0 / 3.0, 1.0 / 3.0));
+    for (figure, bound) in [
+        (MB_S, twice),
+        ("broker CPU s per GB", third),
+        ("consume MB/s", twice),
+        ("consume broker CPU s per GB", third),
+    ] {
+        list.add("TLS", &BOTH, ("tls", figure), Against::Peer(Kafka), bound);
     }
 }
 

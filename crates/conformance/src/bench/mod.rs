@@ -19,6 +19,7 @@ mod rows;
 mod session;
 mod solo;
 mod subject;
+mod tls;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

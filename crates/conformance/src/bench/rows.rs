@@ -8,7 +8,7 @@ use super::java::{Throughput, Tool};
 use super::ledger::Figures;
 use super::session::Session;
 use super::subject::Subject;
-use super::{cluster, large, mixed, solo};
+use super::{cluster, large, mixed, solo, tls};
 
 /// A workload.
 pub(super) struct Row {
@@ -386,6 +386,12 @@ pub(super) const ROWS: &[Row] = &[
         title: "the same with batches of 16 KiB",
         work: Work::Solo(cluster::produce_16k),
         who: THOSE_WITH_FILES,
+    },
+    Row {
+        name: "tls",
+        title: "over TLS: 800 MB in records of 8,000 B, acks=all, batches of 64 KiB, 4 partitions; then read from the page cache. By confluent-kafka for Python, after the same as warm-up, twice for Apache Kafka",
+        work: Work::Solo(tls::produce_and_consume),
+        who: OURS_AND_KAFKA,
     },
     Row {
         name: "memory",
