@@ -283,6 +283,15 @@ mod tests {
         assert_eq!((now(), running.config().node_id.0), (3, 1));
     }
 
+    /// All of a configuration that may change while its node runs.
+    fn changeable(it: &NodeConfig) -> String {
+        let of_node = (&it.sasl, &it.secured, &it.network, &it.replication);
+        let of_logs = (&it.logs, &it.cleaner, &it.scrubber, &it.cordoned_log_dirs);
+        let of_groups = (&it.consumer_groups, &it.share_groups, &it.streams_groups);
+        let of_others = (&it.transactions, &it.share_partitions);
+        format!("{of_node:?} {of_logs:?} {of_groups:?} {of_others:?}")
+    }
+
     #[test]
     fn every_key_that_is_said_to_change_changes_something() {
         let (running, mut image) = (running(), Image::default());
@@ -296,14 +305,14 @@ mod tests {
             model::config::running_broker_keys().filter(|key| key.is_honoured() && !is_of_topics(key.name));
         // Listeners have a test of their own, over sockets.
         for key in keys.filter(|key| !key.name.starts_with("listener")) {
-            let before = format!("{:?}", running.config());
+            let before = changeable(&running.config());
             let changes = [
                 "7", "77777777", "0.7", "true", "false", "*", "a:7", "required", ENGINE,
             ]
             .into_iter()
             .any(|text| {
                 set(&running, &mut image, "1", key.name, Some(text));
-                format!("{:?}", running.config()) != before
+                changeable(&running.config()) != before
             });
             assert!(changes, "{} is not read by NodeConfig::with_running", key.name);
         }

@@ -109,7 +109,12 @@ async fn ask(
         api_version: CreateTopics::SPEC.key.versions().1,
         ..client.clone()
     };
-    let answer = timeout(PATIENCE, forward_rest::<CreateTopics>(node, &context, request)).await;
+    let answer = forward_rest::<CreateTopics>(node, &context, request);
+    // This node's own controller keeps the time that the request names.
+    if node.controller.is_active() {
+        return answer.await;
+    }
+    let answer = timeout(PATIENCE, answer).await;
     answer.unwrap_or_else(|_| Err(Unanswered::Failed("the controller took too long".to_owned())))
 }
 

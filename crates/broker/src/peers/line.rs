@@ -13,6 +13,8 @@ use crate::secured::Way;
 
 /// Requests that may wait for one node on one lane.
 const WAITING_MAX: usize = 1024;
+/// A handshake or a login costs both sides milliseconds, and one that was refused ends the same way soon after.
+const REFUSAL_STANDS: Duration = Duration::from_secs(1);
 
 pub(super) struct Line {
     address: String,
@@ -31,6 +33,8 @@ struct Place {
     connection: Option<RequestConnection>,
     /// Why the last attempt failed.
     failure: Option<RequestError>,
+    /// Until when that stands, where one side did not believe the other.
+    refused_until: Option<Instant>,
 }
 
 /// Counts a request for as long as it waits.
@@ -116,7 +120,8 @@ impl Line {
             return Ok(open.clone());
         }
         place.connection = None;
-        if self.attempts.get() != attempts_before
+        let is_refused = place.refused_until.is_some_and(|until| Instant::now() < until);
+        if (is_refused || self.attempts.get() != attempts_before)
             && let Some(failure) = &place.failure
         {
             return Err(failure.clone());
@@ -125,6 +130,8 @@ impl Line {
         let options = self.way.secure(&self.address, self.options.clone())?;
         let opened = RequestConnection::open(&self.address, &options).await;
         self.attempts.set(self.attempts.get() + 1);
+        let is_refused = matches!(opened, Err(RequestError::Authentication { .. }));
+        place.refused_until = is_refused.then(|| Instant::now() + REFUSAL_STANDS);
         match &opened {
             Ok(connection) => place.connection = Some(connection.clone()),
             Err(error) => place.failure = Some(error.clone()),

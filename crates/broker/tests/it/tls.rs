@@ -181,6 +181,11 @@ fn three_nodes_elect_forward_and_replicate_over_mutual_tls() {
             ("ssl.keystore.key", &pem("renewed")),
             ("ssl.truststore.location", &store("authority.pem")),
             ("ssl.client.auth", "required"),
+            // Controllers listen at addresses of their own, which no certificate names.
+            (
+                "listener.name.controller.ssl.endpoint.identification.algorithm",
+                "",
+            ),
             ("min.insync.replicas", "3"),
         ],
     );

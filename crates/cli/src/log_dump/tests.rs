@@ -78,6 +78,17 @@ fn a_segment_that_a_start_has_set_aside_is_dumped_like_any_other() {
     assert_eq!(batches(&damaged), batches(&sound));
 }
 
+/// Apache Kafka's dump has the keys of SCRAM; ours leaves them out.
+fn without_keys(mut line: String) -> String {
+    for field in ["\"storedKey\":\"", "\"serverKey\":\""] {
+        if let Some(start) = line.find(field).map(|at| at + field.len()) {
+            let length = line[start..].find('"').unwrap();
+            line.replace_range(start..start + length, "");
+        }
+    }
+    line
+}
+
 fn compare_all(release: &str, as_today: impl Fn(&str) -> String) {
     let mut compared = 0;
     let golden = golden(release);
@@ -94,7 +105,12 @@ fn compare_all(release: &str, as_today: impl Fn(&str) -> String) {
         let found = String::from_utf8(out).unwrap() + &findings.to_string().replace(&prefix, "");
         let expected = fs::read_to_string(&expected).unwrap();
         for (line, (found, expected)) in found.lines().zip(expected.lines()).enumerate() {
-            assert_eq!(found, as_today(expected), "line {} of {name}", line + 1);
+            assert_eq!(
+                found,
+                without_keys(as_today(expected)),
+                "line {} of {name}",
+                line + 1
+            );
         }
         assert_eq!(found.lines().count(), expected.lines().count(), "{name}");
         compared += 1;

@@ -42,6 +42,7 @@ use wire::messages::offset_fetch::{
 use wire::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
 };
+use wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use wire::records::{Batch, DecompressionLimit};
@@ -241,6 +242,10 @@ fn answer(
         ),
         ApiKey::UnregisterBroker => reply!(UnregisterBrokerRequest, |_, _, _| {
             UnregisterBrokerResponse::default()
+        }),
+        ApiKey::SaslHandshake => reply!(SaslHandshakeRequest, |_, _, _| SaslHandshakeResponse {
+            error_code: ErrorCode::IllegalSaslState.code(),
+            mechanisms: Vec::new(),
         }),
         other => panic!("{} is not served here", other.name()),
     })

@@ -47,11 +47,14 @@ broker_keys! {
         "No Java class is loaded: any but Apache Kafka's own is refused.";
     "sasl.login.class" Class NONE, ANY, ReadOnly,
         "No Java class is loaded: any but Apache Kafka's own is refused.";
-    "sasl.login.connect.timeout.ms" Int NONE, ANY, ReadOnly, LATER;
-    "sasl.login.read.timeout.ms" Int NONE, ANY, ReadOnly, LATER;
+    "sasl.login.connect.timeout.ms" Int NONE, ANY, ReadOnly,
+        "How long a connection to the token endpoint of OAUTHBEARER may take.";
+    "sasl.login.read.timeout.ms" Int NONE, ANY, ReadOnly,
+        "How long the token endpoint of OAUTHBEARER may take to answer.";
     "sasl.login.refresh.buffer.seconds" Short "300", ANY, PerBroker, LATER;
     "sasl.login.refresh.min.period.seconds" Short "60", ANY, PerBroker, LATER;
-    "sasl.login.refresh.window.factor" Double "0.8", ANY, PerBroker, LATER;
+    "sasl.login.refresh.window.factor" Double "0.8", ANY, PerBroker,
+        "After which part of its lifetime this node's own token of OAUTHBEARER is renewed.";
     "sasl.login.refresh.window.jitter" Double "0.05", ANY, PerBroker, LATER;
     "sasl.login.retry.backoff.max.ms" Long "10000", ANY, ReadOnly, LATER;
     "sasl.login.retry.backoff.ms" Long "100", ANY, ReadOnly, LATER;

@@ -160,10 +160,13 @@ fn answer(node: &Node, frame: &[Segment]) -> EnvelopeResponse {
             bytes.extend_from_slice(part);
         }
     }
+    // A client is answered once the image has its change, which may be before the controller has said how far it is.
+    let acted_on = node.metadata.image().position.offset.0.saturating_add(1);
+    let committed_end = acted_on.max(node.controller.standing().borrow().committed_end.0);
     EnvelopeResponse {
         response_data: Some(bytes.freeze().slice(LENGTH_BYTES..)),
         error_code: 0,
-        committed_end: node.controller.standing().borrow().committed_end.0,
+        committed_end,
     }
 }
 

@@ -85,6 +85,13 @@ impl Node {
     }
 }
 
+/// Whether a process may still have its ports and its folder. It loses its name with its first thread, and those with its last,
+/// which may be waiting for a disk.
+fn holds_on(process: Pid) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", process.as_raw_nonzero()));
+    status.is_ok_and(|status| !(status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n")))
+}
+
 /// `cluster start`.
 pub(super) fn start(nodes: &[Node]) -> anyhow::Result<()> {
     for node in nodes {
@@ -113,9 +120,10 @@ pub(super) fn kill(nodes: &[Node]) -> anyhow::Result<()> {
 }
 
 fn end(nodes: &[Node], signal: Signal, what: &str) -> anyhow::Result<()> {
+    let processes: Vec<_> = nodes.iter().map(Node::running).collect();
     let signalled: Vec<_> = nodes.iter().map(|node| (node, node.signal(signal))).collect();
-    for (node, was_running) in signalled {
-        while node.running().is_some() {
+    for ((node, was_running), process) in signalled.into_iter().zip(processes) {
+        while process.is_some_and(holds_on) {
             std::thread::sleep(PAUSE);
         }
         match was_running {
