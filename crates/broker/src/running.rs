@@ -303,8 +303,13 @@ mod tests {
         };
         let keys =
             model::config::running_broker_keys().filter(|key| key.is_honoured() && !is_of_topics(key.name));
-        // Listeners have a test of their own, over sockets.
-        for key in keys.filter(|key| !key.name.starts_with("listener")) {
+        // Listeners and their logins have tests of their own, over sockets.
+        let is_of_listeners = |name: &str| {
+            ["listener", "sasl.", "principal."]
+                .iter()
+                .any(|it| name.starts_with(it))
+        };
+        for key in keys.filter(|key| !is_of_listeners(key.name)) {
             let before = changeable(&running.config());
             let changes = [
                 "7", "77777777", "0.7", "true", "false", "*", "a:7", "required", ENGINE,
