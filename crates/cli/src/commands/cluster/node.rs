@@ -14,6 +14,8 @@ use crate::output;
 
 /// The pause between looks at a process that is to end.
 const PAUSE: Duration = Duration::from_millis(50);
+/// So often a new process is looked at until it has its name.
+const NAME_LOOKS: usize = 200;
 
 /// A node and where its files are.
 #[derive(Clone, Debug)]
@@ -51,7 +53,7 @@ impl Node {
                 command.env_remove(name);
             }
         }
-        let child = command
+        let mut child = command
             // Warnings are picked from its log as text.
             .env_remove(crate::log_json::VARIABLE)
             .arg("server")
@@ -62,6 +64,13 @@ impl Node {
             .process_group(0)
             .spawn()?;
         std::fs::write(self.pid_file(), child.id().to_string())?;
+        // It gets its name a little after it has begun, and would be taken for gone until then.
+        for _ in 0..NAME_LOOKS {
+            if self.running().is_some() || child.try_wait()?.is_some() {
+                break;
+            }
+            std::thread::sleep(PAUSE);
+        }
         Ok(child)
     }
 
