@@ -110,7 +110,7 @@ fn create(client: &mut Client, name: &str, settings: &[(&str, &str)]) {
 }
 
 /// Writes one record of so many bytes, of which any codec makes few.
-pub(crate) fn produce(client: &mut Client, topic: &str, bytes: usize) -> ErrorCode {
+fn produce(client: &mut Client, topic: &str, bytes: usize) -> ErrorCode {
     let mut batch = BatchBuilder::new();
     let now = broker::dispatch::now_ms();
     batch.append(now, None, Some(&vec![b'x'; bytes]), &[]).unwrap();

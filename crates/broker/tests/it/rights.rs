@@ -102,7 +102,7 @@ impl Stage {
             transaction_timeout_ms: 600_000,
             ..InitProducerIdRequest::default()
         };
-        assert_eq!(find_coordinator(&mut self.admin, 1, "x"), 0);
+        wait_until(|| find_coordinator(&mut self.admin, 1, "x") == 0);
         let mut given = None;
         wait_until(|| given.insert(self.admin.call(4, &init)).error_code == 0);
         let given = given.unwrap();
@@ -355,7 +355,7 @@ fn a_pattern_gives_a_member_the_topics_that_it_may_describe_and_follows_the_rule
     let other = create(&mut stage.admin, "t2").topic_id;
     stage.rule(ALLOW, Operation::Read, ResourceType::Group, "g");
     stage.allow(Operation::Describe, "t");
-    assert_eq!(find_coordinator(&mut stage.client, 0, "g"), 0);
+    wait_until(|| find_coordinator(&mut stage.client, 0, "g") == 0);
     let mut beat = ConsumerGroupHeartbeatRequest {
         group_id: "g".into(),
         member_id: "m".into(),
@@ -385,7 +385,7 @@ fn a_pattern_gives_a_member_the_topics_that_it_may_describe_and_follows_the_rule
 #[test]
 fn cve_2026_41115_a_group_is_described_to_who_may_describe_it_and_all_its_topics() {
     let mut stage = Stage::new();
-    assert_eq!(find_coordinator(&mut stage.admin, 0, "g"), 0);
+    wait_until(|| find_coordinator(&mut stage.admin, 0, "g") == 0);
     let join = ConsumerGroupHeartbeatRequest {
         group_id: "g".into(),
         member_id: "m".into(),

@@ -1,6 +1,6 @@
 //! Listeners with SASL: who gets in, what strangers get, and nodes that log in to each other.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ use wire::records::BatchBuilder;
 use super::compaction::try_produce;
 use super::configs::{BROKER, alter};
 use super::scrubbing::wait_until;
-use super::support::{Client, Node, api_versions_request, frame, framed};
+use super::support::{Client, Node, api_versions_request, frame, framed, free_address, try_call};
 
 const USERS: &str = "listener.name.sasl.plain.sasl.jaas.config";
 const UNSUPPORTED: i16 = ErrorCode::UnsupportedSaslMechanism as i16;
@@ -471,9 +471,7 @@ fn side_by_side<T: Send, R: Send>(all: [T; 3], act: fn(T) -> R) -> [R; 3] {
 #[test]
 fn three_nodes_log_in_to_each_other_from_their_format_on_and_after_all_have_stopped() {
     let dir = tempfile::tempdir().unwrap();
-    // An address that no connection of another test comes from.
-    let free = [(); 3].map(|()| TcpListener::bind("127.0.0.11:0").unwrap());
-    let controllers = free.map(|socket| socket.local_addr().unwrap());
+    let controllers = [(); 3].map(|()| free_address());
     let configs = [1, 2, 3].map(|id| formatted(dir.path(), id, &controllers));
     let topic = CreateTopicsRequest {
         topics: vec![CreatableTopic {
@@ -491,13 +489,17 @@ fn three_nodes_log_in_to_each_other_from_their_format_on_and_after_all_have_stop
     };
     for _ in 0..2 {
         let brokers = side_by_side(configs.clone(), |config| Broker::start(config).unwrap());
-        let mut clients = brokers.each_ref().map(|broker| {
+        let log_in = |broker: &Broker| {
             let mut client = Client::connect(broker.listeners()[0].address);
             client.log_in_plain("node", "sesame");
             client
-        });
+        };
+        let mut clients = brokers.each_ref().map(log_in);
         let is_there = [0, ErrorCode::TopicAlreadyExists.code()];
-        wait_until(|| is_there.contains(&clients[0].call(7, &topic).topics[0].error_code));
+        wait_until(|| {
+            let answer = try_call(log_in(&brokers[0]), 7, &topic);
+            answer.is_some_and(|it| is_there.contains(&it.topics[0].error_code))
+        });
         // It is acknowledged once a follower has fetched it.
         wait_until(|| {
             clients.iter_mut().any(|client| {

@@ -12,6 +12,7 @@ use model::ErrorCode;
 use storage::{Disk, RealDisk};
 use tempfile::TempDir;
 pub(crate) use testkit::{Client, api_versions_request, frame, framed};
+use wire::Request;
 use wire::messages::list_groups::ListGroupsRequest;
 use wire::messages::list_transactions::ListTransactionsRequest;
 
@@ -23,6 +24,14 @@ pub(crate) fn free_address() -> SocketAddr {
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let host = Ipv4Addr::new(127, 1 + ASKED.fetch_add(1, Ordering::Relaxed) % 128, high, low);
     TcpListener::bind((host, 0)).unwrap().local_addr().unwrap()
+}
+
+/// The answer; `None` where the connection is closed instead, or stays silent. So ends what a broker has passed on to a
+/// controller that is deposed meanwhile. The next attempt needs another connection.
+pub(crate) fn try_call<R: Request>(mut client: Client, version: i16, request: &R) -> Option<R::Response> {
+    let correlation_id = client.send(version, request);
+    let is_answered = client.socket.peek(&mut [0]).is_ok_and(|count| count > 0);
+    is_answered.then(|| client.receive::<R>(version, correlation_id))
 }
 
 /// A running broker; stopped when dropped.

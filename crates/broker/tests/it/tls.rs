@@ -10,9 +10,11 @@ use broker::config::NodeConfig;
 use model::ErrorCode;
 use transport::{OpenOptions, RequestConnection, RequestError, Security};
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
+use wire::records::BatchBuilder;
 
-use crate::configs::{BROKER, alter, produce, refused};
-use crate::support::{Node, api_versions_request, frame};
+use crate::compaction::produce_request;
+use crate::configs::{BROKER, alter, refused};
+use crate::support::{Node, api_versions_request, frame, try_call};
 
 const LISTENERS: (&str, &str) = (
     "listeners",
@@ -190,7 +192,7 @@ fn three_nodes_elect_forward_and_replicate_over_mutual_tls() {
         ],
     );
     // Two of them have to pass the request on.
-    for (node, name) in nodes.iter().zip(["a", "b", "c"]) {
+    for (node, name) in nodes.iter().zip(["t", "u", "v"]) {
         let topic = CreatableTopic {
             name: name.into(),
             num_partitions: 1,
@@ -199,17 +201,24 @@ fn three_nodes_elect_forward_and_replicate_over_mutual_tls() {
         };
         let request = CreateTopicsRequest {
             topics: vec![topic],
-            timeout_ms: 20_000,
+            timeout_ms: 10_000,
             ..CreateTopicsRequest::default()
         };
         until("it is made", || {
-            let code = node.connect().call(7, &request).topics[0].error_code;
-            code == 0 || code == ErrorCode::TopicAlreadyExists.code()
+            let is_there = [0, ErrorCode::TopicAlreadyExists.code()];
+            try_call(node.connect(), 7, &request)
+                .is_some_and(|it| is_there.contains(&it.topics[0].error_code))
         });
     }
+    let mut batch = BatchBuilder::new();
+    batch
+        .append(broker::dispatch::now_ms(), None, Some(&vec![b'x'; 500_000]), &[])
+        .unwrap();
+    let request = produce_request(batch.build().unwrap());
     until("all three have the record", || {
-        nodes
+        let mut answers = nodes
             .iter()
-            .any(|node| produce(&mut node.connect(), "a", 500_000) == ErrorCode::None)
+            .filter_map(|node| try_call(node.connect(), 9, &request));
+        answers.any(|it| it.responses[0].partition_responses[0].error_code == 0)
     });
 }

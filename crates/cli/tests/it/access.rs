@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::gracchus::{BINARY, Done, free_port, run};
+use crate::gracchus::{BINARY, Done, free_port, run, run_connected};
 
 struct Secured {
     child: Child,
@@ -66,9 +66,9 @@ impl Secured {
         );
     }
 
-    /// Runs a command or a script with somebody's settings. A busy machine may take longer to connect than a tool waits.
+    /// Runs a command or a script with somebody's settings.
     fn run(&self, who: &str, line: &str, input: &str) -> Done {
-        let (file, deadline) = (self.path(who), Instant::now() + PATIENCE);
+        let file = self.path(who);
         let mut arguments: Vec<&str> = line.split(' ').collect();
         arguments.extend([
             "--bootstrap-server",
@@ -76,12 +76,7 @@ impl Secured {
             "--command-config",
             file.as_str(),
         ]);
-        loop {
-            let done = run(&arguments, input);
-            if !done.err.contains("error: no broker answers") || Instant::now() > deadline {
-                return done;
-            }
-        }
+        run_connected(&arguments, input)
     }
 
     fn admin(&self, line: &str) -> String {

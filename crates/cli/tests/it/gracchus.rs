@@ -2,6 +2,7 @@
 
 use std::io::{BufRead as _, BufReader, Lines, Seek as _, Write as _};
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
+use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
@@ -51,6 +52,17 @@ pub(crate) fn run(arguments: &[&str], input: &str) -> Done {
     // A command that does not read its input may be gone already.
     let _ = child.stdin.take().unwrap().write_all(input.as_bytes());
     Done::of(child.wait_with_output().unwrap())
+}
+
+/// The same until it has reached a broker: with TLS and a login, a busy machine may take longer to connect than a tool waits.
+pub(crate) fn run_connected(arguments: &[&str], input: &str) -> Done {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        let done = run(arguments, input);
+        if !done.err.contains("error: no broker answers") || Instant::now() > deadline {
+            return done;
+        }
+    }
 }
 
 /// `gracchus dev` on a port of its own, in a folder of its own.

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
-use crate::gracchus::{BINARY, Done, free_port, run};
+use crate::gracchus::{BINARY, Done, free_port, run, run_connected};
 
 /// A server whose log, of every level, goes to a file; until it is dropped.
 struct Logged(Child);
@@ -46,6 +46,15 @@ impl Drop for Logged {
 
 fn text(file: &str) -> String {
     String::from_utf8_lossy(&fs::read(file).unwrap()).into_owned()
+}
+
+#[track_caller]
+fn until(holds: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    while !holds() {
+        assert!(Instant::now() < deadline, "it does not come about");
+        std::thread::sleep(Duration::from_millis(100));
+    }
 }
 
 /// The file of a node whose controller is node 1, which is a broker too.
@@ -132,17 +141,15 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     let tool = |settings: &str, line: &[&str], input: &str| {
         let file = folder.path().join("client").display().to_string();
         fs::write(&file, settings).unwrap();
-        run(
+        run_connected(
             &[line, &["-b", &server, "--command-config", &file]].concat(),
             input,
         )
     };
-    tool(
-        &of_admin,
-        &["topic", "create", "orders", "--replication-factor", "2"],
-        "",
-    )
-    .ok();
+    let create = ["topic", "create", "orders", "--replication-factor", "2"];
+    tool(&of_admin, &create, "").ok();
+    // It may have been made through the other broker.
+    until(|| tool(&of_admin, &["topic", "list"], "").ok().contains("orders"));
     tool(&of_admin, &["produce", "orders"], "hello\n").ok();
     assert_eq!(
         tool(&of_admin, &["consume", "orders", "-f", "-n", "1"], "").ok(),

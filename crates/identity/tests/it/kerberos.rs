@@ -1,6 +1,6 @@
 //! GSSAPI with tickets of MIT's KDC, which runs on loopback out of a temporary folder.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -56,6 +56,7 @@ impl Kdc {
         let free = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr());
         let address = free.expect("a port is free").to_string();
         self.configure(&address);
+        let log = self.path("log");
         let process = self
             .command("/usr/sbin/krb5kdc")
             .args(["-n", "-r", "HOME", "-r", "ABROAD"])
@@ -65,7 +66,8 @@ impl Kdc {
         let mut has_ended = false;
         until("the KDC listens or ends", || {
             has_ended = process.try_wait().is_ok_and(|it| it.is_some());
-            has_ended || TcpStream::connect(&address).is_ok()
+            // Who takes a connection may be another: a child of the other test that has our socket until it runs its program.
+            has_ended || std::fs::read_to_string(&log).is_ok_and(|it| it.contains("commencing operation"))
         });
         !has_ended
     }
@@ -95,6 +97,7 @@ impl Kdc {
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
         command
+            .env("LC_ALL", "C")
             .env("KRB5_CONFIG", self.path("conf"))
             .env("KRB5_KDC_PROFILE", self.path("conf"));
         command.current_dir(&self.folder);
