@@ -9,7 +9,7 @@ KEYTOOL="keytool -J-XX:TieredStopAtLevel=1 -noprompt -storepass store-secret"
 
 # They begin in the past, so that a machine whose clock is behind takes them too. Only `openssl ca` can say so.
 WORK=$(mktemp -d)
-printf '[ca]\ndefault_ca=it\n[it]\ndatabase=%s/index\nserial=unused\nunique_subject=no\npolicy=any\n[any]\n' "$WORK" > "$WORK/ca.cnf"
+printf '[ca]\ndefault_ca=it\n[it]\ndatabase=%s/index\nserial=%s/serial\nunique_subject=no\npolicy=any\n[any]\n' "$WORK" "$WORK" > "$WORK/ca.cnf"
 : > "$WORK/index"
 
 # issue NAME ISSUER SUBJECT KEY EXTENSIONS [END]: without extensions a certificate is of version 1.
