@@ -17,6 +17,7 @@ use tokio::time::{Sleep, sleep};
 use wire::Segment;
 use wire::api::ApiKey;
 use wire::messages::api_versions::ApiVersionsRequest;
+use wire::messages::metadata::{MetadataRequest, MetadataResponse, MetadataResponseTopic};
 use wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 
@@ -168,6 +169,7 @@ impl Gate {
                     }
                     // Its handler says ILLEGAL_SASL_STATE, and does nothing else.
                     ApiKey::SaslHandshake => request.run_here(&self.node, connection),
+                    ApiKey::Metadata => too_early(request, connection)?,
                     api => Outcome::Close(CloseReason::NoLogin(api.name())),
                 }
             }
@@ -280,6 +282,29 @@ fn logged_in(stranger: &ConnectionInfo, session: &Session) -> ConnectionInfo {
         muted_until_ms: AtomicI64::default(),
         at_end: OnceLock::new(),
     }
+}
+
+/// The first question of a client that has taken a refusal for the end of its login, as kafkajs does that of a token. A mere
+/// close would have it try for minutes, and say nothing of why.
+fn too_early(request: Request, connection: &Arc<ConnectionInfo>) -> Result<Outcome, Outcome> {
+    let (request, context) = request.read::<MetadataRequest>(connection)?;
+    let error_code = ErrorCode::IllegalSaslState.code();
+    let topics = request
+        .topics
+        .into_iter()
+        .flatten()
+        .map(|topic| MetadataResponseTopic {
+            error_code,
+            name: Some(topic.name.unwrap_or_default()),
+            topic_id: topic.topic_id,
+            ..MetadataResponseTopic::default()
+        });
+    let response = MetadataResponse {
+        topics: topics.collect(),
+        error_code: if context.api_version >= 13 { error_code } else { 0 },
+        ..MetadataResponse::default()
+    };
+    Ok(answer_to::<MetadataRequest>(&context, &response))
 }
 
 fn answer_in_request(step: &Step, context: &RequestContext) -> Outcome {

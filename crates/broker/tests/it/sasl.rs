@@ -167,10 +167,13 @@ fn a_login_in_any_version_opens_the_listener_and_no_second_one_is_due() {
 #[test]
 fn row_18_nothing_is_served_before_a_login_nor_behind_one_that_fails() {
     let node = start(&[]);
-    for mut client in [stranger(&node), having_chosen(&node, "PLAIN")] {
-        client.send(9, &MetadataRequest::default());
-        client.assert_closed();
-    }
+    let mut client = stranger(&node);
+    client.send(9, &MetadataRequest::default());
+    client.assert_closed();
+    let mut client = having_chosen(&node, "PLAIN");
+    let told = client.call(13, &MetadataRequest::default());
+    assert!(told.error_code == ILLEGAL && told.brokers.is_empty() && told.cluster_id.is_none());
+    client.assert_closed();
     let mut client = stranger(&node);
     client.send(2, &message("\0alice\0sesame"));
     client.assert_closed();

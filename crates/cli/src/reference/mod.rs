@@ -37,5 +37,5 @@ fn heading(title: &str) -> String {
 
 /// A cell of a table: no line end, no bar.
 fn cell(text: &str) -> String {
-    text.replace('|', "\\|").replace('\n', " ")
+    text.replace('|', "\\|").replace("](", "]\\(").replace('\n', " ")
 }
