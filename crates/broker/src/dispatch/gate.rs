@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 use wire::Segment;
 use wire::api::ApiKey;
-use wire::messages::api_versions::ApiVersionsRequest;
+use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use wire::messages::metadata::{MetadataRequest, MetadataResponse, MetadataResponseTopic};
 use wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
@@ -169,6 +169,7 @@ impl Gate {
                     }
                     // Its handler says ILLEGAL_SASL_STATE, and does nothing else.
                     ApiKey::SaslHandshake => request.run_here(&self.node, connection),
+                    ApiKey::ApiVersions => versions_too_late(request, connection)?,
                     ApiKey::Metadata => too_early(request, connection)?,
                     api => Outcome::Close(CloseReason::NoLogin(api.name())),
                 }
@@ -282,6 +283,16 @@ fn logged_in(stranger: &ConnectionInfo, session: &Session) -> ConnectionInfo {
         muted_until_ms: AtomicI64::default(),
         at_end: OnceLock::new(),
     }
+}
+
+/// Versions are asked for before the handshake.
+fn versions_too_late(request: Request, connection: &Arc<ConnectionInfo>) -> Result<Outcome, Outcome> {
+    let (_, context) = request.read::<ApiVersionsRequest>(connection)?;
+    let response = ApiVersionsResponse {
+        error_code: ErrorCode::IllegalSaslState.code(),
+        ..ApiVersionsResponse::default()
+    };
+    Ok(answer_to::<ApiVersionsRequest>(&context, &response))
 }
 
 /// The first question of a client that has taken a refusal for the end of its login, as kafkajs does that of a token. A mere

@@ -174,6 +174,12 @@ fn row_18_nothing_is_served_before_a_login_nor_behind_one_that_fails() {
     let told = client.call(13, &MetadataRequest::default());
     assert!(told.error_code == ILLEGAL && told.brokers.is_empty() && told.cluster_id.is_none());
     client.assert_closed();
+    let mut client = having_chosen(&node, "PLAIN");
+    assert_eq!(
+        client.call(3, &testkit::api_versions_request()).error_code,
+        ILLEGAL
+    );
+    client.assert_closed();
     let mut client = stranger(&node);
     client.send(2, &message("\0alice\0sesame"));
     client.assert_closed();
