@@ -58,7 +58,11 @@ pub(crate) fn quick() -> Result<()> {
 /// What requests cost, where valgrind is there to count.
 fn counts() -> Result<()> {
     if is_installed("valgrind") {
-        return campaign::counts(&[]);
+        // A cost that has moved does so each time; what the scheduler adds or takes does not.
+        return campaign::counts(&[]).or_else(|error| {
+            eprintln!("{error:#}\ncounting once more");
+            campaign::counts(&[])
+        });
     }
     skipped_without("valgrind", is_ci())
 }

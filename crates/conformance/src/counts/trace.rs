@@ -102,7 +102,7 @@ impl Row {
             "produce 16 KiB to each of 10 partitions, acks=1, pagecache",
             produce("plain", 1, 10, 16 * KIB),
             30,
-            [10.0, 1.0, 2.0],
+            [10.0, 2.5, 2.0],
         ),
         row(
             "produce 16 KiB, acks=all, fsync",
@@ -120,7 +120,7 @@ impl Row {
             "produce 16 KiB to each of 10 partitions, acks=all, fsync",
             produce("durable", -1, 10, 16 * KIB),
             30,
-            [40.0, 4.0, 12.0],
+            [40.0, 6.0, 12.0],
         ),
         row(
             "fetch of 64 KiB",
