@@ -40,7 +40,7 @@ enum Mechanism {
 
 impl Login {
     /// Reads `sasl.mechanism` and `sasl.jaas.config`, or librdkafka's `sasl.mechanisms`, `sasl.username` and `sasl.password`,
-    /// or the section `KafkaClient` of the [`jaas_file`].
+    /// or the section `KafkaClient` of the [`jaas_file()`].
     pub fn read(settings: Settings<'_>) -> Result<Login, SettingError> {
         Login::read_with(settings, jaas_file)
     }
