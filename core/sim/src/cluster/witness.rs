@@ -141,9 +141,13 @@ impl Witness {
                     image.position.offset, topic.name, partition.leader_epoch
                 );
             }
-            // Elected once more it has to have what it had. It may be gone again in the same image.
+            // Elected once more it has to have what it had. It may be gone again in the same image. But one image may also take
+            // a replica out of the in-sync set of a partition that was well, and elect it.
             let could_lead = |leader: &BrokerId| {
-                before.as_ref().is_some_and(|before| {
+                let recovering = before
+                    .as_ref()
+                    .filter(|it| it.leader_recovery == LeaderRecovery::Recovering);
+                recovering.is_some_and(|before| {
                     before.isr.contains(leader) || before.eligible_leader_replicas.contains(leader)
                 })
             };
