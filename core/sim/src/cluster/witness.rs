@@ -41,13 +41,15 @@ enum Content {
     Marker(ProducerId, Option<ControlRecordType>),
     /// Something of a coordinator's, known by the checksum of its batch.
     Internal(u32),
+    /// Given up with one unclean election, back with the next, and deleted by then.
+    Forgotten,
 }
 
 impl Content {
     fn number(self) -> Option<RecordNumber> {
         match self {
             Content::Numbered(number, _) => Some(number),
-            Content::Marker(..) | Content::Internal(_) => None,
+            Content::Marker(..) | Content::Internal(_) | Content::Forgotten => None,
         }
     }
 }
@@ -191,7 +193,12 @@ impl Witness {
             let there = stored(hosted, start, committed.len());
             let known = committed.iter().skip(start).map(|it| it.stored);
             let kept = known.zip(there).take_while(|(known, there)| known == there);
-            committed.truncate(start + kept.count());
+            let forgotten = Committed {
+                stored: (LeaderEpoch::NONE, Content::Forgotten),
+                said_in: LeaderEpoch::NONE,
+                log_start: start,
+            };
+            committed.resize(start + kept.count(), forgotten);
             self.changes += 1;
         }
         true
@@ -298,7 +305,7 @@ impl Witness {
             );
             match committed.get(at) {
                 Some(known) => must!(
-                    known.stored == stored,
+                    known.stored == stored || known.stored.1 == Content::Forgotten,
                     "{process:?} has {stored:?} at offset {at} of {tp} in epoch {epoch}, where {known:?} was committed"
                 ),
                 None => {
