@@ -566,6 +566,9 @@ fn rule_111_a_sync_waits_for_a_descriptor_and_goes_on() {
     assert_eq!(synced(), Some(Offset(0)));
     disk.set_faults(SimFaults::default());
     sync.join().unwrap();
+    assert_eq!(orders.high_watermark(), Some(Offset(2)));
+    // Descriptors may have come back after the files beside the segments were left for the next sync.
+    orders.dir().sync_files(std::slice::from_ref(&orders));
     assert_eq!(synced(), Some(Offset(2)));
     assert!(!orders.dir().is_failed());
 }
