@@ -220,6 +220,14 @@ pub enum ReadError {
         /// What is wrong.
         error: BatchError,
     },
+    /// A batch has offsets that the next one has too, or that lie beyond its segment.
+    #[error("the log is corrupt in segment {segment} at byte {position}: offsets do not rise")]
+    Misplaced {
+        /// The base offset of the segment.
+        segment: Offset,
+        /// The place in its file.
+        position: u64,
+    },
     /// The disk does not deliver a segment to the cleaner or to retention.
     #[error("segment {segment} cannot be read: {error}")]
     Unreadable {
@@ -277,6 +285,7 @@ impl ReadError {
                 | RecordError::Codec(CodecError::TooLarge { .. }),
             ) => ErrorCode::InvalidRecord,
             ReadError::Corrupt { .. }
+            | ReadError::Misplaced { .. }
             | ReadError::CorruptRecords(..)
             | ReadError::UnlistedAbort { .. }
             | ReadError::BrokenSwap { .. } => ErrorCode::CorruptMessage,

@@ -23,8 +23,7 @@ pub enum FirstBatch {
 /// What was read.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Read {
-    /// Batches, from the one that holds the offset asked for; the last may be cut off. Ranges of files: nothing has
-    /// been read.
+    /// Batches, from the one that holds the offset asked for; the last may be cut off. Ranges of files, not bytes.
     pub records: Records,
     /// An offset above all those in `records`: what a list of aborted transactions has to cover.
     pub upper_offset: Offset,
@@ -79,7 +78,8 @@ impl LogReader {
         self.epochs.end_of(leader_epoch, self.log_end_offset)
     }
 
-    /// Batches from `offset` on, below `upto`, at most about `max_bytes` of them.
+    /// Batches from `offset` on, below `upto`, at most about `max_bytes` of them. What the log held when it was opened is
+    /// verified the first time: such a read ends before a damaged batch, and one that begins there fails.
     pub fn read(
         &self,
         offset: Offset,
@@ -110,10 +110,16 @@ impl LogReader {
             let (Some(located), size) = segment.locate(offset)? else {
                 continue;
             };
+            let next_base = self.segments.get(index + 1).map(|next| next.base_offset());
+            let sound_upto = |length: u64| {
+                let bytes = located.position..located.position.saturating_add(length);
+                segment.sound_upto(bytes, next_base.unwrap_or(self.log_end_offset))
+            };
             if located.base_offset >= upto {
+                // A gap that compaction left, or a damaged offset, which would have the reader wait for ever.
+                sound_upto(located.size)?;
                 break;
             }
-            let next_base = self.segments.get(index + 1).map(|next| next.base_offset());
             let end = match next_base {
                 Some(base) if base <= upto => size,
                 _ => segment.locate(upto)?.0.map_or(size, |beyond| beyond.position),
@@ -123,13 +129,8 @@ impl LogReader {
                 FirstBatch::Limited if located.size > max_bytes as u64 => break,
                 FirstBatch::Limited => max_bytes as u64,
             };
-            return range(
-                segment,
-                located,
-                wanted.min(end.saturating_sub(located.position)),
-                upto,
-                next_base,
-            );
+            let end = sound_upto(wanted.min(end.saturating_sub(located.position)))?;
+            return range(segment, located, end - located.position, upto, next_base);
         }
         Ok(nothing)
     }
@@ -150,6 +151,12 @@ impl LogReader {
             .segments
             .partition_point(|segment| segment.base_offset() <= base_offset);
         self.segments.get(after).map(|segment| segment.base_offset())
+    }
+
+    /// The base offsets of the segments that, when the log was opened, were seen not to reach the next one.
+    pub fn short_segments(&self) -> Vec<Offset> {
+        let short = self.segments.iter().filter(|segment| segment.is_short());
+        short.map(|segment| segment.base_offset()).collect()
     }
 
     /// The segments that may hold `offset` or what follows it, with their place in the list.

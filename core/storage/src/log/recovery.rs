@@ -323,7 +323,7 @@ impl Opening {
             }
             let last = Offset(next.0.saturating_sub(1));
             match segment.locate(last) {
-                Ok((Some(located), _)) if located.base_offset <= last => {}
+                Ok((Some(located), _)) if located.base_offset <= last => continue,
                 Ok(_) => self
                     .report
                     .missing
@@ -332,6 +332,7 @@ impl Opening {
                 Err(ReadError::Disk(error)) => return Err(error.into()),
                 Err(error) => self.report.missing.push(error.to_string()),
             }
+            segment.note_short();
         }
         Ok(())
     }

@@ -6,6 +6,7 @@
 mod files;
 mod index;
 mod indexes;
+mod inherited;
 mod lookup;
 mod progress;
 mod scan;
@@ -27,6 +28,7 @@ use index::relative;
 pub(crate) use index::{IndexEntry, absolute, can_hold, decode_entries};
 pub use index::{OffsetEntry, TimeEntry};
 pub(crate) use indexes::{IndexLimits, Indexes, Placed};
+use inherited::Inherited;
 pub(crate) use lookup::Located;
 pub(crate) use progress::{Progress, ProgressTaken, put_part, take_part};
 pub(crate) use scan::{CRC_START, LEGACY_MAX, Scanned, Scanner, Step, load, parse_entry, read_full, verify};
@@ -45,6 +47,7 @@ pub(crate) struct Segment {
     handle: Mutex<Handle>,
     state: RwLock<State>,
     aborted: Mutex<Aborted>,
+    inherited: Inherited,
     /// Whether the files are gone, durably: another segment may have their names by now.
     removed: Mutex<bool>,
 }
@@ -133,6 +136,7 @@ impl Segment {
                 active: None,
             }),
             aborted: Mutex::new(Aborted::Known(Arc::default())),
+            inherited: Inherited::default(),
             removed: Mutex::new(false),
         };
         segment.activate(Indexes::new(base_offset), base_offset, now_ms, limits)?;
@@ -153,7 +157,10 @@ impl Segment {
         } else {
             Aborted::Known(Arc::default())
         };
-        Ok(Segment::sealed(disk, files, (size, None), aborted))
+        Ok(Segment {
+            inherited: Inherited::of(size),
+            ..Segment::sealed(disk, files, (size, None), aborted)
+        })
     }
 
     /// A segment whose files are complete, and will have their names before anybody reads it.
@@ -179,6 +186,7 @@ impl Segment {
                 active: None,
             }),
             aborted: Mutex::new(aborted),
+            inherited: Inherited::default(),
             removed: Mutex::new(false),
         }
     }
@@ -480,6 +488,7 @@ impl Segment {
     pub(crate) fn cut(&self, position: u64) -> io::Result<()> {
         let file = self.log_file()?;
         file.set_len(position)?;
+        self.inherited.cut(position);
         file.sync_data()
     }
 

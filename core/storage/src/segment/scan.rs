@@ -66,6 +66,7 @@ pub(crate) struct Scanner<'a> {
     end: u64,
     buffer: Vec<u8>,
     buffer_start: u64,
+    chunk: usize,
 }
 
 impl<'a> Scanner<'a> {
@@ -77,7 +78,24 @@ impl<'a> Scanner<'a> {
             end,
             buffer: Vec::new(),
             buffer_start: 0,
+            chunk: HOP_CHUNK,
         }
+    }
+
+    /// For who looks at all of the next `bytes`, and not only at headers.
+    pub(crate) fn reading_ahead(mut self, bytes: u64) -> Scanner<'a> {
+        self.chunk += usize::try_from(bytes).map_or(SUM_CHUNK, |bytes| bytes.min(SUM_CHUNK));
+        self
+    }
+
+    /// As [`verify`], without a read of its own for each small batch.
+    pub(crate) fn verify(&mut self, scanned: &Scanned) -> io::Result<Result<(), BatchError>> {
+        let size = usize::try_from(scanned.size).unwrap_or(usize::MAX);
+        let Some(header) = scanned.header.filter(|_| size <= self.chunk) else {
+            return verify(self.file, scanned);
+        };
+        let covered = self.bytes_at(scanned.position, size)?.get(CRC_START as usize..);
+        Ok(compare(&header, crc32c_append(0, covered.unwrap_or_default())))
     }
 
     /// Steps from here on over the file as it is now, up to `end`.
@@ -119,7 +137,7 @@ impl<'a> Scanner<'a> {
             Some(from) => from,
             None => {
                 let left = usize::try_from(self.end.saturating_sub(position)).unwrap_or(usize::MAX);
-                self.buffer.resize(HOP_CHUNK.max(wanted).min(left), 0);
+                self.buffer.resize(self.chunk.max(wanted).min(left), 0);
                 let read = read_full(self.file, &mut self.buffer, position)?;
                 self.buffer.truncate(read);
                 self.buffer_start = position;
@@ -217,11 +235,15 @@ pub(crate) fn verify(file: &dyn DiskFile, scanned: &Scanned) -> io::Result<Resul
         computed = crc32c_append(computed, &buffer);
         position += buffer.len() as u64;
     }
+    Ok(compare(header, computed))
+}
+
+fn compare(header: &BatchHeader, computed: u32) -> Result<(), BatchError> {
     match computed == header.crc {
-        true => Ok(Ok(())),
-        false => Ok(Err(BatchError::Checksum {
+        true => Ok(()),
+        false => Err(BatchError::Checksum {
             stored: header.crc,
             computed,
-        })),
+        }),
     }
 }

@@ -404,6 +404,9 @@ impl HostedPartition {
                 position,
                 error,
             }) => self.tell_of_damage(*segment, *position, error),
+            Some(ReadError::Misplaced { segment, position }) => {
+                self.tell_of_damage(*segment, *position, &"offsets do not rise");
+            }
             _ => {}
         }
         result

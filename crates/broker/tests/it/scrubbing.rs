@@ -155,6 +155,27 @@ fn damage_that_only_a_consumer_sees_is_repaired_when_it_keeps_asking() {
 }
 
 #[test]
+fn what_was_damaged_while_a_node_was_down_is_repaired_before_a_consumer_sees_it() {
+    let [mut follower, _leader] = two();
+    wait_until(|| read(&mut follower.connect(), "t").len() == RECORDS);
+    follower.stop();
+    let (flipped, gone) = (file(&follower, 0, "log"), file(&follower, 6, "log"));
+    let (sound, lost) = (flip(&flipped, VALUE), fs::read(&gone).unwrap());
+    fs::remove_file(&gone).unwrap();
+    follower.restart();
+    let mut client = follower.connect();
+    wait_until(|| fetch(&mut client, "t", 0).error_code == 0);
+    assert!(
+        fs::read(flipped).unwrap() == sound,
+        "nothing was given out before"
+    );
+    wait_until(|| count(&follower, |it| &it.repaired) == 2);
+    // Its batches are behind those of the segment before it now.
+    assert!(fs::read(file(&follower, 3, "log")).unwrap().ends_with(&lost));
+    assert_eq!(count(&follower, |it| &it.passes), 0);
+}
+
+#[test]
 fn damage_that_stops_the_cleaner_is_repaired_and_compaction_goes_on() {
     let [_, leader] = &two();
     let mut client = leader.connect();

@@ -275,3 +275,54 @@ proptest! {
         prop_assert_eq!(found, expected);
     }
 }
+
+/// The values that a reader gets who goes on from batch to batch, until it is refused or has nothing more.
+fn read_until_refused(log: &Log, max_bytes: usize) -> (Vec<bytes::Bytes>, Option<ReadError>) {
+    let (mut found, mut next) = (Vec::new(), Offset::ZERO);
+    loop {
+        let bytes = match log.read(next, max_bytes, log.log_end_offset(), FirstBatch::Whole) {
+            Ok(read) if read.records.is_empty() => return (found, None),
+            Ok(read) => read.records.to_bytes().unwrap(),
+            Err(error) => return (found, Some(error)),
+        };
+        for batch in batches(&bytes).map_while(Result::ok) {
+            next = batch.header().next_offset();
+            found.push(batch.bytes().clone());
+        }
+    }
+}
+
+#[test]
+fn no_bit_that_flipped_while_the_log_was_closed_reaches_a_reader() {
+    const LEADER_EPOCH: std::ops::Range<u64> = 12..16;
+    let disk = SimDisk::new(5);
+    let mut log = create(&disk, small());
+    for n in 0..30 {
+        append(&mut log, &batch(&[&format!("{n:02}-0"), &format!("{n:02}-1")]));
+    }
+    let (sound, _) = read_until_refused(&log, 1 << 20);
+    log.close().unwrap();
+    let path = std::path::Path::new("/data/t-0/00000000000000000000.log");
+    let size = sound[0].len() as u64;
+    // The second batch, in a sealed segment.
+    for byte in (0..size).filter(|byte| !LEADER_EPOCH.contains(byte)) {
+        for (bit, max_bytes) in [(0, 1), (1, 1 << 20), (7, 200)] {
+            disk.flip_bit(path, size + byte, bit).unwrap();
+            let (mut log, _) = reopen(&disk, small(), Shutdown::Clean, 60);
+            // The second time, by what was found sound the first.
+            for _ in 0..2 {
+                let (found, refusal) = read_until_refused(&log, max_bytes);
+                assert!(found.len() < 2 && sound.starts_with(&found), "{byte} {bit}");
+                assert_eq!(refusal.unwrap().code(), model::ErrorCode::CorruptMessage);
+            }
+            let outline = log
+                .reader()
+                .outline(Offset(0)..Offset(9), Offset(60), 1 << 20, FirstBatch::Whole);
+            assert!(outline.map_or(true, |it| it.batches.len() < 2), "{byte} {bit}");
+            log.close().unwrap();
+            disk.flip_bit(path, size + byte, bit).unwrap();
+        }
+    }
+    let (log, _) = reopen(&disk, small(), Shutdown::Clean, 60);
+    assert_eq!(read_until_refused(&log, 200).0, sound);
+}

@@ -1,4 +1,4 @@
-//! Damage that only a consumer sees: records leave as ranges of files, unread, and a consumer whose batch is bad asks for it
+//! Damage that only a consumer sees: records that this process has written or verified leave as ranges of files, unread, and a consumer whose batch is bad asks for it
 //! again and again. What is asked for like that is read here once; a segment is suspected only if it is bad indeed, for
 //! many consumers of the same records look the same.
 

@@ -114,6 +114,11 @@ struct Scrubber {
 
 impl Scrubber {
     fn run(&mut self) {
+        // Readers pass over what is missing without a word.
+        for partition in self.dir.members() {
+            let short = partition.with(|replica, _| replica.log().reader().short_segments());
+            short.into_iter().flatten().for_each(|it| partition.suspect(it));
+        }
         while let Some(config) = self.wait_for_work() {
             let doubt = self.dir.scrubber.told.lock().doubts.pop_first();
             if let Some((name, offset)) = doubt
