@@ -4,12 +4,14 @@
 
 pub mod classes;
 pub mod credential;
+pub mod der;
 mod exchange;
 pub mod jaas;
 pub mod plain;
 mod protocol;
 pub mod scram;
 mod secret;
+pub mod settings;
 
 pub use exchange::{Authenticated, ClientExchange, Refusal, ServerExchange, ServerStep};
 pub use protocol::SecurityProtocol;

@@ -10,7 +10,7 @@ pub mod oauthbearer;
 mod settings;
 mod system;
 
-pub use settings::{SettingError, Settings};
+pub use security::settings::{SettingError, Settings};
 
 /// Why a client has nothing to show to a server. It holds no secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -2,34 +2,9 @@
 
 use std::time::Duration;
 
-/// The value of a key, or of an option of the JAAS entry, where it is set.
-pub type Settings<'a> = &'a dyn Fn(&str) -> Option<String>;
-
-/// A setting that cannot be used. It holds no secret.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{key}: {problem}")]
-pub struct SettingError {
-    /// Which.
-    pub key: String,
-    /// What is wrong, and what would be right.
-    pub problem: String,
-}
+pub(crate) use security::settings::{SettingError, Settings, text, wrong};
 
 pub(crate) const JAAS: &str = "sasl.jaas.config";
-
-pub(crate) fn wrong(key: &str, problem: impl Into<String>) -> SettingError {
-    SettingError {
-        key: key.to_owned(),
-        problem: problem.into(),
-    }
-}
-
-/// An empty value is none.
-pub(crate) fn text(settings: Settings<'_>, key: &str) -> Option<String> {
-    settings(key)
-        .map(|it| it.trim().to_owned())
-        .filter(|it| !it.is_empty())
-}
 
 pub(crate) fn is_true(settings: Settings<'_>, key: &str) -> bool {
     text(settings, key).is_some_and(|it| it.eq_ignore_ascii_case("true"))

@@ -3,22 +3,10 @@
 use std::sync::Arc;
 
 use security::SecurityProtocol;
+pub use security::settings::{SettingError, Settings};
 
 use crate::sasl::Login;
 use crate::tls::Connector;
-
-/// The value of a key such as `ssl.truststore.location` or `sasl.jaas.config`, where it is set.
-pub type Settings<'a> = &'a dyn Fn(&str) -> Option<String>;
-
-/// A setting that cannot be used. It holds no secret.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{key}: {problem}")]
-pub struct SettingError {
-    /// Which.
-    pub key: String,
-    /// What is wrong, and what would be right.
-    pub problem: String,
-}
 
 /// What is done to a connection before its first request; by default nothing.
 #[derive(Clone, Debug, Default)]

@@ -1,49 +1,26 @@
-//! As much of DER as Kerberos needs. Reading borrows and never recurses; what is malformed is `None`.
+//! What Kerberos builds of DER: numbered members, times and flags. What is malformed is `None`.
 
-const INTEGER: u8 = 0x02;
-const BITS: u8 = 0x03;
-const OCTETS: u8 = 0x04;
+pub(super) use security::der::element;
+use security::der::{BITS, Der, INTEGER, OCTETS, SEQUENCE, TAGGED};
+
 const TIME: u8 = 0x18;
 const TEXT: u8 = 0x1b;
-const SEQUENCE: u8 = 0x30;
 const APPLICATION: u8 = 0x60;
-const CONTEXT: u8 = 0xa0;
 
 /// No list of Kerberos is nearly so long.
 const ITEMS_MAX: usize = 64;
 
-/// The first element's tag, its content, and what follows it.
-fn split(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (&[tag, first], rest) = bytes.split_first_chunk()?;
-    let (length, rest) = match first {
-        0..=0x7f => (usize::from(first), rest),
-        0x81..=0x84 => {
-            let (digits, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
-            (
-                digits.iter().fold(0, |sum, it| (sum << 8) | usize::from(*it)),
-                rest,
-            )
-        }
-        _ => return None,
-    };
-    let (content, rest) = rest.split_at_checked(length)?;
-    Some((tag, content, rest))
-}
-
 /// The content of the one element that `bytes` are.
 pub(super) fn content(tag: u8, bytes: &[u8]) -> Option<&[u8]> {
-    split(bytes)
-        .filter(|it| it.0 == tag && it.2.is_empty())
-        .map(|it| it.1)
+    let mut all = Der(bytes);
+    all.take(tag).filter(|_| all.is_empty())
 }
 
 /// The elements of a `SEQUENCE OF`.
 pub(super) fn items(bytes: &[u8]) -> Option<Vec<&[u8]>> {
-    let (mut rest, mut items) = (content(SEQUENCE, bytes)?, Vec::new());
+    let (mut rest, mut items) = (Der(content(SEQUENCE, bytes)?), Vec::new());
     while !rest.is_empty() && items.len() < ITEMS_MAX {
-        let (item, after) = rest.split_at(rest.len() - split(rest)?.2.len());
-        items.push(item);
-        rest = after;
+        items.push(rest.any()?.whole);
     }
     rest.is_empty().then_some(items)
 }
@@ -57,15 +34,15 @@ pub(super) struct Fields<'a>([Option<&'a [u8]>; 16]);
 
 impl<'a> Fields<'a> {
     pub(super) fn of(bytes: &'a [u8]) -> Option<Fields<'a>> {
-        let (mut rest, mut fields, mut next) = (content(SEQUENCE, bytes)?, [None; 16], 0);
+        let (mut rest, mut fields, mut next) = (Der(content(SEQUENCE, bytes)?), [None; 16], 0);
         while !rest.is_empty() {
-            let (tag, field, after) = split(rest)?;
-            let number = usize::from(tag.checked_sub(CONTEXT)?);
+            let field = rest.any()?;
+            let number = usize::from(field.tag.checked_sub(TAGGED)?);
             if number < next {
                 return None;
             }
-            *fields.get_mut(number)? = Some(field);
-            (rest, next) = (after, number + 1);
+            *fields.get_mut(number)? = Some(field.content);
+            next = number + 1;
         }
         Some(Fields(fields))
     }
@@ -144,15 +121,6 @@ fn days_before(year: i64, month: i64) -> i64 {
     year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 - 719_468
 }
 
-pub(super) fn element(tag: u8, content: &[u8]) -> Vec<u8> {
-    let length = content.len().to_be_bytes();
-    let digits = &length[length.iter().take_while(|it| **it == 0).count()..];
-    match content.len() {
-        short @ 0..0x80 => [&[tag, short as u8], content].concat(),
-        _ => [&[tag, 0x80 | digits.len() as u8], digits, content].concat(),
-    }
-}
-
 pub(super) fn integer(value: i64) -> Vec<u8> {
     let bytes = value.to_be_bytes();
     let is_padding = |pair: &&[u8]| matches!(pair, [0, 0..0x80] | [0xff, 0x80..=0xff]);
@@ -194,7 +162,7 @@ pub(super) fn list(items: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {
 /// A member without bytes is left out.
 pub(super) fn fields(members: &[(u8, Vec<u8>)]) -> Vec<u8> {
     let present = members.iter().filter(|(_, bytes)| !bytes.is_empty());
-    list(present.map(|(number, bytes)| element(CONTEXT | number, bytes)))
+    list(present.map(|(number, bytes)| element(TAGGED | number, bytes)))
 }
 
 pub(super) fn message(application: u8, members: &[(u8, Vec<u8>)]) -> Vec<u8> {

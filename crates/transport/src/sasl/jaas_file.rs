@@ -4,8 +4,8 @@ use std::io::Read as _;
 use std::path::PathBuf;
 
 use security::jaas::Sections;
+use security::settings::wrong;
 
-use super::wrong;
 use crate::security::SettingError;
 
 const VARIABLE: &str = "KAFKA_OPTS";

@@ -13,6 +13,7 @@ use security::credential::ScramMechanism;
 use security::jaas::{self, Entry, Sections};
 use security::plain::{PLAIN, PlainClient};
 use security::scram::{Nonce, ScramClient, ScramLogin};
+use security::settings::wrong;
 use security::{ClientExchange, Secret, classes};
 
 pub use self::jaas_file::{jaas_file, jaas_path};
@@ -70,15 +71,11 @@ impl Login {
             }
             ("OAUTHBEARER", _) => {
                 let client = oauthbearer::Client::read(settings, &option, &|| provider_tls(&option));
-                Mechanism::OauthBearer(Box::new(
-                    client.map_err(|error| wrong(&error.key, error.problem))?,
-                ))
+                Mechanism::OauthBearer(Box::new(client?))
             }
             ("GSSAPI", _) => {
                 let client = gssapi::Client::read(settings, &option);
-                Mechanism::Gssapi(Box::new(
-                    client.map_err(|error| wrong(&error.key, error.problem))?,
-                ))
+                Mechanism::Gssapi(Box::new(client?))
             }
             _ => return Err(unknown_mechanism(&name)),
         };
@@ -117,13 +114,6 @@ impl Login {
 pub fn provider_tls(jaas_option: Settings<'_>) -> Result<Arc<rustls::ClientConfig>, String> {
     let connector = Connector::read(jaas_option).map_err(|error| error.to_string())?;
     Ok(connector.client_config())
-}
-
-fn wrong(key: &str, problem: impl Into<String>) -> SettingError {
-    SettingError {
-        key: key.to_owned(),
-        problem: problem.into(),
-    }
 }
 
 fn unknown_mechanism(name: &str) -> SettingError {

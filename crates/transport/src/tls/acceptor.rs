@@ -8,12 +8,13 @@ use rustls::pki_types::UnixTime;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoClientAuth, NoServerSessionStorage, UnbufferedServerConnection};
 use rustls::sign::SingleCertAndKey;
+use security::settings::{text, wrong};
 use tokio::net::TcpStream;
 
 use super::certificate::Certificate;
 use super::connector::Connector;
 use super::handshake::{HandshakeError, Session, shake_hands};
-use super::settings::{Identity, identity, offer, text, trusted, wrong};
+use super::settings::{Identity, identity, offer, trusted};
 use super::trust::{OfClients, Trust};
 use crate::security::{SettingError, Settings};
 

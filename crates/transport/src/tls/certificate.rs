@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use super::der::{BOOLEAN, Der, Element, INTEGER, OCTETS, SEQUENCE, SET, TAGGED};
+use security::der::{BOOLEAN, Der, Element, INTEGER, OCTETS, SEQUENCE, SET, TAGGED};
 
 /// A certificate of X.509, of any version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

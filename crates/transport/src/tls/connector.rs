@@ -7,10 +7,11 @@ use rustls::ClientConfig;
 use rustls::client::{Resumption, UnbufferedClientConnection};
 use rustls::pki_types::ServerName;
 use rustls::sign::SingleCertAndKey;
+use security::settings::wrong;
 use tokio::net::TcpStream;
 
 use super::handshake::{HandshakeError, Session, shake_hands};
-use super::settings::{Identity, identity, offer, system_roots, trusted, wrong};
+use super::settings::{Identity, identity, offer, system_roots, trusted};
 use super::trust::{HostCheck, OfServers, Trust};
 use crate::security::{SettingError, Settings};
 

@@ -5,7 +5,6 @@
 mod acceptor;
 mod certificate;
 mod connector;
-mod der;
 mod handshake;
 mod incoming;
 mod outgoing;

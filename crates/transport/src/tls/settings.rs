@@ -9,12 +9,12 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SigningKey};
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
+use security::der::{BITS, Der, OCTETS, SEQUENCE, TAGGED, element};
+use security::settings::{SettingError, Settings, text, wrong};
 
 use super::certificate::Certificate;
-use super::der::{BITS, Der, OCTETS, SEQUENCE, TAGGED, short};
 use super::stores::{Passwords, STORE_BYTES_MAX, Store, read_store};
 use super::trust::{CHAIN_MAX, public_key};
-use crate::security::{SettingError, Settings};
 
 /// Where systems keep the authorities they trust.
 const SYSTEM_ROOTS: [&str; 4] = [
@@ -26,20 +26,6 @@ const SYSTEM_ROOTS: [&str; 4] = [
 
 /// Among so many certificates of a keystore that of its key is looked for.
 const CANDIDATES_MAX: usize = 64;
-
-pub(super) fn wrong(key: &str, problem: impl Into<String>) -> SettingError {
-    SettingError {
-        key: key.to_owned(),
-        problem: problem.into(),
-    }
-}
-
-/// A setting that is not blank.
-pub(super) fn text(settings: Settings<'_>, key: &str) -> Option<String> {
-    settings(key)
-        .map(|text| text.trim().to_owned())
-        .filter(|text| !text.is_empty())
-}
 
 fn list(settings: Settings<'_>, key: &str) -> Option<Vec<String>> {
     Some(
@@ -294,7 +280,7 @@ fn completed(key: &PrivateKeyDer<'_>, certificate: &Certificate) -> Option<Arc<d
     let mut inner = outer.enter(OCTETS)?.enter(SEQUENCE)?;
     let (version, secret) = (inner.any()?, inner.element(OCTETS)?);
     let (_, point) = public_key(certificate)?;
-    let public = short(TAGGED + 1, &short(BITS, &[&[0], point].concat())?)?;
-    let whole = short(SEQUENCE, &[version.whole, secret.whole, &public].concat())?;
+    let public = element(TAGGED + 1, &element(BITS, &[&[0], point].concat()));
+    let whole = element(SEQUENCE, &[version.whole, secret.whole, &public].concat());
     any_supported_type(&PrivateKeyDer::Sec1(whole.into())).ok()
 }

@@ -14,9 +14,9 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
 };
+use security::der::{Der, SEQUENCE};
 
 use super::certificate::{Certificate, OtherName};
-use super::der::{Der, SEQUENCE};
 use super::settings::provider;
 
 /// The most certificates that a side shows.

@@ -2,8 +2,8 @@
 
 use ring::digest::{Digest, SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rustls::pki_types::PrivateKeyDer;
+use security::der::{Der, OCTETS, SEQUENCE};
 
-use super::super::der::{Der, OCTETS, SEQUENCE};
 use super::{Passwords, Store, StoreError, sound, utf16};
 
 const HASH_BYTES: usize = 20;

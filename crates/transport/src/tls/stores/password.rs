@@ -6,8 +6,8 @@ use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit};
 use ring::{digest, hmac, pbkdf2};
 use rustls::pki_types::PrivateKeyDer;
+use security::der::{Der, OCTETS, SEQUENCE};
 
-use super::super::der::{Der, OCTETS, SEQUENCE};
 use super::{StoreError, sound, utf16};
 
 /// For all of one store: about a second. keytool asks for 30,000, and 600,000 for each of its parts is the most that is advised.

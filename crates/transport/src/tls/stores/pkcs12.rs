@@ -1,8 +1,8 @@
 //! PKCS#12 (RFC 7292) with passwords, as keytool and openssl write it.
 
 use rustls::pki_types::PrivateKeyDer;
+use security::der::{Der, OCTETS, SEQUENCE, SET, TAGGED};
 
-use super::super::der::{Der, OCTETS, SEQUENCE, SET, TAGGED};
 use super::password::Rounds;
 use super::{Passwords, Store, StoreError, sound};
 

@@ -1,40 +1,51 @@
-//! As much of DER as certificates and stores need. It only cuts slices: no recursion, and nothing is allocated for a length.
+//! As much of DER as certificates, stores and Kerberos need. Reading only cuts slices: no recursion, and nothing is allocated for
+//! a length.
 
-pub(super) const BOOLEAN: u8 = 0x01;
-pub(super) const INTEGER: u8 = 0x02;
-pub(super) const BITS: u8 = 0x03;
-pub(super) const OCTETS: u8 = 0x04;
-pub(super) const OID: u8 = 0x06;
-pub(super) const SEQUENCE: u8 = 0x30;
-pub(super) const SET: u8 = 0x31;
+/// True or false.
+pub const BOOLEAN: u8 = 0x01;
+/// A whole number.
+pub const INTEGER: u8 = 0x02;
+/// A string of bits.
+pub const BITS: u8 = 0x03;
+/// A string of bytes.
+pub const OCTETS: u8 = 0x04;
+/// An object identifier.
+pub const OID: u8 = 0x06;
+/// Elements in an order.
+pub const SEQUENCE: u8 = 0x30;
+/// Elements in none.
+pub const SET: u8 = 0x31;
 /// `[0]` around other elements; the next numbers follow.
-pub(super) const TAGGED: u8 = 0xa0;
+pub const TAGGED: u8 = 0xa0;
 
 /// Elements, one after the other.
 #[derive(Clone, Copy)]
-pub(super) struct Der<'a>(pub(super) &'a [u8]);
+pub struct Der<'a>(pub &'a [u8]);
 
 /// One of them.
 #[derive(Clone, Copy)]
-pub(super) struct Element<'a> {
-    pub(super) tag: u8,
-    pub(super) content: &'a [u8],
+pub struct Element<'a> {
+    /// What it is.
+    pub tag: u8,
+    /// Without tag and length.
+    pub content: &'a [u8],
     /// With tag and length.
-    pub(super) whole: &'a [u8],
+    pub whole: &'a [u8],
 }
 
 impl<'a> Der<'a> {
-    pub(super) fn is_empty(&self) -> bool {
+    /// Whether none is left.
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The next element, whatever it is.
-    pub(super) fn any(&mut self) -> Option<Element<'a>> {
+    pub fn any(&mut self) -> Option<Element<'a>> {
         let (&[tag, first], rest) = self.0.split_first_chunk()?;
         let (length, rest) = match first {
             _ if tag & 0x1f == 0x1f => return None,
             0..=0x7f => (usize::from(first), rest),
-            0x81..=0x83 => {
+            0x81..=0x84 => {
                 let (digits, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
                 (
                     digits
@@ -52,34 +63,34 @@ impl<'a> Der<'a> {
     }
 
     /// The next element if it has this tag; else nothing is taken.
-    pub(super) fn element(&mut self, tag: u8) -> Option<Element<'a>> {
+    pub fn element(&mut self, tag: u8) -> Option<Element<'a>> {
         (self.0.first() == Some(&tag)).then(|| self.any())?
     }
 
     /// The content of such an element.
-    pub(super) fn take(&mut self, tag: u8) -> Option<&'a [u8]> {
+    pub fn take(&mut self, tag: u8) -> Option<&'a [u8]> {
         self.element(tag).map(|element| element.content)
     }
 
     /// The elements within such an element.
-    pub(super) fn enter(&mut self, tag: u8) -> Option<Der<'a>> {
+    pub fn enter(&mut self, tag: u8) -> Option<Der<'a>> {
         self.take(tag).map(Der)
     }
 
     /// A whole number that is not negative.
-    pub(super) fn number(&mut self) -> Option<u64> {
+    pub fn number(&mut self) -> Option<u64> {
         let digits = self.take(INTEGER)?;
         (digits.len() <= 8 && *digits.first()? < 0x80)
             .then(|| digits.iter().fold(0, |sum, digit| (sum << 8) | u64::from(*digit)))
     }
 
     /// A string of bits that are whole bytes.
-    pub(super) fn bits(&mut self) -> Option<&'a [u8]> {
+    pub fn bits(&mut self) -> Option<&'a [u8]> {
         self.take(BITS)?.strip_prefix(&[0])
     }
 
     /// An object identifier, as numbers with dots.
-    pub(super) fn oid(&mut self) -> Option<String> {
+    pub fn oid(&mut self) -> Option<String> {
         let bytes = self
             .take(OID)
             .filter(|it| it.len() <= 64 && it.last().is_some_and(|last| *last < 0x80))?;
@@ -103,13 +114,27 @@ impl<'a> Der<'a> {
     }
 }
 
-/// An element of less than 256 bytes.
-pub(super) fn short(tag: u8, content: &[u8]) -> Option<Vec<u8>> {
-    let length = u8::try_from(content.len()).ok()?;
-    let head: &[u8] = if length < 0x80 {
-        &[tag, length]
-    } else {
-        &[tag, 0x81, length]
-    };
-    Some([head, content].concat())
+/// Writes an element.
+pub fn element(tag: u8, content: &[u8]) -> Vec<u8> {
+    let length = content.len().to_be_bytes();
+    let digits = &length[length.iter().take_while(|it| **it == 0).count()..];
+    match content.len() {
+        short @ 0..0x80 => [&[tag, short as u8], content].concat(),
+        _ => [&[tag, 0x80 | digits.len() as u8], digits, content].concat(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_element_is_read_as_it_was_written_and_not_when_it_is_cut() {
+        for length in [0, 127, 128, 255, 256, 65_536] {
+            let content = vec![7; length];
+            let written = element(OCTETS, &content);
+            assert_eq!(Der(&written).take(OCTETS), Some(&content[..]));
+            assert_eq!(Der(&written[..written.len() - 1]).take(OCTETS), None);
+        }
+    }
 }
