@@ -1,5 +1,6 @@
 //! The `ssl.*` keys that both sides have, under the names of Apache Kafka and of librdkafka, and the files that they name.
 
+use std::cmp::Reverse;
 use std::io::{self, Read};
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use security::settings::{SettingError, Settings, text, wrong};
 
 use super::certificate::Certificate;
 use super::stores::{Passwords, STORE_BYTES_MAX, Store, read_store};
-use super::trust::{CHAIN_MAX, public_key};
+use super::trust::{CHAIN_MAX, has_issued, public_key};
 
 /// Where systems keep the authorities they trust.
 const SYSTEM_ROOTS: [&str; 4] = [
@@ -24,8 +25,8 @@ const SYSTEM_ROOTS: [&str; 4] = [
     "/etc/ssl/cert.pem",
 ];
 
-/// Among so many certificates of a keystore that of its key is looked for.
-const CANDIDATES_MAX: usize = 64;
+/// Among so many certificates of a keystore that of its key is looked for: it may hold all authorities of a system too.
+const CANDIDATES_MAX: usize = 1024;
 
 fn list(settings: Settings<'_>, key: &str) -> Option<Vec<String>> {
     Some(
@@ -244,7 +245,7 @@ fn assemble(store: &Store) -> Result<Identity, &'static str> {
         .certificates
         .iter()
         .filter_map(|der| Some((der, Certificate::parse(der)?)));
-    let mut rest: Vec<_> = parsed.take(CANDIDATES_MAX).collect();
+    let rest: Vec<_> = parsed.take(CANDIDATES_MAX).collect();
     let loaded = any_supported_type(key).ok();
     let own = rest.iter().find_map(|(der, certificate)| {
         let signer = loaded.clone().or_else(|| completed(key, certificate))?;
@@ -255,21 +256,31 @@ fn assemble(store: &Store) -> Result<Identity, &'static str> {
         Some(_) => "the certificate of its key is missing",
         None => "its key must be RSA of 2048 to 4096 bits, EC on P-256 or P-384, or Ed25519, and have its certificate",
     })?;
-    // Stores keep no order.
-    let (mut chain, mut issuer) = (vec![der.clone()], certificate.issuer_der.clone());
-    while chain.len() < CHAIN_MAX
-        && let Some(at) = rest
-            .iter()
-            .position(|(der, it)| it.subject_der == issuer && !chain.contains(der))
-    {
-        let (der, next) = rest.remove(at);
-        chain.push(der.clone());
-        issuer = next.issuer_der;
-    }
     Ok(Identity {
-        key: Arc::new(CertifiedKey::new(chain, signer)),
+        key: Arc::new(CertifiedKey::new(chain((der, &certificate), &rest), signer)),
         certificate,
     })
+}
+
+/// A certificate and those of a store above it. Stores keep no order, and an authority that was renewed keeps its name: of
+/// several the one counts that has signed, and then the one that lasts longest.
+fn chain<'a>(
+    (mut der, mut last): (&'a CertificateDer<'static>, &'a Certificate),
+    all: &'a [(&'a CertificateDer<'static>, Certificate)],
+) -> Vec<CertificateDer<'static>> {
+    let (mut chain, algorithms) = (vec![der.clone()], provider().signature_verification_algorithms);
+    while chain.len() < CHAIN_MAX {
+        let named = all
+            .iter()
+            .filter(|(other, it)| it.subject_der == last.issuer_der && !chain.contains(other));
+        let best = named
+            .take(CHAIN_MAX)
+            .min_by_key(|(_, it)| Reverse((has_issued(it, der, &algorithms), it.not_after)));
+        let Some(best) = best else { break };
+        (der, last) = (best.0, &best.1);
+        chain.push(der.clone());
+    }
+    chain
 }
 
 /// Java writes a key on a curve without its public half, and ring takes none without: the certificate has it.

@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use wire::{FileRange, FileSource, Segment};
 
-use super::stores::{Passwords, StoreError, read_store};
+use super::stores::{Passwords, StoreError, read_store, write_pem};
 use super::*;
 use crate::{ConnectionError, FramedConnection};
 
@@ -104,6 +104,21 @@ async fn stores_of_keytool_and_openssl_serve() {
             None,
             "{server:?}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_chain_is_found_among_many_certificates_and_beside_an_earlier_authority_of_the_same_name() {
+    let text = |name| std::fs::read_to_string(path(name)).unwrap();
+    let node = read_store(text("node.pem").as_bytes(), Passwords::default()).unwrap();
+    let mut earlier = node.certificates[1].to_vec();
+    let key = Certificate::parse(&earlier).unwrap().public_key_der;
+    let at = earlier.windows(key.len()).position(|it| it == key).unwrap();
+    earlier[at + key.len() - 1] ^= 1;
+    for others in [write_pem("CERTIFICATE", &earlier), text("alice.pem").repeat(200)] {
+        let all = others + &text("node.pem");
+        let server = acceptor(&[NODE[0], ("ssl.keystore.certificate.chain", &*all)]);
+        assert_eq!(meet(&server, &connector(&[TRUST]), "localhost").await.err(), None);
     }
 }
 

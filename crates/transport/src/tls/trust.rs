@@ -54,6 +54,21 @@ fn has_signed(
     })
 }
 
+/// Whether the signature of a certificate is by the key of another.
+pub(super) fn has_issued(issuer: &Certificate, der: &[u8], algorithms: &WebPkiSupportedAlgorithms) -> bool {
+    let parts = Der(der).enter(SEQUENCE).and_then(|mut parts| {
+        Some((
+            parts.element(SEQUENCE)?.whole,
+            parts.take(SEQUENCE)?,
+            parts.bits()?,
+        ))
+    });
+    parts.is_some_and(|(signed, kind, signature)| {
+        let mut fitting = algorithms.all.iter().filter(|it| *it.signature_alg_id() == *kind);
+        fitting.any(|it| has_signed(issuer, *it, signed, signature))
+    })
+}
+
 impl Trust {
     pub(super) fn new(trusted: Vec<CertificateDer<'static>>) -> Trust {
         let parsed = trusted
@@ -109,24 +124,9 @@ impl Trust {
 
     /// The authority here that has signed a certificate itself, and may do so for any name.
     fn issuer_of(&self, der: &[u8], certificate: &Certificate) -> Option<&Certificate> {
-        let mut parts = Der(der).enter(SEQUENCE)?;
-        let (signed, kind, signature) = (
-            parts.element(SEQUENCE)?.whole,
-            parts.take(SEQUENCE)?,
-            parts.bits()?,
-        );
-        let algorithms = self
-            .algorithms
-            .all
-            .iter()
-            .filter(|it| *it.signature_alg_id() == *kind);
         let all = self.all.iter().map(|(_, it)| it);
         all.filter(|it| it.is_authority && !it.constrains_names && it.subject_der == certificate.issuer_der)
-            .find(|issuer| {
-                algorithms
-                    .clone()
-                    .any(|it| has_signed(issuer, *it, signed, signature))
-            })
+            .find(|issuer| has_issued(issuer, der, &self.algorithms))
     }
 
     /// Whether a server's certificate is believed, whichever host it is for.
