@@ -54,8 +54,19 @@ pub struct MechanismConfig {
     pub entries: Vec<Entry>,
     /// The longest session; `None` for as long as the credential lasts.
     pub max_reauth_ms: Option<i64>,
-    /// The `sasl.*` keys that are set for it, without their prefixes.
+    /// The `sasl.*` keys that are set for it and that it reads, without their prefixes.
     pub settings: BTreeMap<String, Secret>,
+}
+
+/// Whether the server of a mechanism reads a key. One whose settings change is opened anew, which may wait for its provider
+/// and loses the keys that it has: no other key must bring that about.
+fn is_read_by(mechanism: &str, key: &str) -> bool {
+    let beginnings: &[&str] = match mechanism {
+        "OAUTHBEARER" => &["sasl.oauthbearer.", "sasl.login.connect.", "sasl.login.read."],
+        "GSSAPI" => &["sasl.kerberos.service.", "sasl.kerberos.principal."],
+        _ => &[],
+    };
+    beginnings.iter().any(|it| key.starts_with(*it))
 }
 
 impl SaslConfig {
@@ -137,7 +148,7 @@ impl SaslConfig {
                         Ok(ms) => max_reauth_ms = Some(ms),
                         Err(_) => reader.wrong(given, text, "it must be a whole number"),
                     },
-                    Some(key) if key.starts_with("sasl.") => {
+                    Some(key) if is_read_by(name, key) => {
                         settings.insert(key.to_owned(), Secret::new(text.as_str()));
                     }
                     _ => {}

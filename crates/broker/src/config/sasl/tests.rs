@@ -58,6 +58,29 @@ fn what_is_set_for_a_mechanism_comes_before_that_of_its_listener_and_of_the_node
 }
 
 #[test]
+fn a_mechanism_changes_only_with_the_keys_that_it_reads() {
+    let file = format!("KafkaServer {{ {} }};", plain("a"));
+    let of = |more: (&str, &str)| {
+        let mut config = read(&[(ENABLED, "PLAIN"), more], &file).unwrap();
+        config.listeners.remove("OUTSIDE").unwrap()
+    };
+    assert_eq!(
+        of(("sasl.kerberos.service.name", "other")),
+        of(("listener.name.outside.sasl.enabled.mechanisms", "PLAIN,PLAIN"))
+    );
+    assert!(is_read_by("OAUTHBEARER", "sasl.oauthbearer.expected.issuer"));
+    assert!(is_read_by("GSSAPI", "sasl.kerberos.principal.to.local.rules"));
+    for key in [
+        ENABLED,
+        JAAS,
+        "sasl.login.refresh.window.factor",
+        "sasl.kerberos.service.name",
+    ] {
+        assert!(!is_read_by("OAUTHBEARER", key), "{key}");
+    }
+}
+
+#[test]
 fn a_file_has_a_section_for_a_listener_or_one_for_all() {
     let file = format!(
         "KafkaServer {{ {} }}; inside.KafkaServer {{ {} }};",
