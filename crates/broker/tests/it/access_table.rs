@@ -30,11 +30,6 @@ const DIFFERENCES: &[Difference] = &[
         why: "replicas fetch only through the listener that brokers call each other by",
     },
     Difference {
-        requests: &["ListOffsets v11 Clients as a replica"],
-        outcomes: &[("TOPIC@2", "passed")],
-        why: "a replica's id counts only from who may act as a broker, and that one needs no right to the topic",
-    },
-    Difference {
         requests: &["AlterShareGroupOffsets"],
         outcomes: &[("TOPIC@2 shows(id:t-here)", "TOPIC@2")],
         why: "the id of a refused topic would tell that it exists",

@@ -4,8 +4,7 @@
 //! with a version: 7 the largest time (KIP-734), 8 the earliest local (KIP-405), 9 the latest tiered (KIP-1005), 11 the
 //! earliest that waits to be tiered (KIP-1023).
 //!
-//! Where we differ from Apache Kafka: who asks as a broker or as a debugging tool is a consumer unless it may act as a broker, and
-//! then needs no right to the topic.
+//! Where we differ from Apache Kafka: who asks as a broker or as a debugging tool is a consumer unless it may act as a broker.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +18,7 @@ use wire::messages::list_offsets::{
 };
 
 use super::guide::{Guide, Named};
-use crate::dispatch::{Access, ApiSpec, Charge, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::dispatch::{Access, ApiSpec, Charge, Handler, Node, Place, Reply, RequestContext};
 use crate::replicas::{Hosted, HostedPartition, Topics, sync_now};
 
 /// `replica_id` of a consumer.
@@ -54,10 +53,8 @@ impl Handler for ListOffsets {
     }
 }
 
-pub(crate) fn list_offsets(mut guide: Guide, mut request: ListOffsetsRequest) -> Reply<ListOffsetsResponse> {
-    if request.replica_id != CONSUMER && guide.rights.are_a_brokers() {
-        guide.rights = Rights::all();
-    } else {
+pub(crate) fn list_offsets(guide: Guide, mut request: ListOffsetsRequest) -> Reply<ListOffsetsResponse> {
+    if request.replica_id != CONSUMER && !guide.rights.are_a_brokers() {
         request.replica_id = CONSUMER;
     }
     let mut asked = request.topics.iter().flat_map(|topic| &topic.partitions);
