@@ -14,9 +14,9 @@ use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
 };
+use security::der::{Der, SEQUENCE};
 
 use super::certificate::{Certificate, OtherName};
-use super::der::{Der, SEQUENCE};
 use super::settings::provider;
 
 /// The most certificates that a side shows.
@@ -51,6 +51,21 @@ fn has_signed(
 ) -> bool {
     public_key(by).is_some_and(|(kind, key)| {
         *algorithm.public_key_alg_id() == *kind && algorithm.verify_signature(key, message, signature).is_ok()
+    })
+}
+
+/// Whether the signature of a certificate is by the key of another.
+pub(super) fn has_issued(issuer: &Certificate, der: &[u8], algorithms: &WebPkiSupportedAlgorithms) -> bool {
+    let parts = Der(der).enter(SEQUENCE).and_then(|mut parts| {
+        Some((
+            parts.element(SEQUENCE)?.whole,
+            parts.take(SEQUENCE)?,
+            parts.bits()?,
+        ))
+    });
+    parts.is_some_and(|(signed, kind, signature)| {
+        let mut fitting = algorithms.all.iter().filter(|it| *it.signature_alg_id() == *kind);
+        fitting.any(|it| has_signed(issuer, *it, signed, signature))
     })
 }
 
@@ -109,24 +124,9 @@ impl Trust {
 
     /// The authority here that has signed a certificate itself, and may do so for any name.
     fn issuer_of(&self, der: &[u8], certificate: &Certificate) -> Option<&Certificate> {
-        let mut parts = Der(der).enter(SEQUENCE)?;
-        let (signed, kind, signature) = (
-            parts.element(SEQUENCE)?.whole,
-            parts.take(SEQUENCE)?,
-            parts.bits()?,
-        );
-        let algorithms = self
-            .algorithms
-            .all
-            .iter()
-            .filter(|it| *it.signature_alg_id() == *kind);
         let all = self.all.iter().map(|(_, it)| it);
         all.filter(|it| it.is_authority && !it.constrains_names && it.subject_der == certificate.issuer_der)
-            .find(|issuer| {
-                algorithms
-                    .clone()
-                    .any(|it| has_signed(issuer, *it, signed, signature))
-            })
+            .find(|issuer| has_issued(issuer, der, &self.algorithms))
     }
 
     /// Whether a server's certificate is believed, whichever host it is for.
