@@ -234,8 +234,8 @@ fn trailing_bytes(node: &Node) -> u64 {
 }
 
 #[test]
-fn row_14_a_length_beyond_the_frame_closes() {
-    if passed_alone("row_14_a_length_beyond_the_frame_closes") {
+fn row_14_cve_2026_111108_a_length_beyond_the_frame_closes() {
+    if passed_alone("row_14_cve_2026_111108_a_length_beyond_the_frame_closes") {
         return;
     }
     let node = Node::start(&[]);
@@ -307,7 +307,7 @@ fn row_16_a_varint_longer_than_its_type_closes() {
 }
 
 #[test]
-fn row_17_tagged_fields_are_bounded_ordered_and_skipped_when_unknown() {
+fn row_17_cve_2026_111115_tagged_fields_are_bounded_ordered_and_skipped_when_unknown() {
     let node = Node::start(&[]);
     let request = |tags: &[u8]| {
         let mut request = header(18, 4, true);
@@ -439,5 +439,29 @@ fn row_53_more_elements_or_unknown_tags_than_kafka_takes_close() {
         tags.push(0);
     }
     assert_closes(&node, &framed(&tags));
+    node.assert_alive();
+}
+
+#[test]
+fn row_40_cve_2026_83525_a_request_of_the_quorum_without_a_partition_is_invalid() {
+    use wire::messages::begin_quorum_epoch::BeginQuorumEpochRequest;
+    use wire::messages::end_quorum_epoch::EndQuorumEpochRequest;
+    use wire::messages::fetch_snapshot::FetchSnapshotRequest;
+    use wire::messages::vote::VoteRequest;
+
+    let node = Node::start(&[]);
+    let mut client = testkit::Client::connect(node.address_of("CONTROLLER"));
+    let mut snapshot = FetchSnapshotRequest::default();
+    // No topic, then one without partitions.
+    for _ in 0..2 {
+        let told = [
+            client.call(1, &snapshot).error_code,
+            client.call(2, &VoteRequest::default()).error_code,
+            client.call(1, &BeginQuorumEpochRequest::default()).error_code,
+            client.call(1, &EndQuorumEpochRequest::default()).error_code,
+        ];
+        assert_eq!(told, [ErrorCode::InvalidRequest.code(); 4]);
+        snapshot.topics.push(Default::default());
+    }
     node.assert_alive();
 }

@@ -512,7 +512,7 @@ fn what_a_broker_logs_changes_until_it_starts_again() {
 }
 
 #[test]
-fn no_reference_to_a_file_is_resolved_for_a_client() {
+fn cve_2024_31141_no_reference_to_a_file_is_resolved_for_a_client() {
     let class = "org.apache.kafka.common.config.provider.FileConfigProvider";
     let node = Node::start(&[
         ("config.providers", "file"),

@@ -156,7 +156,7 @@ fn a_client_learns_at_its_next_push_what_those_that_select_it_want() {
 }
 
 #[test]
-fn row_41_a_push_is_bounded_as_sent_and_decompressed() {
+fn row_41_cve_2026_111073_a_push_is_bounded_as_sent_and_decompressed() {
     let (_node, mut client, _collector) = start();
     let mut pushed = |codec, metrics: &[u8]| {
         let subscription = subscribe(&mut client, Uuid::ZERO);

@@ -58,7 +58,7 @@ fn streams_larger_than_the_room_of_a_thread_follow_one_another() {
 }
 
 #[test]
-fn a_snappy_length_that_claims_gigabytes_allocates_nothing() {
+fn cve_2023_34455_a_snappy_length_that_claims_gigabytes_allocates_nothing() {
     // The varint says 2^32 - 1 bytes.
     let raw = [0xff, 0xff, 0xff, 0xff, 0x0f, 0x00];
     assert!(matches!(

@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_never_shown() {
+    fn cve_2019_12399_a_secret_is_never_shown() {
         let broker = ask(4, "1", None);
         assert_eq!(
             broker.configs.len(),
