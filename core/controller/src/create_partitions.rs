@@ -99,7 +99,8 @@ fn new_partitions<'a>(
         }
         None => {
             let in_cluster = context.image.topics.partition_count() + added;
-            let placed = place(&context.image.cluster, in_cluster, additional, replication_factor)?;
+            let (cluster, draining) = (&context.image.cluster, context.image.draining_brokers());
+            let placed = place(cluster, &draining, in_cluster, additional, replication_factor)?;
             let partitions = placed.into_iter().map(|replicas| {
                 new_partition(directories, replicas).ok_or(TopicError::all_inactive(replication_factor))
             });

@@ -223,7 +223,8 @@ impl Request<'_, '_> {
                 )
             })?;
         let present = self.context.image.topics.partition_count() + self.partitions;
-        let placed = place(&self.context.image.cluster, present, count, replication_factor)?;
+        let (cluster, draining) = (&self.context.image.cluster, self.context.image.draining_brokers());
+        let placed = place(cluster, &draining, present, count, replication_factor)?;
         let partitions = placed
             .into_iter()
             .map(|replicas| new_partition(&mut self.directories, replicas));

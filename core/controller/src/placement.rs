@@ -39,15 +39,17 @@ fn takes_replicas(broker: &Broker) -> bool {
 }
 
 /// Chooses the replicas of `count` partitions with `replication_factor` replicas each, where the cluster has `present`
-/// partitions already.
+/// partitions already. Brokers that are `draining` get none.
 pub(crate) fn place(
     cluster: &Cluster,
+    draining: &[BrokerId],
     present: usize,
     count: usize,
     replication_factor: usize,
 ) -> Result<Vec<Vec<BrokerId>>, TopicError> {
     let mut by_rack = BTreeMap::<_, Rack>::new();
-    for broker in cluster.brokers().filter(|broker| takes_replicas(broker)) {
+    let staying = cluster.brokers().filter(|broker| !draining.contains(&broker.id));
+    for broker in staying.filter(|broker| takes_replicas(broker)) {
         let rack = by_rack.entry(&broker.rack).or_default();
         if broker.is_active() {
             rack.active.push(broker.id);
@@ -68,9 +70,14 @@ pub(crate) fn place(
         .map(|rack| rack.active.len() + rack.inactive.len())
         .sum();
     if replication_factor > brokers {
+        let drained = if draining.is_empty() {
+            ""
+        } else {
+            " and not drained"
+        };
         return Err(TopicError::ReplicationFactor(format!(
             "Unable to replicate the partition {replication_factor} time(s): The target replication factor of \
-             {replication_factor} cannot be reached because only {brokers} broker(s) are registered."
+             {replication_factor} cannot be reached because only {brokers} broker(s) are registered{drained}."
         )));
     }
     let partitions = (present..).take(count);
@@ -124,7 +131,7 @@ mod tests {
     }
 
     fn placed(cluster: &Cluster, present: usize, count: usize, replication_factor: usize) -> Vec<Vec<i32>> {
-        let partitions = place(cluster, present, count, replication_factor).unwrap();
+        let partitions = place(cluster, &[], present, count, replication_factor).unwrap();
         partitions
             .iter()
             .map(|replicas| replicas.iter().map(|broker| broker.0).collect())
@@ -138,6 +145,18 @@ mod tests {
         assert_eq!(placed(&cluster(1, 0), 0, 3, 1), [[0], [0], [0]]);
         // Topics of one partition do not all lie on the first broker.
         assert_eq!(placed(&three, 4, 1, 3), [[1, 2, 0]]);
+    }
+
+    #[test]
+    fn a_broker_that_is_drained_gets_nothing() {
+        let (three, drained) = (cluster(3, 0), [BrokerId(1)]);
+        let partitions = place(&three, &drained, 0, 6, 2).unwrap();
+        assert!(!partitions.concat().contains(&BrokerId(1)));
+        let error = place(&three, &drained, 0, 1, 3).unwrap_err().to_string();
+        assert!(
+            error.contains("2 broker(s) are registered and not drained"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -186,12 +205,12 @@ mod tests {
 
     #[test]
     fn more_replicas_than_brokers_cannot_be_had() {
-        let error = place(&cluster(2, 1), 0, 1, 4).unwrap_err();
+        let error = place(&cluster(2, 1), &[], 0, 1, 4).unwrap_err();
         assert!(
             error.to_string().contains("only 3 broker(s) are registered"),
             "{error}"
         );
-        let error = place(&cluster(0, 1), 0, 1, 1).unwrap_err();
+        let error = place(&cluster(0, 1), &[], 0, 1, 1).unwrap_err();
         assert!(error.to_string().contains("fenced"), "{error}");
         assert_eq!(error.code(), model::ErrorCode::InvalidReplicationFactor);
     }

@@ -14,6 +14,7 @@ mod java_hash;
 mod properties;
 mod shared_map;
 mod topic;
+mod units;
 mod uuid;
 
 pub use error_code::ErrorCode;
@@ -25,4 +26,5 @@ pub use topic::{
     CLUSTER_METADATA, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TOPIC_NAME_MAX, TRANSACTION_STATE, TopicNameError,
     TopicPartition, is_internal, metric_name, names_collide, validate_topic_name,
 };
+pub use units::in_units;
 pub use uuid::{ParseUuidError, Uuid};

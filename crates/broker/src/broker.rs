@@ -16,6 +16,7 @@ use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 
 use crate::audit::Audit;
+use crate::balancing::Balancing;
 use crate::cluster::{
     CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, load_in_time, register, register_controller,
     wait_for_quorum,
@@ -256,12 +257,16 @@ pub(crate) struct Parts {
     pub(crate) node: Arc<Node>,
     controller: ControllerThread,
     lifecycle: Option<Lifecycle>,
+    balancing: Option<Balancing>,
     pub(crate) broker_epoch: BrokerEpoch,
 }
 
 impl Parts {
     /// Has others lead what this node leads.
     fn leave(&mut self) {
+        if let Some(balancing) = self.balancing.take() {
+            balancing.stop();
+        }
         if let Some(lifecycle) = self.lifecycle.take() {
             lifecycle.leave(&self.node.config.sessions);
         }
@@ -370,6 +375,7 @@ impl Opened {
                 node: node.clone(),
                 controller,
                 lifecycle: None,
+                balancing: None,
                 broker_epoch: BrokerEpoch(-1),
             },
             node,
@@ -445,6 +451,7 @@ impl Opened {
         Lifecycle::wait_until_serving(&node)?;
         // The coordinators come last, and the first client may ask for one.
         self.parts.controller.loader.settle();
+        self.parts.balancing = Some(Balancing::start(&node)?);
         Ok(node.replicas().start_scrubbing(&node)?)
     }
 

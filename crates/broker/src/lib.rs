@@ -1,6 +1,7 @@
 //! The node: listeners, dispatch, handlers, replicas, coordinators, controller.
 
 mod audit;
+mod balancing;
 pub mod bounds;
 mod broker;
 mod cluster;

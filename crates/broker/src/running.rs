@@ -288,7 +288,7 @@ mod tests {
         let of_node = (&it.sasl, &it.secured, &it.network, &it.replication);
         let of_logs = (&it.logs, &it.cleaner, &it.scrubber, &it.cordoned_log_dirs);
         let of_groups = (&it.consumer_groups, &it.share_groups, &it.streams_groups);
-        let of_others = (&it.transactions, &it.share_partitions);
+        let of_others = (&it.transactions, &it.share_partitions, &it.balancer);
         format!("{of_node:?} {of_logs:?} {of_groups:?} {of_others:?}")
     }
 
@@ -309,7 +309,13 @@ mod tests {
                 .iter()
                 .any(|it| name.starts_with(it))
         };
-        for key in keys.filter(|key| !is_of_listeners(key.name)) {
+        // These are asked of the image: they say the same to every node.
+        let of_image = [
+            model::config::BALANCER_REQUESTED,
+            model::config::BALANCER_SLOW_BROKERS,
+            model::config::BROKER_DRAIN,
+        ];
+        for key in keys.filter(|key| !is_of_listeners(key.name) && !of_image.contains(&key.name)) {
             let before = changeable(&running.config());
             let changes = [
                 "7", "77777777", "0.7", "true", "false", "*", "a:7", "required", ENGINE,

@@ -10,6 +10,7 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
 use client::{Client, ClientConfig, SettingTarget, apply_settings};
 use tracing_subscriber::EnvFilter;
 
+use crate::commands::balancing::brokers;
 use crate::commands::cluster::servers_here;
 use crate::commands::{
     acl, cluster, config, consume, dev, group, log, partition, perf, produce, quorum, records, server,
@@ -40,6 +41,9 @@ enum Command {
     /// Show a cluster and what it lacks; run one on this machine
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// List, drain and remove brokers
+    #[command(subcommand)]
+    Broker(brokers::BrokerCommand),
     /// Show the controllers
     #[command(subcommand)]
     Quorum(quorum::QuorumCommand),
@@ -221,6 +225,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Config(command) => config::run(command),
         Command::Storage(command) => storage::run(command),
         Command::Cluster(command) => cluster::run(command),
+        Command::Broker(command) => with_runtime(brokers::run(command)),
         Command::Quorum(command) => with_runtime(quorum::run(command)),
         Command::Topic(command) => with_runtime(topic::run(command)),
         Command::Partition(command) => with_runtime(partition::run(command)),

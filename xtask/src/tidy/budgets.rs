@@ -14,6 +14,7 @@ const ROOMS: &[(&str, &[&str])] = &[
         &["core/metadata/", "core/controller/", "core/quorum/"],
     ),
     ("coordinator", &["core/coordinator/", "core/share/"]),
+    ("balancer", &["core/balancer/"]),
     ("broker", &["crates/broker/", "crates/transport/"]),
     ("identity", &["crates/identity/"]),
     ("client", &["crates/client/"]),

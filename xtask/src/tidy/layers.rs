@@ -22,6 +22,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("coordinator", &["model", "wire"]),
     ("share", &["model"]),
+    ("balancer", &["model"]),
     ("security", &[]),
     (
         "sim",
@@ -53,6 +54,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "quorum-controller",
             "coordinator",
             "share",
+            "balancer",
             "security",
             "identity",
             "transport",
@@ -64,6 +66,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "broker",
             "client",
+            "balancer",
             "model",
             "wire",
             "storage",

@@ -150,6 +150,19 @@ pub struct Image {
 }
 
 impl Image {
+    /// The registered brokers that are to give away all they hold.
+    pub fn draining_brokers(&self) -> Vec<model::BrokerId> {
+        let drained = self
+            .configs
+            .resources(ConfigKind::BROKER)
+            .filter(|(_, settings)| {
+                let value = settings.get(model::config::BROKER_DRAIN);
+                value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+            });
+        let ids = drained.filter_map(|(name, _)| name.parse().ok().map(model::BrokerId));
+        ids.filter(|id| self.cluster.broker(*id).is_some()).collect()
+    }
+
     /// Whether the log has not said anything that counts.
     pub fn is_empty(&self) -> bool {
         *self

@@ -17,6 +17,7 @@ mod value;
 #[cfg(test)]
 mod tests;
 
+pub use broker::{BALANCER_ENABLE, BALANCER_REQUESTED, BALANCER_SLOW_BROKERS, BROKER_DRAIN};
 pub use broker::{Chapter, broker_chapters, broker_key, broker_keys, hidden_broker_keys};
 pub use client_metrics::{
     ClientMetricsError, client_metrics_key, client_metrics_keys, validate_client_metrics,

@@ -10,6 +10,9 @@ use crate::Str;
 pub struct DescribeLogDirsRequest {
     #[wire(default = Some(Vec::new()))]
     pub topics: Option<Vec<DescribableLogDirTopic>>,
+    /// Ours alone: asks for the three fields of ours in the answer, and for no directories.
+    #[wire(versions = "2+", tag = 1000)]
+    pub asks_for_balancing: bool,
 }
 
 /// An element of [`DescribeLogDirsRequest::topics`].
@@ -27,6 +30,15 @@ pub struct DescribeLogDirsResponse {
     #[wire(versions = "3+")]
     pub error_code: i16,
     pub results: Vec<DescribeLogDirsResult>,
+    /// Ours alone: what a sync has lately taken in the slowest directory.
+    #[wire(versions = "2+", tag = 1000, default = -1)]
+    pub sync_time_us: i64,
+    /// Ours alone: the brokers that are drained. One that is down cannot be asked for its settings.
+    #[wire(versions = "2+", tag = 1001)]
+    pub draining_brokers: Vec<i32>,
+    /// Ours alone: what the balancer does, in words; empty where another broker balances.
+    #[wire(versions = "2+", tag = 1002)]
+    pub balancer_state: Str,
 }
 
 /// An element of [`DescribeLogDirsResponse::results`].

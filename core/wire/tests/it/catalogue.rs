@@ -105,7 +105,11 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
 }
 
 /// Fields that Kafka's schema does not have, with tags from 1000 on, which only our own nodes send.
-const OURS: [&str; 10] = [
+const OURS: &[&str] = &[
+    "asks_for_balancing",
+    "sync_time_us",
+    "draining_brokers",
+    "balancer_state",
     "group_log_end",
     "asks_for_origins",
     "origin_host",

@@ -72,6 +72,8 @@ pub struct NodeConfig {
     pub cleaner: CleanerConfig,
     /// Scrubbing.
     pub scrubber: ScrubberConfig,
+    /// Balancing and draining.
+    pub balancer: balancer::Settings,
     /// Idempotent producers.
     pub producers: ProducersConfig,
     /// Groups and their offsets.
@@ -330,6 +332,7 @@ impl NodeConfig {
             consumer_groups: consumer_groups(&reader),
             share_groups: ShareGroupsConfig::read(&reader),
             scrubber: ScrubberConfig::read(&reader),
+            balancer: balancer::Settings::read(|name| reader.value(name)),
             share_partitions: SharePartitionsConfig::read(&reader),
             streams_groups: StreamsGroupsConfig::read(&reader),
             cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
@@ -382,6 +385,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         logs: logs(reader),
         cleaner: CleanerConfig::read(reader),
         scrubber: ScrubberConfig::read(reader),
+        balancer: balancer::Settings::read(|name| reader.value(name)),
         producers: ProducersConfig {
             id_expiration_check_interval_ms: reader.number("producer.id.expiration.check.interval.ms"),
         },

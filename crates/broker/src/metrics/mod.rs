@@ -3,6 +3,7 @@
 //! To count costs an addition; all else happens when somebody asks. Names are those that dashboards for Apache Kafka know:
 //! what its JMX exporter makes of its metrics, and those of kafka_exporter for offsets and groups.
 
+mod balancing;
 mod cluster;
 mod groups;
 mod logins;
@@ -44,6 +45,8 @@ pub struct Metrics {
     pub hanging_transactions_aborted: AtomicU64,
     /// What the scrubbers have done.
     pub scrubbing: Scrubbing,
+    /// What the balancer does.
+    pub(crate) balancing: balancing::Balancing,
     /// What became of logins.
     pub logins: LoginCounts,
     /// Answered requests.
@@ -217,6 +220,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
             node.metrics.hanging_transactions_aborted.load(Ordering::Relaxed),
         );
         scrubbing::write(&mut page, &node.metrics.scrubbing);
+        balancing::write(&mut page, node);
         share_partitions::write(&mut page, node.share_partitions());
         let led = partitions::write(&mut page, node);
         groups::write(&mut page, node, led).await;

@@ -51,6 +51,8 @@ pub(crate) enum Lane {
     Clients,
     /// Records that are fetched to repair a segment.
     Repair,
+    /// What the balancer asks of brokers: both may wait for their disks.
+    Balancing,
     /// Records that share groups have given up, on their way to a dead-letter topic.
     DeadLetters,
     /// Questions to the coordinators of transactions; see [`Lane::enlistments`].

@@ -17,6 +17,7 @@ use super::journal::DirJournal;
 use super::partition::HostedPartition;
 use super::scrubber::ScrubberInbox;
 use super::start_log::in_units;
+use super::sync_times::SyncTimes;
 use super::syncer::SyncQueue;
 use super::waiting::HostedReplica;
 use crate::halt::Halt;
@@ -70,6 +71,7 @@ pub(crate) struct HostedDir {
     members: Mutex<BTreeMap<TopicPartition, Arc<HostedPartition>>>,
     pub(super) queue: Mutex<SyncQueue>,
     pub(super) queued: Condvar,
+    pub(super) sync_times: Mutex<SyncTimes>,
     /// Held while files are synced.
     pub(super) syncing: Mutex<()>,
     pub(super) journal: DirJournal,
@@ -103,6 +105,7 @@ impl HostedDir {
             members: Mutex::default(),
             queue: Mutex::default(),
             queued: Condvar::new(),
+            sync_times: Mutex::default(),
             syncing: Mutex::default(),
             journal: DirJournal::default(),
             scrubber: ScrubberInbox::default(),

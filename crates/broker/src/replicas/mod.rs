@@ -30,6 +30,7 @@ mod sharing;
 mod skipped;
 mod start_log;
 mod stop;
+mod sync_times;
 mod syncer;
 mod table;
 mod timers;

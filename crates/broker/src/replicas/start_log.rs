@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use storage::Shutdown;
 
+pub(super) use model::in_units;
+
 use super::Replicas;
 use super::table::Hosted;
 use crate::storage_dirs::OpenedDir;
@@ -60,19 +62,6 @@ impl Replicas {
 
 fn counted(number: usize, what: &str) -> String {
     format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
-
-/// Bytes as people say them.
-pub(super) fn in_units(bytes: u64) -> String {
-    let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
-    match units.iter().find(|(_, shift)| bytes >> shift > 0) {
-        // A tenth is enough to see whether it gets less.
-        Some((unit, shift)) => {
-            let tenths = (u128::from(bytes) * 10) >> shift;
-            format!("{}.{} {unit}", tenths / 10, tenths % 10)
-        }
-        None => format!("{bytes} bytes"),
-    }
 }
 
 #[cfg(test)]

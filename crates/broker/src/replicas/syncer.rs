@@ -128,22 +128,28 @@ impl HostedDir {
     }
 
     fn sync_until_stopped(&self) {
+        let mut now = Instant::now();
         loop {
             let dirty = {
                 let mut queue = self.queue.lock();
-                while !queue.has_work(Instant::now()) {
+                while !queue.has_work(now) {
                     match queue.patient_until {
                         Some(until) => drop(self.queued.wait_until(&mut queue, until)),
                         None => self.queued.wait(&mut queue),
                     }
+                    now = Instant::now();
                 }
-                queue.take(Instant::now())
+                queue.take(now)
             };
             if dirty.is_empty() && self.queue.lock().stopped || self.is_failed() {
                 self.stop_journal();
                 return;
             }
             self.sync_all(&dirty);
+            let began = std::mem::replace(&mut now, Instant::now());
+            if !dirty.is_empty() {
+                self.sync_times.lock().note(began, now);
+            }
         }
     }
 

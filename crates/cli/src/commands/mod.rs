@@ -1,6 +1,7 @@
 //! The commands, one file each. What a command does stands here once, for `gracchus` and for the scripts' names alike.
 
 pub(crate) mod acl;
+pub(crate) mod balancing;
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod consume;

@@ -8,14 +8,14 @@ use tempfile::TempDir;
 use crate::gracchus::{begin, free_port, run, terminate};
 
 /// A cluster, until it is dropped.
-struct Cluster {
+pub(crate) struct Cluster {
     up: Child,
     folder: TempDir,
-    servers: String,
+    pub(crate) servers: String,
 }
 
 impl Cluster {
-    fn start(folder: TempDir, arguments: &[&str]) -> Cluster {
+    pub(crate) fn start(folder: TempDir, arguments: &[&str]) -> Cluster {
         let dir = folder.path().to_str().unwrap();
         let mut up = begin(&[&["cluster", "up", "-d", dir][..], arguments].concat());
         let mut servers = String::new();
@@ -28,7 +28,7 @@ impl Cluster {
         }
     }
 
-    fn tell(&self, arguments: &[&str]) -> String {
+    pub(crate) fn tell(&self, arguments: &[&str]) -> String {
         let dir = self.folder.path().to_str().unwrap();
         run(&[&["cluster"][..], arguments, &["-d", dir]].concat(), "").ok()
     }

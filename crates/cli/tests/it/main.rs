@@ -4,6 +4,7 @@
 
 mod access;
 mod advice;
+mod balancing;
 mod cluster;
 mod descriptors;
 mod exit_codes;

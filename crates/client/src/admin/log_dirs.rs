@@ -107,7 +107,10 @@ impl Client {
         connection: Connection,
         topics: Option<Vec<DescribableLogDirTopic>>,
     ) -> Result<Vec<LogDirDescription>, ClientError> {
-        let request = DescribeLogDirsRequest { topics };
+        let request = DescribeLogDirsRequest {
+            topics,
+            ..DescribeLogDirsRequest::default()
+        };
         let response = connection.call(&request, self.config().request_timeout).await?;
         if let Some(error) = BrokerError::from_code(response.error_code, None) {
             return Err(ClientError::broker("describing log directories", error));

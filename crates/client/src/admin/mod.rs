@@ -3,6 +3,7 @@
 //! A call that names several things answers for each; the call itself fails only where no broker could be asked.
 
 mod acls;
+mod balancing;
 mod cluster;
 mod configs;
 mod credentials;
@@ -22,6 +23,7 @@ mod tokens;
 mod topics;
 mod transactions;
 
+pub use balancing::{BalancingDescription, Drain};
 pub use cluster::{ClusterDescription, ClusterNode};
 pub use configs::{ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource, ConfigSynonym};
 pub use credentials::{CredentialChange, CredentialDescription};

@@ -1,5 +1,6 @@
 //! The keys of a node, by subject.
 
+mod balancing;
 mod cluster;
 mod groups;
 mod hidden;
@@ -11,6 +12,8 @@ mod replication;
 mod security;
 mod share;
 mod transactions;
+
+pub use balancing::{BALANCER_ENABLE, BALANCER_REQUESTED, BALANCER_SLOW_BROKERS, BROKER_DRAIN};
 
 use super::row::ConfigKey;
 
@@ -32,6 +35,7 @@ const CHAPTERS: &[Chapter] = &[
     chapter("Connections, requests and threads", network::KEYS),
     chapter("Logs: the defaults of topics, and upkeep", logs::KEYS),
     chapter("Replication", replication::KEYS),
+    chapter("Balancing and draining", balancing::KEYS),
     chapter("Groups and their offsets", groups::KEYS),
     chapter("The state of share groups", share::KEYS),
     chapter("Transactions and producers", transactions::KEYS),

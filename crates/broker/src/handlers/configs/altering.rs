@@ -241,6 +241,8 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
         "" => Reach::All,
         name => match name.parse::<i32>() {
             Ok(id) if id == own => Reach::One,
+            // A broker that is dead can be drained too.
+            Ok(_) if is_only_of_draining(change) => return Ok(()),
             Ok(_) => {
                 return Err(wrong(format!(
                     "Unexpected broker id, expected {own}, but received {name}"
@@ -261,6 +263,11 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
         node.secured.check(&then).map_err(wrong)?;
     }
     Ok(())
+}
+
+fn is_only_of_draining(change: &AlterConfigs) -> bool {
+    let is_drain = |amendment: &Amendment| &*amendment.name == model::config::BROKER_DRAIN;
+    matches!(&change.change, ConfigChange::Amend(all) if !all.is_empty() && all.iter().all(is_drain))
 }
 
 /// The controller's decisions know no regular expressions.

@@ -1,6 +1,7 @@
 //! `DescribeLogDirs`: the log directories of this broker and what partitions take there.
 //!
 //! - v4 (KIP-827): the room of the file systems. v5 (KIP-1066): whether a directory is cordoned.
+//! - The balancer and its commands ask by a tagged field of ours, and get three such fields instead (ADR 0056).
 //! - A directory that is out of use is listed with an error and without partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +21,18 @@ use crate::replicas::DirContent;
 /// The handler.
 pub struct DescribeLogDirs;
 
+/// What the balancer and its commands ask for, which costs nothing for each partition.
+fn balancing(node: &Node) -> DescribeLogDirsResponse {
+    let sync_time_us = node.replicas().sync_time_us();
+    let draining = node.metadata.image().draining_brokers();
+    DescribeLogDirsResponse {
+        sync_time_us: sync_time_us.and_then(|us| i64::try_from(us).ok()).unwrap_or(-1),
+        draining_brokers: draining.iter().map(|id| id.0).collect(),
+        balancer_state: node.metrics.balancing.state().into(),
+        ..DescribeLogDirsResponse::default()
+    }
+}
+
 impl Handler for DescribeLogDirs {
     type Request = DescribeLogDirsRequest;
     // It asks the file systems for their room.
@@ -38,6 +51,9 @@ impl Handler for DescribeLogDirs {
         _: &RequestContext,
         request: DescribeLogDirsRequest,
     ) -> Reply<DescribeLogDirsResponse> {
+        if request.asks_for_balancing {
+            return Reply::Now(balancing(node));
+        }
         let asked_for = request.topics.map(|topics| {
             let mut asked_for: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
             for topic in topics {

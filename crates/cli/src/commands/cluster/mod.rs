@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use crate::args::with_runtime;
+use crate::commands::balancing::balance;
 
 /// Where a cluster on this machine lies unless said otherwise.
 const FOLDER: &str = "./gracchus-cluster";
@@ -19,6 +20,10 @@ const FOLDER: &str = "./gracchus-cluster";
 pub(crate) enum ClusterCommand {
     /// Show the brokers of a cluster
     Info(info::InfoArgs),
+    /// Even out replicas, leaders and bytes over brokers, racks and disks now; show the plan, or stop the balancer
+    ///
+    /// The cluster does the work, and goes on after Ctrl-C. It also does so by itself, once it has been uneven for a while.
+    Balance(balance::BalanceArgs),
     /// Say what is wrong with a cluster: brokers and copies that are missing
     ///
     /// Ends with 0 when all is well, with 3 when something is to be seen to.
@@ -62,6 +67,7 @@ struct FolderArg {
 pub(crate) fn run(command: ClusterCommand) -> anyhow::Result<()> {
     match command {
         ClusterCommand::Info(args) => with_runtime(info::run(args)),
+        ClusterCommand::Balance(args) => with_runtime(balance::run(args)),
         ClusterCommand::Health(args) => with_runtime(health::run(args)),
         ClusterCommand::Up(args) => up::run(&args),
         ClusterCommand::Start(args) => {

@@ -1,0 +1,123 @@
+//! `gracchus cluster balance`: what the balancer would do, having it do that now, and stopping it.
+
+use std::time::{Duration, Instant};
+
+use balancer::{Aim, Plan, forecast};
+use clap::Args;
+use client::{Client, ConfigChange, ConfigResource, CreateMode};
+use model::config::{BALANCER_ENABLE, BALANCER_REQUESTED};
+use serde_json::json;
+
+use super::look::Look;
+use super::watch::{Left, Watch, until_signal};
+use super::{blocked_lines, print_plan};
+use crate::args::Format;
+use crate::commands::topic::ClusterArgs;
+use crate::exit::LEFT_TO_SEE_TO;
+use crate::failure::Exit;
+use crate::output;
+
+/// For how long the broker that is asked may not have heard of the request yet.
+const HEARD_WITHIN: Duration = Duration::from_secs(15);
+
+const GOES_ON: &str = "the cluster goes on balancing; `gracchus cluster balance --stop` stops it";
+
+#[derive(Debug, Args)]
+pub(crate) struct BalanceArgs {
+    /// Show each step and its reason, and change nothing
+    #[arg(long, group = "instead")]
+    plan: bool,
+    /// Take back the moves that even out the cluster, and begin no more until --resume; drains go on
+    #[arg(long, group = "instead")]
+    stop: bool,
+    /// Let the balancer act by itself again
+    #[arg(long, group = "instead")]
+    resume: bool,
+    /// Return once the cluster has been asked
+    #[arg(long, group = "instead")]
+    no_wait: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(crate) async fn run(args: BalanceArgs) -> anyhow::Result<()> {
+    let (client, format) = (args.cluster.connect.client().await?, args.cluster.output);
+    let set = |value: &str| ConfigChange::Set(value.to_owned());
+    if args.stop {
+        let changes = [
+            (BALANCER_ENABLE, set("false")),
+            (BALANCER_REQUESTED, ConfigChange::Delete),
+        ];
+        change(&client, &changes).await?;
+        let sentence =
+            "the balancer is stopped, but for drains; `gracchus cluster balance --resume` starts it again";
+        return output::done(format, sentence, &json!({ "enabled": false }));
+    }
+    if args.resume {
+        change(&client, &[(BALANCER_ENABLE, set("true"))]).await?;
+        return output::done(
+            format,
+            "the balancer acts by itself again",
+            &json!({ "enabled": true }),
+        );
+    }
+    let look = Look::at(&client).await?;
+    let (plan, left) = ahead(&look);
+    if args.plan {
+        return print_plan(format, &plan, &look.balancer());
+    }
+    change(&client, &[(BALANCER_REQUESTED, set("true"))]).await?;
+    if args.no_wait {
+        return output::done(format, GOES_ON, &json!({ "requested": true }));
+    }
+    until_signal(follow(&client, format, left), GOES_ON).await
+}
+
+async fn change(client: &Client, changes: &[(&str, ConfigChange)]) -> anyhow::Result<()> {
+    let changes = changes
+        .iter()
+        .map(|(name, change)| ((*name).to_owned(), change.clone()));
+    let changes: Vec<_> = changes.collect();
+    client
+        .alter_configs(&ConfigResource::AllBrokers, &changes, CreateMode::Create)
+        .await?;
+    Ok(())
+}
+
+/// What has not begun yet; and how much that is, together with what has.
+fn ahead(look: &Look) -> (Plan, Left) {
+    let plan = forecast(&look.facts, &look.settings, Aim::Evenness);
+    let moving = || look.facts.partitions.iter().filter(|it| it.is_moving());
+    let dirs = look.facts.brokers.iter().flat_map(|broker| broker.dirs.iter());
+    let shifting: usize = dirs.map(|dir| dir.arriving.len()).sum();
+    let bytes = plan.steps.iter().map(|step| step.bytes);
+    let left = Left {
+        steps: plan.steps.len() + moving().count() + shifting,
+        bytes: bytes.fold(look.left_of(moving()), u64::saturating_add),
+    };
+    (plan, left)
+}
+
+/// Until the balancer has taken the request back, or somebody else has.
+async fn follow(client: &Client, format: Format, left: Left) -> anyhow::Result<()> {
+    let mut watch = Watch::new(format, "balancing", "steps", left);
+    let (begun, mut was_heard) = (Instant::now(), false);
+    loop {
+        let look = watch.look(client).await?;
+        let (plan, left) = ahead(&look);
+        let is_even = left.steps == 0 && plan.wait.is_none();
+        was_heard |= look.is_requested || begun.elapsed() >= HEARD_WITHIN;
+        if !look.is_requested && (was_heard || is_even) {
+            drop(watch);
+            if is_even || look.settings.is_enabled {
+                return output::done(format, "the cluster is even", &json!({ "even": true }));
+            }
+            let sentence = format!("the balancer was stopped; steps that are left: {}", left.steps);
+            output::done(format, &sentence, &json!({ "even": false, "steps": left.steps }))?;
+            return Err(Exit(LEFT_TO_SEE_TO).into());
+        }
+        let mut in_the_way = blocked_lines(&plan.blocked);
+        in_the_way.extend(plan.wait.map(|why| format!("the balancer waits: {why}")));
+        watch.show(&look, left, in_the_way);
+    }
+}

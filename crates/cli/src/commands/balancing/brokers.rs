@@ -1,0 +1,135 @@
+//! `gracchus broker`: what each broker carries, emptying one, and having the cluster forget it.
+
+use anyhow::bail;
+use balancer::{Broker, Pace};
+use clap::{Args, Subcommand};
+use client::Drain;
+use serde_json::{Value, json};
+
+use super::drain::{self, DrainArgs};
+use super::look::Look;
+use super::named;
+use crate::args::Format;
+use crate::bar::size;
+use crate::commands::topic::ClusterArgs;
+use crate::output;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum BrokerCommand {
+    /// Show what each broker holds and leads, and what the balancer does
+    List(ClusterArgs),
+    /// Move all replicas off a broker, also off one that is down
+    ///
+    /// The cluster does the work, and goes on after Ctrl-C. Ends with 0 when the broker is empty, with 3 when what is left
+    /// cannot move; then each partition is named with its reason.
+    Drain(DrainArgs),
+    /// Have the cluster forget a broker that holds no replicas
+    Remove(RemoveArgs),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RemoveArgs {
+    /// The broker's id
+    id: i32,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(crate) async fn run(command: BrokerCommand) -> anyhow::Result<()> {
+    match command {
+        BrokerCommand::List(args) => list(args).await,
+        BrokerCommand::Drain(args) => drain::run(args).await,
+        BrokerCommand::Remove(args) => remove(args).await,
+    }
+}
+
+fn state(broker: &Broker, replicas: usize) -> String {
+    let words = [
+        (broker.is_up, "up"),
+        (!broker.is_up, "down"),
+        (broker.is_up && broker.dirs.is_empty(), "silent"),
+        (broker.is_draining && replicas > 0, "draining"),
+        (broker.is_draining && replicas == 0, "drained"),
+        (broker.pace == Pace::Slow, "slow"),
+        (
+            !broker.dirs.is_empty() && !broker.dirs.iter().any(|dir| dir.is_open),
+            "cordoned",
+        ),
+    ];
+    let words = words.iter().filter(|(is_so, _)| *is_so).map(|(_, word)| *word);
+    words.collect::<Vec<_>>().join(",")
+}
+
+async fn list(args: ClusterArgs) -> anyhow::Result<()> {
+    let look = Look::at(&args.connect.client().await?).await?;
+    let sizes = look.facts.sizes();
+    let (mut rows, mut all) = (Vec::new(), Vec::<Value>::new());
+    for (node, broker) in look.nodes.iter().zip(&look.facts.brokers) {
+        let (id, address) = (broker.id.0, format!("{}:{}", node.broker.host, node.broker.port));
+        let replicas = look.held_by(id).count();
+        let leaders = look.held_by(id).filter(|it| it.leader == Some(broker.id)).count();
+        let bytes = look.held_by(id).filter_map(|it| sizes.get(&it.name).copied());
+        let bytes = bytes.fold(0, u64::saturating_add);
+        let free = broker.dirs.iter().filter_map(|dir| Some(dir.room?.free));
+        let free = free.reduce(u64::saturating_add);
+        let sync_us = look.told.get(&id).and_then(|said| said.sync_time_us);
+        let state = state(broker, replicas);
+        all.push(json!({
+            "id": id, "address": address, "rack": node.broker.rack, "state": state, "replicas": replicas,
+            "leaders": leaders, "bytes": bytes, "free_bytes": free, "sync_us": sync_us,
+        }));
+        let or_none = |cell: Option<String>| cell.unwrap_or_else(|| "-".to_owned());
+        rows.push(vec![
+            id.to_string(),
+            address,
+            or_none(node.broker.rack.clone()),
+            state,
+            replicas.to_string(),
+            leaders.to_string(),
+            size(bytes),
+            or_none(free.map(size)),
+            or_none(sync_us.map(|us| format!("{}.{} ms", us / 1000, us % 1000 / 100))),
+        ]);
+    }
+    let columns = [
+        "ID", "ADDRESS", "RACK", "STATE", "REPLICAS", "LEADERS", "SIZE", "FREE", "SYNC",
+    ];
+    let balancer = look.balancer();
+    output::found(
+        args.output,
+        &columns,
+        rows,
+        &json!({ "brokers": all, "balancer": balancer }),
+    )?;
+    match args.output {
+        Format::Table => output::line(&output::harmless(&balancer)),
+        Format::Json => Ok(()),
+    }
+}
+
+async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
+    let (client, id) = (args.cluster.connect.client().await?, args.id);
+    let look = Look::at(&client).await?;
+    let held: Vec<String> = look.held_by(id).map(|it| it.name.to_string()).collect();
+    if !held.is_empty() {
+        bail!(
+            "broker {id} still holds replicas of {}; `gracchus broker drain {id}` moves them, or says why it cannot",
+            named(&held)
+        );
+    }
+    let Some(broker) = look.broker(id) else {
+        bail!("there is no broker {id}; `gracchus broker list` shows those that there are");
+    };
+    // Only a registered broker's settings can be changed, and the next with this id is not to be drained.
+    if broker.is_draining {
+        client.drain_broker(id, Drain::End).await?;
+    }
+    client.unregister_broker(id).await?;
+    let sentence = match broker.is_up {
+        true => format!(
+            "broker {id} is removed; it still runs, and joins again if it is restarted: stop it for good"
+        ),
+        false => format!("broker {id} is removed"),
+    };
+    output::done(args.cluster.output, &sentence, &json!({ "removed": id }))
+}

@@ -1,0 +1,140 @@
+//! `gracchus broker drain`: it ends when the broker is empty, or with the reason for each replica that cannot leave.
+
+use anyhow::bail;
+use balancer::{Aim, Blocked, Bounds, forecast, plan};
+use clap::Args;
+use client::{Client, Drain};
+use serde_json::json;
+
+use super::look::Look;
+use super::watch::{Left, Watch, until_signal};
+use super::{blocked_json, blocked_lines, print_plan};
+use crate::args::Format;
+use crate::commands::topic::ClusterArgs;
+use crate::exit::LEFT_TO_SEE_TO;
+use crate::failure::Exit;
+use crate::output;
+
+/// After so many looks in a row at which nothing could move, waiting is left to the cluster.
+const STUCK_LOOKS: usize = 5;
+
+#[derive(Debug, Args)]
+pub(crate) struct DrainArgs {
+    /// The broker's id; it may be down
+    id: i32,
+    /// Show each step and what cannot move, and change nothing
+    #[arg(long, group = "instead")]
+    plan: bool,
+    /// End the drain: running moves are taken back, what has moved stays
+    #[arg(long, group = "instead")]
+    cancel: bool,
+    /// Return once the cluster has been asked
+    #[arg(long, group = "instead")]
+    no_wait: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(super) async fn run(args: DrainArgs) -> anyhow::Result<()> {
+    let (client, format, id) = (args.cluster.connect.client().await?, args.cluster.output, args.id);
+    let mut look = Look::at(&client).await?;
+    let is_registered = look.broker(id).is_some();
+    // What one that was unregistered has left behind is moved without being asked for.
+    if !is_registered && (args.cancel || look.held_by(id).next().is_none()) {
+        bail!("there is no broker {id}; `gracchus broker list` shows those that there are");
+    }
+    if args.cancel {
+        client.drain_broker(id, Drain::End).await?;
+        let sentence =
+            format!("broker {id} is not drained any more; `gracchus cluster balance` gives it its share");
+        return output::done(format, &sentence, &json!({ "broker": id, "draining": false }));
+    }
+    take_as_drained(&mut look, id);
+    if args.plan {
+        let mut plan = forecast(&look.facts, &look.settings, Aim::Drain);
+        // A drain waits for none of that.
+        plan.wait = None;
+        return print_plan(format, &plan, &look.balancer());
+    }
+    if is_registered {
+        client.drain_broker(id, Drain::Begin).await?;
+    }
+    let goes_on = format!(
+        "the cluster goes on draining broker {id}; `gracchus broker drain {id}` shows how far, with --cancel it ends"
+    );
+    if args.no_wait {
+        return output::done(format, &goes_on, &json!({ "broker": id, "draining": true }));
+    }
+    until_signal(follow(&client, format, id, left(&look, id)), &goes_on).await
+}
+
+fn take_as_drained(look: &mut Look, id: i32) {
+    for broker in &mut look.facts.brokers {
+        broker.is_draining |= broker.id.0 == id;
+    }
+}
+
+fn left(look: &Look, id: i32) -> Left {
+    Left {
+        steps: look.held_by(id).count(),
+        bytes: look.left_of(look.held_by(id)),
+    }
+}
+
+async fn follow(client: &Client, format: Format, id: i32, at_first: Left) -> anyhow::Result<()> {
+    let mut watch = Watch::new(format, &format!("draining broker {id}"), "replicas", at_first);
+    let (mut was_heard, mut stuck) = (false, 0);
+    loop {
+        let mut look = watch.look(client).await?;
+        let left = left(&look, id);
+        if left.steps == 0 {
+            drop(watch);
+            let sentence =
+                format!("broker {id} is empty; stop it, and `gracchus broker remove {id}` removes it");
+            return output::done(
+                format,
+                &sentence,
+                &json!({ "broker": id, "replicas": 0, "blocked": [] }),
+            );
+        }
+        let is_drained = look.broker(id).is_none_or(|broker| broker.is_draining);
+        if was_heard && !is_drained {
+            bail!(
+                "the drain of broker {id} was cancelled; replicas that it still holds: {}",
+                left.steps
+            );
+        }
+        was_heard |= is_drained;
+        take_as_drained(&mut look, id);
+        let mut blocked = plan(&look.facts, &look.settings, Aim::Drain, Bounds::NONE).blocked;
+        blocked.retain(|it| it.broker.0 == id);
+        let is_stuck = blocked.len() == left.steps && !look.held_by(id).any(|it| it.is_moving());
+        stuck = if is_stuck { stuck + 1 } else { 0 };
+        if stuck == STUCK_LOOKS {
+            drop(watch);
+            return give_up(format, id, &blocked);
+        }
+        // What ends the watch is said at its end.
+        watch.show(
+            &look,
+            left,
+            if is_stuck {
+                Vec::new()
+            } else {
+                blocked_lines(&blocked)
+            },
+        );
+    }
+}
+
+fn give_up(format: Format, id: i32, blocked: &[Blocked]) -> anyhow::Result<()> {
+    let mut lines = blocked_lines(blocked);
+    lines.push(format!(
+        "replicas that broker {id} still holds: {}. They leave as soon as they can; `gracchus broker drain {id} \
+         --cancel` ends the drain",
+        blocked.len()
+    ));
+    let json = json!({ "broker": id, "replicas": blocked.len(), "blocked": blocked_json(blocked) });
+    output::done(format, &lines.join("\n"), &json)?;
+    Err(Exit(LEFT_TO_SEE_TO).into())
+}

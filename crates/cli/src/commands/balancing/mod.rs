@@ -1,0 +1,86 @@
+//! `gracchus cluster balance` and `gracchus broker`. The cluster does the work; these ask for it, watch, and explain what
+//! they see by the planner that the cluster uses.
+
+pub(crate) mod balance;
+pub(crate) mod brokers;
+mod drain;
+mod look;
+mod watch;
+
+use std::collections::BTreeMap;
+
+use balancer::{Blocked, Plan, Step};
+use serde_json::{Value, json};
+
+use crate::args::Format;
+use crate::bar::size;
+use crate::output;
+
+/// Partitions that are named in one line for people; JSON has them all.
+const NAMED: usize = 20;
+
+/// The first of some names, and how many more there are.
+fn named(names: &[String]) -> String {
+    let first = names.iter().take(NAMED).map(String::as_str);
+    let first = first.collect::<Vec<_>>().join(", ");
+    match names.len().saturating_sub(NAMED) {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
+}
+
+/// One line for each reason, with the partitions that have it.
+fn blocked_lines(blocked: &[Blocked]) -> Vec<String> {
+    let mut by_reason = BTreeMap::<_, Vec<String>>::new();
+    for it in blocked {
+        let names = by_reason.entry((it.broker, it.obstacle.to_string())).or_default();
+        names.push(it.partition.to_string());
+    }
+    let lines = by_reason.iter();
+    lines
+        .map(|((broker, why), names)| format!("cannot leave broker {broker}: {}: {why}", named(names)))
+        .collect()
+}
+
+fn blocked_json(blocked: &[Blocked]) -> Value {
+    let each = |it: &Blocked| json!({ "partition": it.partition.to_string(), "broker": it.broker.0, "reason": it.obstacle.to_string() });
+    Value::Array(blocked.iter().map(each).collect())
+}
+
+/// Prints all steps of a forecast, what is blocked, and a last line about the balancer.
+fn print_plan(format: Format, plan: &Plan, balancer: &str) -> anyhow::Result<()> {
+    let bytes = plan
+        .steps
+        .iter()
+        .fold(0, |sum: u64, step| sum.saturating_add(step.bytes));
+    let waits = plan.wait.as_ref().map(ToString::to_string);
+    if format == Format::Json {
+        let each = |step: &Step| {
+            let (partition, action) = (step.partition.to_string(), step.action.to_string());
+            json!({ "partition": partition, "step": action, "bytes": step.bytes, "reason": step.reason })
+        };
+        let steps: Vec<Value> = plan.steps.iter().map(each).collect();
+        let blocked = blocked_json(&plan.blocked);
+        let all = json!({ "steps": steps, "bytes": bytes, "blocked": blocked, "waits": waits, "balancer": balancer });
+        return output::line(&all.to_string());
+    }
+    let row = |step: &Step| {
+        vec![
+            step.partition.to_string(),
+            step.action.to_string(),
+            size(step.bytes),
+            step.reason.clone(),
+        ]
+    };
+    if !plan.steps.is_empty() {
+        let rows = plan.steps.iter().map(row).collect();
+        output::text(&output::table(&["PARTITION", "STEP", "COPIES", "WHY"], rows))?;
+    }
+    let mut lines = vec![format!("steps: {}; to copy: {}", plan.steps.len(), size(bytes))];
+    lines.extend(blocked_lines(&plan.blocked));
+    lines.extend(waits.map(|why| format!("nothing is evened out while {why}")));
+    lines.push(balancer.to_owned());
+    lines
+        .iter()
+        .try_for_each(|line| output::line(&output::harmless(line)))
+}

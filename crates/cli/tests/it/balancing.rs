@@ -1,0 +1,86 @@
+//! `gracchus broker` and `gracchus cluster balance`, on three nodes.
+
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::cluster::Cluster;
+use crate::gracchus::{Done, free_port, run};
+
+fn until(what: &str, mut holds: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    while !holds() {
+        assert!(Instant::now() < deadline, "never: {what}");
+        std::thread::sleep(Duration::from_millis(200));
+    }
+}
+
+/// One column of `broker list`; empty while the cluster cannot tell.
+fn column(on: &impl Fn(&str) -> Done, name: &str) -> Vec<Value> {
+    let listed: Value = serde_json::from_str(&on("broker list -o json").out).unwrap_or_default();
+    let brokers = listed["brokers"].as_array().into_iter().flatten();
+    brokers.map(|broker| broker[name].clone()).collect()
+}
+
+#[test]
+fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_dead() {
+    let port = free_port().to_string();
+    let cluster = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port]);
+    let with = |line: &str, input: &str| {
+        let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
+        run(&words, input)
+    };
+    let on = |line: &str| with(line, "");
+    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    on("topic create two --partitions 6 --replication-factor 2").ok();
+    on("topic create three --partitions 1 --replication-factor 3").ok();
+    with("produce two", "kept\n").ok();
+    until("all replicas", || column(&on, "replicas") == [5; 3]);
+
+    let planned = on("broker drain 3 --plan").ok();
+    assert_eq!(planned.matches("broker 3 is drained").count(), 4, "{planned}");
+    let stuck = on("broker drain 3");
+    assert_eq!(stuck.code, 3, "{}{}", stuck.out, stuck.err);
+    let why = "cannot leave broker 3: three-0: its replication factor is 3, and the brokers that stay are 2";
+    assert!(stuck.out.contains(why), "{}", stuck.out);
+    let refused = on("broker remove 3");
+    assert_eq!(refused.code, 1);
+    assert!(
+        refused.err.contains("still holds replicas of three-0;"),
+        "{}",
+        refused.err
+    );
+    until("the balancer says why", || {
+        on("broker list").out.contains("such as three-0 of broker 3")
+    });
+
+    on("topic delete three").ok();
+    on("topic create new --partitions 3 --replication-factor 1").ok();
+    assert!(on("broker drain 3").ok().starts_with("broker 3 is empty"));
+    assert_eq!(column(&on, "state"), ["up", "up", "up,drained"]);
+
+    // One that is stopped still does what it is asked for.
+    on("cluster balance --stop").ok();
+    on("broker drain 3 --cancel").ok();
+    until("a plan", || {
+        on("cluster balance --plan")
+            .out
+            .contains("replicas, broker 3 has 0")
+    });
+    assert_eq!(on("cluster balance").ok(), "the cluster is even\n");
+    until("even replicas", || column(&on, "replicas") == [5; 3]);
+    on("cluster balance --resume").ok();
+
+    // The balancer itself dies, and the next takes its replicas elsewhere.
+    on("topic delete new").ok();
+    cluster.tell(&["kill", "1"]);
+    until("broker 1 is down", || {
+        column(&on, "state") == ["down", "up", "up"]
+    });
+    assert!(on("broker drain 1").ok().starts_with("broker 1 is empty"));
+    until("it is removed", || {
+        on("broker remove 1").out == "broker 1 is removed\n"
+    });
+    until("two brokers", || column(&on, "replicas") == [6, 6]);
+    assert_eq!(on("consume two --from-beginning --until-end").ok(), "kept\n");
+}
