@@ -297,7 +297,7 @@ fn nodes(facts: &Facts) -> Vec<Node<'_>> {
     }
     let registered: BTreeSet<BrokerId> = nodes.iter().map(|node| node.id).collect();
     let named = facts.partitions.iter().flat_map(|partition| &partition.replicas);
-    let gone: BTreeSet<_> = named.filter(|id| !registered.contains(id)).collect();
+    let gone: BTreeSet<_> = named.filter(|id| !registered.contains(*id)).collect();
     nodes.extend(gone.into_iter().map(|id| Node {
         id: *id,
         rack: racks.len(),

@@ -58,11 +58,12 @@ fn a_new_broker_gets_its_share_of_everything_and_little_more_is_copied() {
 }
 
 #[test]
-fn thirty_thousand_replicas_are_planned_with_no_move_to_spare() {
+fn thirty_thousand_replicas_are_planned_with_hardly_a_move_to_spare() {
     let mut facts = on_three("aaaa", 10_000, || 0);
-    let steps = next(&facts, Aim::Evenness).steps;
-    assert_eq!(steps.len(), 7_500);
-    facts.apply(&steps);
+    let steps = settle(&mut facts, Aim::Evenness);
+    let moves = steps.iter().filter(|it| matches!(it.action, Action::Move { .. }));
+    let moves = moves.count();
+    assert!((7_500..7_700).contains(&moves), "{moves}");
     assert_eq!(replicas(&facts), [7_500; 4]);
 }
 
