@@ -32,6 +32,15 @@ impl Loads<'_> {
             let is_ours = partition.moved_for.is_some() || drains || self.leaves(*to);
             return is_ours.then(|| (Purpose::TargetDown, format!("its target, broker {to}, is down")));
         }
+        if let Some(Obstacle::OutOfSync(lacking)) = self.hindrance(partition, None)
+            && drains
+            && partition.removing.iter().all(|id| self.is_up(*id))
+            && self.leaves(lacking)
+            && !self.is_up(lacking)
+        {
+            let reason = format!("the replica of broker {lacking}, which is down, has to be replaced first");
+            return Some((Purpose::Unwanted, reason));
+        }
         let reason = match partition.moved_for? {
             _ if partition.adding.iter().any(|id| self.leaves(*id)) => "its target is drained",
             Purpose::Drain if !drains => "the drain was cancelled",

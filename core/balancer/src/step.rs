@@ -170,7 +170,8 @@ impl fmt::Display for Obstacle {
             ),
             Obstacle::OutOfSync(broker) => write!(
                 f,
-                "it is copied, but would be left with too few replicas in sync; bring broker {broker} back, or drain it too"
+                "it is copied, but would be left with too few replicas in sync; bring broker {broker} back, drain it too, or \
+                 lower min.insync.replicas"
             ),
         }
     }

@@ -214,6 +214,23 @@ fn only_its_own_moves_and_those_that_hold_up_a_drain_are_taken_back() {
 }
 
 #[test]
+fn a_move_that_waits_for_a_dead_replica_says_so_and_makes_way_for_its_drain() {
+    let mut facts = cluster("aaaa");
+    add(&mut facts, "t", 0, &[2, 1, 0], 0);
+    let moving = &mut facts.partitions[0];
+    (moving.in_sync, moving.adding, moving.removing) = (ids(&[0, 2]), ids(&[2]), ids(&[0]));
+    (facts.brokers[0].is_draining, facts.brokers[1].is_up) = (true, false);
+    facts.partitions[0].leader = Some(BrokerId(0));
+    assert_eq!(obstacles(&facts), [Obstacle::OutOfSync(BrokerId(1))]);
+    facts.brokers[1].is_draining = true;
+    let cancel = next(&facts, Aim::Drain).steps;
+    assert_eq!(cancel[0].action, Action::Cancel);
+    facts.apply(&cancel);
+    assert_eq!(settle(&mut facts, Aim::Drain)[0].reason, "broker 1 is drained");
+    assert_eq!(replicas(&facts), [0, 0, 1, 1]);
+}
+
+#[test]
 fn a_slow_broker_is_the_first_replica_of_nothing_and_gets_its_leaderships_back() {
     let mut facts = on_three("abc", 30, || GIB);
     facts.brokers[0].pace = Pace::Slow;
