@@ -6,6 +6,7 @@
 use std::process::ExitCode;
 
 mod args;
+mod bar;
 mod commands;
 mod exit;
 mod failure;

@@ -63,18 +63,9 @@ impl Client {
 }
 
 fn by_topic(partitions: &[TopicPartition]) -> Vec<TopicPartitions> {
-    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for partition in partitions {
-        topics
-            .entry(&*partition.topic)
-            .or_default()
-            .push(partition.partition);
-    }
-    let topic = |(topic, partitions): (&str, Vec<i32>)| TopicPartitions {
-        topic: topic.into(),
-        partitions,
-    };
-    topics.into_iter().map(topic).collect()
+    super::by_topic(partitions.iter().map(|it| (it, it.partition)))
+        .map(|(topic, partitions)| TopicPartitions { topic, partitions })
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,14 +1,17 @@
-//! What partitions take on the disks of brokers.
+//! What partitions take on the disks of brokers, and their moves from one disk to another (KIP-113).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::TopicPartition;
-use wire::Str;
+use wire::messages::alter_replica_log_dirs::{
+    AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
+};
 use wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResult,
 };
 
+use crate::admin::{PartitionOutcomes, by_topic};
 use crate::client::{Client, Use};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
@@ -22,6 +25,12 @@ pub struct LogDirDescription {
     pub error: Option<BrokerError>,
     /// What lies in it, by topic and partition.
     pub replicas: Vec<ReplicaOnDisk>,
+    /// The size of its file system, where the broker tells.
+    pub total_bytes: Option<i64>,
+    /// What is free there.
+    pub usable_bytes: Option<i64>,
+    /// Whether it takes no new replicas (KIP-1066).
+    pub is_cordoned: bool,
 }
 
 /// The log of a partition in a directory.
@@ -54,6 +63,9 @@ impl From<DescribeLogDirsResult> for LogDirDescription {
             path: dir.log_dir.to_string(),
             error: BrokerError::from_code(dir.error_code, None),
             replicas,
+            total_bytes: Some(dir.total_bytes).filter(|bytes| *bytes >= 0),
+            usable_bytes: Some(dir.usable_bytes).filter(|bytes| *bytes >= 0),
+            is_cordoned: dir.is_cordoned,
         }
     }
 }
@@ -82,24 +94,60 @@ impl Client {
         broker: i32,
         partitions: &[TopicPartition],
     ) -> Result<BTreeMap<TopicPartition, i64>, ClientError> {
-        let mut topics: BTreeMap<&Arc<str>, Vec<i32>> = BTreeMap::new();
-        for partition in partitions {
-            let indexes = topics.entry(&partition.topic).or_default();
-            indexes.push(partition.partition);
-        }
-        let topics = topics
-            .into_iter()
-            .map(|(topic, partitions)| DescribableLogDirTopic {
-                topic: Str::from(&**topic),
-                partitions,
-            });
-        let connection = self.to_broker(broker, Use::Calls).await?;
-        let dirs = self.log_dirs(connection, Some(topics.collect())).await?;
+        let dirs = self.describe_log_dirs_of(broker, partitions).await?;
         let replicas = dirs.into_iter().flat_map(|dir| dir.replicas);
         Ok(replicas
             .filter(|it| !it.is_future)
             .map(|it| (it.partition, it.bytes))
             .collect())
+    }
+
+    /// The log directories of one broker, with what lies in them of some partitions. Asks once.
+    pub async fn describe_log_dirs_of(
+        &self,
+        broker: i32,
+        partitions: &[TopicPartition],
+    ) -> Result<Vec<LogDirDescription>, ClientError> {
+        let topics = by_topic(partitions.iter().map(|it| (it, it.partition)))
+            .map(|(topic, partitions)| DescribableLogDirTopic { topic, partitions })
+            .collect();
+        let connection = self.to_broker(broker, Use::Calls).await?;
+        self.log_dirs(connection, Some(topics)).await
+    }
+
+    /// Has one broker move its replicas to the log directories of these paths. Of a replica that it does not have yet it
+    /// answers `REPLICA_NOT_AVAILABLE`, and remembers where that is to lie.
+    pub async fn alter_replica_log_dirs(
+        &self,
+        broker: i32,
+        paths: &BTreeMap<TopicPartition, String>,
+    ) -> Result<PartitionOutcomes, ClientError> {
+        let mut by_path: BTreeMap<&str, Vec<&TopicPartition>> = BTreeMap::new();
+        for (partition, path) in paths {
+            by_path.entry(path).or_default().push(partition);
+        }
+        let dirs = by_path.into_iter().map(|(path, partitions)| AlterReplicaLogDir {
+            path: path.into(),
+            topics: by_topic(partitions.into_iter().map(|it| (it, it.partition)))
+                .map(|(name, partitions)| AlterReplicaLogDirTopic { name, partitions })
+                .collect(),
+        });
+        let request = AlterReplicaLogDirsRequest { dirs: dirs.collect() };
+        self.retry("moving replicas to other log directories", || async {
+            let connection = self.to_broker(broker, Use::Calls).await?;
+            let response = connection.call(&request, self.config().request_timeout).await?;
+            let mut outcomes = PartitionOutcomes::new();
+            for topic in response.results {
+                for it in topic.partitions {
+                    outcomes.insert(
+                        TopicPartition::new(&*topic.topic_name, it.partition_index),
+                        BrokerError::check(it.error_code, None),
+                    );
+                }
+            }
+            Ok(outcomes)
+        })
+        .await
     }
 
     async fn log_dirs(

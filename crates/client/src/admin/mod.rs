@@ -15,7 +15,9 @@ mod offsets;
 mod producers;
 mod quorum;
 mod quotas;
+mod reassignments;
 mod records;
+mod replicas;
 mod share_groups;
 mod streams_groups;
 mod tokens;
@@ -35,14 +37,35 @@ pub use offsets::{FoundOffset, FoundOffsets, OffsetSpec};
 pub use producers::{AbortMarker, ActiveProducer};
 pub use quorum::{QuorumDescription, QuorumReplica};
 pub use quotas::{QuotaEntity, QuotaMatch};
+pub use reassignments::{FactorChange, Reassignment};
 pub use records::{DeletedRecords, RecordsToDelete};
+pub use replicas::ReplicaRecords;
 pub use share_groups::ShareOffset;
 pub use streams_groups::{StreamsGroupDescription, StreamsMember, StreamsTasks, Subtopology, TaskIds};
 pub use tokens::{DelegationToken, NewToken, TokenHmac};
 pub use topics::{CreateMode, NewTopic, PartitionDescription, TopicDescription};
 pub use transactions::{TransactionDescription, TransactionFilter};
 
+use std::collections::BTreeMap;
+
+use model::TopicPartition;
+use wire::Str;
+
 use crate::error::BrokerError;
 
 /// The outcome for each thing that a call named, in the order of the answer.
 pub type Outcomes<T> = Vec<(String, Result<T, BrokerError>)>;
+
+/// The outcome for each partition that a call named.
+pub type PartitionOutcomes = BTreeMap<TopicPartition, Result<(), BrokerError>>;
+
+/// What is said of partitions, gathered by their topics as requests have it.
+fn by_topic<'a, T>(
+    items: impl IntoIterator<Item = (&'a TopicPartition, T)>,
+) -> impl Iterator<Item = (Str, Vec<T>)> {
+    let mut topics: BTreeMap<&str, Vec<T>> = BTreeMap::new();
+    for (partition, item) in items {
+        topics.entry(&*partition.topic).or_default().push(item);
+    }
+    topics.into_iter().map(|(topic, items)| (Str::from(topic), items))
+}
