@@ -46,7 +46,7 @@ enum Command {
     /// Create, list, describe, alter and delete topics
     #[command(subcommand)]
     Topic(topic::TopicCommand),
-    /// Choose who leads partitions
+    /// Move partitions, compare their copies, and choose who leads them
     #[command(subcommand)]
     Partition(partition::PartitionCommand),
     /// Write records, one for each line of the input

@@ -1,13 +1,16 @@
-//! `gracchus partition`: who leads partitions.
+//! `gracchus partition`: where partitions are, and who leads them.
 
 use std::str::FromStr;
 
 use clap::{Args, Subcommand};
-use client::{ElectionKind, ElectionOutcomes};
+use client::{Client, ElectionKind, ElectionOutcomes};
 use model::{ErrorCode, TopicPartition};
 use serde_json::json;
 
+use super::moves::places::{Described, described};
+use super::moves::{self, MoveArgs, MovesArgs};
 use super::topic::ClusterArgs;
+use super::verify::{self, VerifyArgs};
 use crate::failure::Exit;
 use crate::{exit, output};
 
@@ -15,6 +18,17 @@ use crate::{exit, output};
 pub(crate) enum PartitionCommand {
     /// Give partitions back to their preferred leaders, or any leader to those without one
     Elect(ElectArgs),
+    /// Move partitions to other brokers or log directories, or give them more or fewer copies
+    ///
+    /// Clients go on meanwhile, and the brokers throttle the copying by themselves. It waits until all has arrived, and
+    /// says what holds a move up; Ctrl-C ends the waiting, not the moves.
+    Move(Box<MoveArgs>),
+    /// Show the partitions that move: how far each is, and what holds it up
+    Moves(MovesArgs),
+    /// Read every copy of partitions, and say where they are not the same
+    ///
+    /// Ends with 0 when all are, with 3 when some differ or could not be compared.
+    Verify(VerifyArgs),
 }
 
 #[derive(Debug, Args)]
@@ -52,8 +66,59 @@ impl FromStr for Chosen {
     }
 }
 
+/// A whole topic, or some of its partitions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Selected {
+    topic: String,
+    only: Option<Chosen>,
+}
+
+impl FromStr for Selected {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Selected, String> {
+        let (topic, only) = match text.rsplit_once(':') {
+            Some((topic, _)) => (topic, Some(text.parse::<Chosen>()?)),
+            None => (text, None),
+        };
+        let topic = topic.to_owned();
+        Ok(Selected { topic, only })
+    }
+}
+
+/// The partitions that are named, each of which must be there; all of the cluster where none is.
+pub(crate) async fn selected(client: &Client, named: &[Selected]) -> anyhow::Result<Described> {
+    if named.is_empty() {
+        let topics = client.list_topics().await?;
+        return Ok(described(client, topics.iter().map(String::as_str)).await?);
+    }
+    let mut found = described(client, named.iter().map(|it| it.topic.as_str())).await?;
+    for Selected { topic, only } in named {
+        anyhow::ensure!(
+            found.contains_key(&TopicPartition::new(topic.as_str(), 0)),
+            "there is no topic {topic}; `gracchus topic list` names those that there are"
+        );
+        for partition in only.iter().flat_map(|chosen| &chosen.0) {
+            anyhow::ensure!(found.contains_key(partition), "there is no partition {partition}");
+        }
+    }
+    found.retain(|partition, _| {
+        let mut of_topic = named.iter().filter(|it| *it.topic == *partition.topic);
+        of_topic.any(|it| it.only.as_ref().is_none_or(|only| only.0.contains(partition)))
+    });
+    Ok(found)
+}
+
 pub(crate) async fn run(command: PartitionCommand) -> anyhow::Result<()> {
-    let PartitionCommand::Elect(args) = command;
+    match command {
+        PartitionCommand::Elect(args) => elect(args).await,
+        PartitionCommand::Move(args) => moves::run_move(*args).await,
+        PartitionCommand::Moves(args) => moves::run_moves(args).await,
+        PartitionCommand::Verify(args) => verify::run(args).await,
+    }
+}
+
+async fn elect(args: ElectArgs) -> anyhow::Result<()> {
     let kind = match args.unclean {
         true => ElectionKind::Unclean,
         false => ElectionKind::Preferred,

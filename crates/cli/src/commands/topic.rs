@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use clap::{ArgGroup, Args, Subcommand};
 use client::{
     BrokerError, Client, ClientError, ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, CreateMode,
-    NewTopic, PartitionDescription, TopicDescription,
+    NewTopic, PartitionDescription, Reassignment, TopicDescription,
 };
 use model::config::validate_topic_configs;
 use model::{ErrorCode, TopicPartition};
 use serde_json::json;
 
+use super::moves::places::{Reassignments, copies, reassignments_if_told};
 use super::partitions::{Content, contents, shown};
 use super::settings::{change, refuse_unknown, topic_hint};
 use crate::args::{Connect, Format, PATIENCE, key_value};
@@ -251,18 +252,19 @@ async fn describe_command(args: DescribeArgs) -> anyhow::Result<()> {
     }
     let configs = configs_of(&client, &described).await?;
     let contents = contents(&client, &described).await?;
+    let moving = reassignments_if_told(&client).await;
     match args.cluster.output {
         Format::Json => {
             let topics: Vec<_> = described
                 .iter()
-                .map(|topic| topic_json(topic, &configs, &contents))
+                .map(|topic| topic_json(topic, &configs, &contents, &moving))
                 .collect();
             output::line(&json!(topics).to_string())
         }
         Format::Table => {
             let pages: Vec<String> = described
                 .iter()
-                .map(|topic| topic_page(topic, &configs, &contents))
+                .map(|topic| topic_page(topic, &configs, &contents, &moving))
                 .collect();
             output::text(&pages.join("\n"))
         }
@@ -375,11 +377,10 @@ fn topic_page(
     topic: &TopicDescription,
     configs: &BTreeMap<String, Vec<ConfigEntry>>,
     contents: &Contents,
+    moving: &Reassignments,
 ) -> String {
-    let copies = topic
-        .partitions
-        .first()
-        .map_or(0, |partition| partition.replicas.len());
+    let first = topic.partitions.first();
+    let copies = first.map_or(0, |it| copies(it, move_of(moving, topic, it)));
     let overrides = configs
         .get(&topic.name)
         .map(|entries| overrides(entries))
@@ -393,17 +394,36 @@ fn topic_page(
     if !overrides.is_empty() {
         page += &format!("settings: {}\n", overrides.join(" "));
     }
-    page + &output::table(&columns(topic), rows(topic, contents))
+    page + &output::table(&columns(topic, moving), rows(topic, contents, moving))
 }
 
-/// The columns of a topic's partitions. Those of eligible leaders come where there are any (KIP-966).
-fn columns(topic: &TopicDescription) -> Vec<&'static str> {
+/// The columns of a topic's partitions. Those of eligible leaders come where there are any (KIP-966), those of
+/// moves likewise.
+fn columns(topic: &TopicDescription, moving: &Reassignments) -> Vec<&'static str> {
     let mut columns = vec!["PARTITION", "LEADER", "REPLICAS", "IN SYNC"];
+    if has_moves(topic, moving) {
+        columns.extend(["ADDING", "REMOVING"]);
+    }
     if has_eligible_leaders(topic) {
         columns.extend(["ELIGIBLE", "LAST KNOWN"]);
     }
     columns.extend(["START", "END", "RECORDS", "BYTES"]);
     columns
+}
+
+fn move_of<'a>(
+    moving: &'a Reassignments,
+    topic: &TopicDescription,
+    partition: &PartitionDescription,
+) -> Option<&'a Reassignment> {
+    moving.get(&TopicPartition::new(topic.name.as_str(), partition.index))
+}
+
+fn has_moves(topic: &TopicDescription, moving: &Reassignments) -> bool {
+    topic
+        .partitions
+        .iter()
+        .any(|it| move_of(moving, topic, it).is_some())
 }
 
 fn has_eligible_leaders(topic: &TopicDescription) -> bool {
@@ -413,7 +433,8 @@ fn has_eligible_leaders(topic: &TopicDescription) -> bool {
     })
 }
 
-fn rows(topic: &TopicDescription, contents: &Contents) -> Vec<Vec<String>> {
+fn rows(topic: &TopicDescription, contents: &Contents, moving: &Reassignments) -> Vec<Vec<String>> {
+    let has_moves = has_moves(topic, moving);
     let has_eligible_leaders = has_eligible_leaders(topic);
     let none_or = |ids: String| if ids.is_empty() { "-".to_owned() } else { ids };
     let row = |partition: &PartitionDescription| {
@@ -425,6 +446,10 @@ fn rows(topic: &TopicDescription, contents: &Contents) -> Vec<Vec<String>> {
             ids(&partition.replicas),
             none_or(ids(&partition.isr)),
         ];
+        if has_moves {
+            let its = move_of(moving, topic, partition).cloned().unwrap_or_default();
+            row.extend([none_or(ids(&its.adding)), none_or(ids(&its.removing))]);
+        }
         if has_eligible_leaders {
             let known = [
                 &partition.eligible_leaders,
@@ -455,12 +480,14 @@ fn topic_json(
     topic: &TopicDescription,
     configs: &BTreeMap<String, Vec<ConfigEntry>>,
     contents: &Contents,
+    moving: &Reassignments,
 ) -> serde_json::Value {
     let partitions: Vec<_> = topic
         .partitions
         .iter()
         .map(|partition| {
             let content = content_of(contents, topic, partition.index);
+            let its = move_of(moving, topic, partition).cloned().unwrap_or_default();
             json!({
                 "start": content.start,
                 "end": content.end,
@@ -470,6 +497,8 @@ fn topic_json(
                 "leader": partition.leader,
                 "replicas": partition.replicas,
                 "isr": partition.isr,
+                "adding_replicas": its.adding,
+                "removing_replicas": its.removing,
                 "eligible_leader_replicas": partition.eligible_leaders,
                 "last_known_eligible_leader_replicas": partition.last_known_eligible_leaders,
                 "offline_replicas": partition.offline_replicas,

@@ -32,6 +32,8 @@ mod node;
 mod options;
 mod perf_output;
 mod producer_perf;
+mod reassign_partitions;
+mod replica_verification;
 mod server_stop;
 mod share_groups;
 mod streams_groups;
@@ -77,10 +79,12 @@ enum Name {
     Transactions,
     Acls,
     DelegationTokens,
+    ReassignPartitions,
+    ReplicaVerification,
     NotServed(&'static str),
 }
 
-const NAMES: [(&str, Name); 28] = [
+const NAMES: [(&str, Name); 30] = [
     ("kafka-topics", Name::Topics),
     ("kafka-console-producer", Name::ConsoleProducer),
     ("kafka-console-consumer", Name::ConsoleConsumer),
@@ -109,12 +113,13 @@ const NAMES: [(&str, Name); 28] = [
     ("kafka-transactions", Name::Transactions),
     ("kafka-acls", Name::Acls),
     ("kafka-delegation-tokens", Name::DelegationTokens),
+    ("kafka-reassign-partitions", Name::ReassignPartitions),
+    ("kafka-replica-verification", Name::ReplicaVerification),
 ];
 
 /// The other scripts of Apache Kafka 4.4.0.
 const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-jmx \
-    kafka-metadata-shell kafka-reassign-partitions \
-    kafka-replica-verification kafka-run-class kafka-share-consumer-perf-test \
+    kafka-metadata-shell kafka-run-class kafka-share-consumer-perf-test \
     kafka-streams-application-reset kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
 
@@ -189,6 +194,16 @@ impl Invocation {
                 &delegation_tokens::SCRIPT,
                 &self.arguments,
                 delegation_tokens::run,
+            ),
+            Name::ReassignPartitions => run(
+                &reassign_partitions::SCRIPT,
+                &self.arguments,
+                reassign_partitions::run,
+            ),
+            Name::ReplicaVerification => run(
+                &replica_verification::SCRIPT,
+                &self.arguments,
+                replica_verification::run,
             ),
             Name::NotServed(script) => crate::failure::exit_code_of_script(Err(not_served(script))),
         }

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 
 use anyhow::Context as _;
 use client::{
-    Client, ClientError, ConfigEntry, CreateMode, NewTopic, PartitionDescription, TopicDescription,
+    Client, ClientError, ConfigEntry, CreateMode, NewTopic, PartitionDescription, Reassignment,
+    TopicDescription,
 };
-use model::ErrorCode;
+use model::{ErrorCode, TopicPartition};
 use regex::Regex;
 
 use super::java;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
+use crate::commands::moves::places::{Reassignments, copies, reassignments_if_told};
 use crate::commands::topic::{self, PAGE, ids};
 use crate::failure::Exit;
 use crate::output;
@@ -356,13 +358,15 @@ async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     }
     topics.sort_by(|a, b| a.name.cmp(&b.name));
     let configs = topic::configs_of(client, &topics).await?;
-    output::text(&description(&topics, &configs, parsed))
+    let moving = reassignments_if_told(client).await;
+    output::text(&description(&topics, &configs, &moving, parsed))
 }
 
 /// What `--describe` prints: a line of each topic, a line of each of its partitions, as far as the flags want them.
 fn description(
     topics: &[TopicDescription],
     configs: &BTreeMap<String, Vec<ConfigEntry>>,
+    moving: &Reassignments,
     parsed: &Parsed,
 ) -> String {
     let filters: Vec<&str> = PARTITION_FILTERS
@@ -377,8 +381,12 @@ fn description(
         if only_overrides && entries.iter().all(ConfigEntry::is_default) {
             continue;
         }
+        let move_of = |partition: &PartitionDescription| {
+            moving.get(&TopicPartition::new(topic.name.as_str(), partition.index))
+        };
         if filters.is_empty() {
-            text += &topic_line(topic, entries);
+            let factor = topic.partitions.first().map_or(0, |it| copies(it, move_of(it)));
+            text += &topic_line(topic, factor, entries);
         }
         if only_overrides {
             continue;
@@ -388,32 +396,39 @@ fn description(
             .and_then(|entry| entry.value.as_ref()?.parse().ok())
             .unwrap_or(1);
         let is_shown = |partition: &&PartitionDescription| {
-            filters.is_empty() || filters.iter().any(|filter| passes(filter, partition, min_isr))
+            filters.is_empty()
+                || filters
+                    .iter()
+                    .any(|filter| passes(filter, partition, move_of(partition), min_isr))
         };
         let lines = topic.partitions.iter().filter(is_shown);
-        text.extend(lines.map(|partition| partition_line(&topic.name, partition)));
+        text.extend(lines.map(|partition| partition_line(&topic.name, partition, move_of(partition))));
     }
     text
 }
 
-fn topic_line(topic: &TopicDescription, entries: &[ConfigEntry]) -> String {
+fn topic_line(topic: &TopicDescription, factor: usize, entries: &[ConfigEntry]) -> String {
     format!(
         "Topic: {}\tTopicId: {}\tPartitionCount: {}\tReplicationFactor: {}\tConfigs: {}\n",
         topic.name,
         topic.id,
         topic.partitions.len(),
-        topic
-            .partitions
-            .first()
-            .map_or(0, |partition| partition.replicas.len()),
+        factor,
         topic::overrides(entries).join(",")
     )
 }
 
-fn partition_line(topic: &str, partition: &PartitionDescription) -> String {
+fn partition_line(topic: &str, partition: &PartitionDescription, moving: Option<&Reassignment>) -> String {
+    let moving = moving.map_or_else(String::new, |it| {
+        format!(
+            "\tAdding Replicas: {}\tRemoving Replicas: {}",
+            ids(&it.adding),
+            ids(&it.removing)
+        )
+    });
     let eligible = |known: &Option<Vec<i32>>| known.as_deref().map_or("N/A".to_owned(), ids);
     format!(
-        "\tTopic: {topic}\tPartition: {}\tLeader: {}\tReplicas: {}\tIsr: {}\tElr: {}\tLastKnownElr: {}\n",
+        "\tTopic: {topic}\tPartition: {}\tLeader: {}\tReplicas: {}\tIsr: {}{moving}\tElr: {}\tLastKnownElr: {}\n",
         partition.index,
         partition
             .leader
@@ -425,10 +440,15 @@ fn partition_line(topic: &str, partition: &PartitionDescription) -> String {
     )
 }
 
-fn passes(filter: &str, partition: &PartitionDescription, min_isr: usize) -> bool {
+fn passes(
+    filter: &str,
+    partition: &PartitionDescription,
+    moving: Option<&Reassignment>,
+    min_isr: usize,
+) -> bool {
     let in_sync = partition.isr.len();
     match filter {
-        "under-replicated-partitions" => in_sync < partition.replicas.len(),
+        "under-replicated-partitions" => in_sync < copies(partition, moving),
         "unavailable-partitions" => partition.leader.is_none(),
         "under-min-isr-partitions" => in_sync < min_isr,
         _ => in_sync == min_isr,
@@ -487,13 +507,24 @@ Topic: t\tTopicId: AQEBAQEBAQEBAQEBAQEBAQ\tPartitionCount: 2\tReplicationFactor:
 \tTopic: t\tPartition: 0\tLeader: 1\tReplicas: 1,2\tIsr: 1,2\tElr: \tLastKnownElr: N/A
 \tTopic: t\tPartition: 1\tLeader: none\tReplicas: 1,2\tIsr: 2\tElr: \tLastKnownElr: N/A
 ";
-        let show = |line: &str| description(&topics, &configs, &parsed(line));
+        let show = |line: &str| description(&topics, &configs, &Reassignments::new(), &parsed(line));
         assert_eq!(show("--describe"), expected);
         let lines: Vec<&str> = expected.split_inclusive('\n').collect();
         assert_eq!(show("--describe --unavailable-partitions"), lines[2]);
         assert_eq!(show("--describe --under-min-isr-partitions"), lines[2]);
         assert_eq!(show("--describe --at-min-isr-partitions"), lines[1]);
         assert_eq!(show("--describe --topics-with-overrides"), lines[0]);
+        // A copy that is being added is none that the partition lacks.
+        let adding = Reassignment {
+            replicas: vec![1, 2],
+            adding: vec![1],
+            removing: vec![],
+        };
+        let moving = Reassignments::from([(TopicPartition::new("t", 1), adding)]);
+        let meanwhile = |line: &str| description(&topics, &configs, &moving, &parsed(line));
+        assert!(meanwhile("--describe").contains("Isr: 2\tAdding Replicas: 1\tRemoving Replicas: \tElr: "));
+        assert_eq!(show("--describe --under-replicated-partitions"), lines[2]);
+        assert_eq!(meanwhile("--describe --under-replicated-partitions"), "");
     }
 
     #[test]

@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Client, ClientError, ClusterDescription, PartitionDescription, TopicDescription};
+use client::{Client, ClientError, ClusterDescription, PartitionDescription, Reassignment, TopicDescription};
+use model::TopicPartition;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::args::Format;
+use crate::commands::moves::partitions;
+use crate::commands::moves::places::{Reassignments, copies, reassignments_if_told};
 use crate::commands::topic::{ClusterArgs, PAGE, configs_of};
 use crate::exit::LEFT_TO_SEE_TO;
 use crate::failure::Exit;
@@ -86,6 +89,10 @@ struct Health {
     under_replicated: Vec<String>,
     /// A broker or directory with a copy is not there.
     offline_copies: Vec<String>,
+    /// Nothing is amiss with these: copies that are being made are not missing.
+    moving: usize,
+    /// Topics with one copy in a cluster that could hold more, as one that has grown has them. It may be meant so.
+    single_copy: Vec<String>,
 }
 
 impl Health {
@@ -109,7 +116,8 @@ impl Health {
         let minima = configs
             .iter()
             .filter_map(|(topic, entries)| Some((topic.clone(), minimum(entries)?)));
-        let mut health = Health::judged(&cluster, &topics, &minima.collect());
+        let moving = reassignments_if_told(client).await;
+        let mut health = Health::judged(&cluster, &topics, &minima.collect(), &moving);
         health.is_without_controller = !has_controller(client).await;
         Ok(health)
     }
@@ -119,6 +127,7 @@ impl Health {
         cluster: &ClusterDescription,
         topics: &[TopicDescription],
         minima: &BTreeMap<String, usize>,
+        moving: &Reassignments,
     ) -> Health {
         let fenced = cluster.nodes.iter().filter(|node| node.is_fenced);
         let mut health = Health {
@@ -129,14 +138,25 @@ impl Health {
         for topic in topics {
             let minimum = minima.get(&topic.name).copied().unwrap_or(1);
             for partition in &topic.partitions {
-                health.note(format!("{}-{}", topic.name, partition.index), partition, minimum);
+                let name = TopicPartition::new(topic.name.as_str(), partition.index);
+                health.note(name.to_string(), partition, moving.get(&name), minimum);
+            }
+            if health.brokers > 1 && topic.partitions.iter().any(|it| it.replicas.len() == 1) {
+                health.single_copy.push(topic.name.clone());
             }
         }
         health
     }
 
-    fn note(&mut self, name: String, partition: &PartitionDescription, minimum: usize) {
-        let (in_sync, copies) = (partition.isr.len(), partition.replicas.len());
+    fn note(
+        &mut self,
+        name: String,
+        partition: &PartitionDescription,
+        moving: Option<&Reassignment>,
+        minimum: usize,
+    ) {
+        let (in_sync, copies) = (partition.isr.len(), copies(partition, moving));
+        self.moving += usize::from(moving.is_some());
         self.partitions += 1;
         for (is_so, names) in [
             (partition.leader.is_none(), &mut self.without_leader),
@@ -179,10 +199,11 @@ impl Health {
     }
 
     fn report(&self) -> String {
-        if self.is_well() {
-            return format!("well: {} brokers, {} partitions\n", self.brokers, self.partitions);
-        }
-        let mut report = format!("{} brokers, {} partitions\n", self.brokers, self.partitions);
+        let verdict = if self.is_well() { "well: " } else { "" };
+        let mut report = format!(
+            "{verdict}{} brokers, {} partitions\n",
+            self.brokers, self.partitions
+        );
         if self.is_without_controller {
             report += "  no controller answers: nothing can be changed, and brokers that are not there may not be named\n";
         }
@@ -191,15 +212,23 @@ impl Health {
             report += &format!("  brokers that are not there: {}\n", ids.join(", "));
         }
         for (what, names) in self.partition_lists() {
-            if names.is_empty() {
-                continue;
+            if !names.is_empty() {
+                report += &format!("  {} {what}: {}\n", names.len(), some_of(names));
             }
-            let more = match names.len().saturating_sub(NAMED) {
-                0 => String::new(),
-                more => format!(" and {more} more"),
-            };
-            let named: Vec<&str> = names.iter().take(NAMED).map(String::as_str).collect();
-            report += &format!("  {} {what}: {}{more}\n", names.len(), named.join(", "));
+        }
+        if self.moving > 0 {
+            report += &format!(
+                "  moving: {}; `gracchus partition moves` shows how far\n",
+                partitions(self.moving)
+            );
+        }
+        if !self.single_copy.is_empty() {
+            report += &format!(
+                "  topics with one copy, gone with its broker: {}\n  `gracchus partition move --all \
+                 --min-replication-factor {}` gives them more\n",
+                some_of(&self.single_copy),
+                self.brokers.min(3)
+            );
         }
         report
     }
@@ -215,7 +244,18 @@ impl Health {
             "under_min_isr": self.under_minimum,
             "under_replicated": self.under_replicated,
             "offline_replicas": self.offline_copies,
+            "moving": self.moving,
+            "single_copy_topics": self.single_copy,
         })
+    }
+}
+
+/// The first of some names, and how many more there are.
+fn some_of(names: &[String]) -> String {
+    let named: Vec<&str> = names.iter().take(NAMED).map(String::as_str).collect();
+    match names.len().saturating_sub(NAMED) {
+        0 => named.join(", "),
+        more => format!("{} and {more} more", named.join(", ")),
     }
 }
 
@@ -273,7 +313,12 @@ mod tests {
 
     fn judged(fenced: &[i32], in_sync: &[&[i32]], minimum: usize) -> Health {
         let minima = BTreeMap::from([("t".to_owned(), minimum)]);
-        Health::judged(&cluster(fenced), &[topic(in_sync)], &minima)
+        Health::judged(
+            &cluster(fenced),
+            &[topic(in_sync)],
+            &minima,
+            &Reassignments::new(),
+        )
     }
 
     #[test]
@@ -290,6 +335,27 @@ mod tests {
             report.contains("2 under min.insync.replicas, acks=all is refused: t-2, t-3\n"),
             "{report}"
         );
+    }
+
+    #[test]
+    fn a_copy_that_is_being_made_is_not_missing_and_a_single_one_is_named() {
+        let mut grown = topic(&[&[1], &[1]]);
+        grown.partitions[1].replicas = vec![1];
+        let adding = Reassignment {
+            replicas: vec![1, 2, 3],
+            adding: vec![2, 3],
+            removing: Vec::new(),
+        };
+        let moving = Reassignments::from([(TopicPartition::new("t", 0), adding)]);
+        let report = Health::judged(&cluster(&[]), &[grown], &BTreeMap::new(), &moving).report();
+        for words in [
+            "well: ",
+            "moving: 1 partition;",
+            "its broker: t\n",
+            "--all --min-replication-factor 3",
+        ] {
+            assert!(report.contains(words), "{report}");
+        }
     }
 
     #[test]

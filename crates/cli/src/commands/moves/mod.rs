@@ -1,0 +1,319 @@
+//! `gracchus partition move` and `moves`: partitions go to other brokers and log directories.
+//!
+//! The cluster does the work, and throttles it. These commands ask for it and look on: whenever they end, it goes on.
+
+pub(crate) mod places;
+pub(crate) mod placing;
+pub(crate) mod plan;
+mod running;
+mod wish;
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use client::{Client, FactorChange, PartitionOutcomes};
+use model::{ErrorCode, TopicPartition};
+use serde_json::{Value, json};
+
+use super::topic::{ClusterArgs, ids};
+use crate::args::Format;
+use crate::bar::size;
+use crate::failure::{Exit, Usage};
+use crate::output;
+use crate::signals::StopSignals;
+use places::{Disks, described, send_to_dirs, serving, topics_of};
+use plan::{Assignment, Plan};
+pub(crate) use running::partitions;
+use running::{Move, Moves};
+use wish::Wish;
+
+/// For how long brokers may lag behind what the controller has decided.
+const HEARSAY: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Args)]
+pub(crate) struct MoveArgs {
+    #[command(flatten)]
+    wish: Wish,
+    /// Only show what would move; with `-o json`, as a file for --plan
+    #[arg(long)]
+    dry_run: bool,
+    /// End the moves that these partitions are in: they stay where they were
+    #[arg(long, conflicts_with = "where")]
+    cancel: bool,
+    /// Return once the moves have begun
+    #[arg(long, conflicts_with_all = ["dry_run", "cancel"])]
+    no_wait: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct MovesArgs {
+    /// Follow them until none is left
+    #[arg(short, long)]
+    wait: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+pub(crate) async fn run_move(args: MoveArgs) -> anyhow::Result<()> {
+    if !args.cancel && !args.wish.has_target() {
+        let text =
+            "say where to: --to, --replication-factor, --min-replication-factor or --log-dir; or --cancel";
+        return Err(Usage(text.to_owned()).into());
+    }
+    let (client, format) = (args.cluster.connect.client().await?, args.cluster.output);
+    if args.cancel {
+        return cancel(&client, &args).await;
+    }
+    let (current, plan) = args.wish.plan(&client).await?;
+    let changes = changes(&current, &plan);
+    if args.dry_run {
+        return show(format, &current, &changes);
+    }
+    begin(&client, &current, &changes).await?;
+    let names: Vec<String> = changes.replicas.keys().map(ToString::to_string).collect();
+    let count = partitions(names.len());
+    if args.no_wait {
+        let sentence = format!("began to move {count}; `gracchus partition moves` shows how far they are");
+        return output::done(format, &sentence, &json!({ "moving": names }));
+    }
+    // Also those that an earlier call has sent on the same way.
+    let bytes = until_signal(arrive(&client, &plan, format)).await?;
+    let sentence = match (names.is_empty(), bytes) {
+        (true, _) => "all are where they are to be".to_owned(),
+        (false, 0) => format!("moved {count}"),
+        (false, _) => format!("moved {count}, {}", size(bytes)),
+    };
+    output::done(format, &sentence, &json!({ "moved": names }))
+}
+
+/// What of a plan is not so already.
+fn changes(current: &Assignment, plan: &Plan) -> Plan {
+    let mut changes = plan.clone();
+    changes.replicas.retain(|partition, replicas| {
+        let has_dir = |broker: &i32| plan.dirs.contains_key(&(*broker, partition.clone()));
+        current.get(partition) != Some(&*replicas) || replicas.iter().any(has_dir)
+    });
+    changes
+}
+
+fn show(format: Format, current: &Assignment, changes: &Plan) -> anyhow::Result<()> {
+    if format == Format::Json {
+        return output::line(&changes.json());
+    }
+    let row = |(partition, replicas): (&TopicPartition, &Vec<i32>)| {
+        let place = |broker: &i32| match changes.dirs.get(&(*broker, partition.clone())) {
+            Some(path) => format!("{broker}:{path}"),
+            None => broker.to_string(),
+        };
+        let places: Vec<String> = replicas.iter().map(place).collect();
+        let from = current.get(partition).map(|it| ids(it)).unwrap_or_default();
+        vec![partition.to_string(), from, places.join(",")]
+    };
+    let rows: Vec<Vec<String>> = changes.replicas.iter().map(row).collect();
+    let count = partitions(rows.len());
+    if !rows.is_empty() {
+        output::text(&output::table(&["PARTITION", "FROM", "TO"], rows))?;
+    }
+    output::line(&format!("{count} would move; nothing was changed"))
+}
+
+async fn begin(client: &Client, current: &Assignment, changes: &Plan) -> anyhow::Result<()> {
+    // A broker that hears of the directory first makes a new replica there, and need not copy it twice.
+    let mut pending = changes.dirs.clone();
+    send_to_dirs(client, &mut pending).await?;
+    let mut targets = BTreeMap::new();
+    for (partition, replicas) in &changes.replicas {
+        if current.get(partition) != Some(replicas) {
+            targets.insert(partition.clone(), Some(replicas.clone()));
+        }
+    }
+    if !targets.is_empty() {
+        refusals(
+            &client
+                .alter_partition_reassignments(&targets, FactorChange::Allow)
+                .await?,
+        )?;
+    }
+    let deadline = Instant::now() + HEARSAY;
+    while let Some(((broker, partition), path)) = pending.first_key_value() {
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "broker {broker} has no copy of {partition} yet that could go to {path}; run this again once it has"
+        );
+        tokio::time::sleep(PAUSE).await;
+        send_to_dirs(client, &mut pending).await?;
+    }
+    Ok(())
+}
+
+/// Fails with all that the controller has refused.
+fn refusals(outcomes: &PartitionOutcomes) -> anyhow::Result<()> {
+    let mut lines = Vec::new();
+    for (partition, outcome) in outcomes {
+        match outcome {
+            // It ended before it could be cancelled, or an answer was lost.
+            Err(error) if error.code == ErrorCode::NoReassignmentInProgress => {}
+            Err(error) => lines.push(format!("{partition}: {error}")),
+            Ok(()) => {}
+        }
+    }
+    anyhow::ensure!(
+        lines.is_empty(),
+        "refused for {} of {}:\n  {}",
+        lines.len(),
+        partitions(outcomes.len()),
+        lines.join("\n  ")
+    );
+    Ok(())
+}
+
+/// Waits until the partitions are where a plan has them; the bytes that were seen to be copied.
+async fn arrive(client: &Client, plan: &Plan, format: Format) -> anyhow::Result<u64> {
+    let all = plan.partitions();
+    let bytes = running::wait(client, Some(&all), format).await?;
+    let mut deadline = Instant::now() + HEARSAY;
+    while let Some(astray) = astray(client, plan).await? {
+        anyhow::ensure!(
+            Instant::now() < deadline,
+            "{astray}: its move was cancelled or replaced, or has failed; the brokers' logs say which"
+        );
+        tokio::time::sleep(PAUSE).await;
+        // A broker that did not answer may have had a copy under way.
+        if !running::look(client, Some(&all)).await?.is_empty() {
+            running::wait(client, Some(&all), format).await?;
+            deadline = Instant::now() + HEARSAY;
+        }
+    }
+    Ok(bytes)
+}
+
+/// The first partition that is not where a plan has it, in words. One that was deleted is nowhere.
+async fn astray(client: &Client, plan: &Plan) -> anyhow::Result<Option<String>> {
+    let all = plan.partitions();
+    let found = described(client, topics_of(&all)).await?;
+    for (partition, replicas) in &plan.replicas {
+        if let Some(state) = found.get(partition).filter(|it| it.replicas != *replicas) {
+            let (is, wanted) = (ids(&state.replicas), ids(replicas));
+            return Ok(Some(format!("{partition} is on {is}, not on {wanted}")));
+        }
+    }
+    let brokers = plan.dirs.keys().map(|(broker, _)| *broker).collect();
+    let disks = Disks::of(client, &brokers, Some(&all)).await?;
+    for ((broker, partition), path) in &plan.dirs {
+        let is_there = disks
+            .current(*broker, partition)
+            .is_some_and(|(dir, _)| dir.path == *path);
+        if !is_there && found.contains_key(partition) {
+            return Ok(Some(format!("{partition} is not in {path} of broker {broker}")));
+        }
+    }
+    Ok(None)
+}
+
+async fn until_signal<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let mut signals = StopSignals::listen()?;
+    let code = tokio::select! {
+        done = work => return done,
+        code = signals.stopped() => code,
+    };
+    eprintln!(
+        "the moves go on in the cluster: `gracchus partition moves --wait` follows them, `gracchus partition move \
+         --cancel` ends them"
+    );
+    Err(Exit(code).into())
+}
+
+async fn cancel(client: &Client, args: &MoveArgs) -> anyhow::Result<()> {
+    let (found, _) = args.wish.partitions(client).await?;
+    let chosen: Vec<TopicPartition> = found.into_keys().collect();
+    let moving = client.list_partition_reassignments(Some(&chosen)).await?;
+    let disks = Disks::of(client, &serving(client).await?, Some(&chosen)).await?;
+    let mut back = disks.leaving();
+    let mut ended: Vec<&TopicPartition> = moving.keys().chain(back.keys().map(|(_, it)| it)).collect();
+    ended.sort();
+    ended.dedup();
+    let names: Vec<String> = ended.iter().map(ToString::to_string).collect();
+    if !args.dry_run {
+        send_to_dirs(client, &mut back).await?;
+        let targets: BTreeMap<_, _> = moving.into_keys().map(|it| (it, None)).collect();
+        if !targets.is_empty() {
+            refusals(
+                &client
+                    .alter_partition_reassignments(&targets, FactorChange::Allow)
+                    .await?,
+            )?;
+        }
+    }
+    let sentence = match (names.is_empty(), args.dry_run) {
+        (true, _) => "none of these partitions moves".to_owned(),
+        (false, true) => format!("would cancel the moves of {}", names.join(", ")),
+        (false, false) => format!("cancelled the moves of {}", names.join(", ")),
+    };
+    let json = json!({ "cancelled": names, "dry_run": args.dry_run });
+    output::done(args.cluster.output, &sentence, &json)
+}
+
+pub(crate) async fn run_moves(args: MovesArgs) -> anyhow::Result<()> {
+    let (client, format) = (args.cluster.connect.client().await?, args.cluster.output);
+    let moves = match args.wait {
+        true => {
+            until_signal(async { anyhow::Ok(running::wait(&client, None, format).await?) }).await?;
+            Moves::new()
+        }
+        false => running::look(&client, None).await?,
+    };
+    if moves.is_empty() {
+        return output::done(format, "no partition moves", &json!([]));
+    }
+    let json: Vec<Value> = moves.iter().map(move_json).collect();
+    let columns = ["PARTITION", "FROM", "TO", "COPIED", "OF", "HELD UP BY"];
+    output::found(
+        format,
+        &columns,
+        moves.iter().map(move_row).collect(),
+        &json!(json),
+    )
+}
+
+fn move_row((partition, it): (&TopicPartition, &Move)) -> Vec<String> {
+    let (mut from, mut to) = (Vec::new(), Vec::new());
+    if let Some(brokers) = &it.brokers {
+        from.push(ids(&brokers.origin()));
+        to.push(ids(&brokers.target()));
+    }
+    for dir in &it.dirs {
+        from.push(format!("{}:{}", dir.broker, dir.from));
+        to.push(format!("{}:{}", dir.broker, dir.to));
+    }
+    vec![
+        partition.to_string(),
+        from.join(" "),
+        to.join(" "),
+        size(it.copied),
+        size(it.bytes),
+        it.obstacle.clone().unwrap_or_else(|| "-".to_owned()),
+    ]
+}
+
+fn move_json((partition, it): (&TopicPartition, &Move)) -> Value {
+    let brokers = it.brokers.clone().unwrap_or_default();
+    let dirs = it.dirs.iter();
+    let dirs: Vec<Value> = dirs
+        .map(|dir| json!({ "broker": dir.broker, "from": dir.from, "to": dir.to }))
+        .collect();
+    json!({
+        "topic": &*partition.topic,
+        "partition": partition.partition,
+        "replicas": brokers.replicas,
+        "adding_replicas": brokers.adding,
+        "removing_replicas": brokers.removing,
+        "log_dirs": dirs,
+        "bytes_copied": it.copied,
+        "bytes": it.bytes,
+        "held_up_by": it.obstacle,
+    })
+}

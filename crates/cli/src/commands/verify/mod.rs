@@ -1,0 +1,151 @@
+//! `gracchus partition verify`: reads every copy of partitions, and says where they are not the same.
+
+pub(crate) mod compare;
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use client::Client;
+use model::TopicPartition;
+use serde_json::{Value, json};
+
+use super::moves::partitions;
+use super::moves::places::{Described, topics_of};
+use super::partition::{Selected, selected};
+use super::partitions::bounds;
+use super::topic::{ClusterArgs, ids};
+use crate::bar::{Bar, Unit};
+use crate::failure::Exit;
+use crate::{exit, output};
+use compare::{AT_ONCE, Cursor, compacted, round};
+
+/// About so much is read of a partition at one time.
+const BYTES: i32 = 1 << 20;
+/// Partitions that come no further for so long are given up.
+const PATIENCE: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Args)]
+pub(crate) struct VerifyArgs {
+    /// Whole topics, or partitions as TOPIC:0,1 [default: all]
+    partitions: Vec<Selected>,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// What is to be told of partitions; those that are the same everywhere are in neither.
+#[derive(Debug, Default)]
+struct Findings {
+    different: BTreeMap<TopicPartition, String>,
+    not_compared: BTreeMap<TopicPartition, String>,
+}
+
+pub(crate) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let chosen = selected(&client, &args.partitions).await?;
+    let mut bar = Bar::new(args.cluster.output, "comparing", Unit::Count("offsets"));
+    let (findings, offsets) = verify(&client, &chosen, &mut bar).await?;
+    drop(bar);
+    let mut lines = Vec::new();
+    for (partition, what) in findings.different.iter().chain(&findings.not_compared) {
+        lines.push(format!("{partition}: {what}"));
+    }
+    let is_same = |it: &&TopicPartition| {
+        !findings.different.contains_key(*it) && !findings.not_compared.contains_key(*it)
+    };
+    let same = chosen.keys().filter(is_same).count();
+    lines.push(format!(
+        "all copies are the same in {same} of {}, over {offsets} offsets",
+        partitions(chosen.len())
+    ));
+    let listed = |found: &BTreeMap<TopicPartition, String>| -> Vec<Value> {
+        let found = found.iter();
+        found
+            .map(|(it, why)| json!({ "partition": it.to_string(), "why": why }))
+            .collect()
+    };
+    let json = json!({
+        "partitions": chosen.len(),
+        "same": same,
+        "offsets": offsets,
+        "different": listed(&findings.different),
+        "not_compared": listed(&findings.not_compared),
+    });
+    output::done(args.cluster.output, &lines.join("\n"), &json)?;
+    match same == chosen.len() {
+        true => Ok(()),
+        false => Err(Exit(exit::LEFT_TO_SEE_TO).into()),
+    }
+}
+
+/// Compares the copies that are in sync, up to where the partitions end now; the findings, and over how many offsets.
+async fn verify(client: &Client, chosen: &Described, bar: &mut Bar) -> anyhow::Result<(Findings, u64)> {
+    let mut findings = Findings::default();
+    let led = chosen.iter().filter(|(_, state)| state.leader.is_some());
+    let led: Vec<TopicPartition> = led.map(|(partition, _)| partition.clone()).collect();
+    let bounds = bounds(client, &led).await?;
+    let compacted = compacted(client, topics_of(&led)).await?;
+    let mut waiting = Vec::new();
+    for (partition, state) in chosen.iter().rev() {
+        let Some((start, _)) = bounds.get(partition) else {
+            findings
+                .not_compared
+                .insert(partition.clone(), "no leader answers".to_owned());
+            continue;
+        };
+        let behind: Vec<i32> = state
+            .replicas
+            .iter()
+            .copied()
+            .filter(|id| !state.isr.contains(id))
+            .collect();
+        if !behind.is_empty() {
+            let why = format!(
+                "the copy on broker {} is not in sync, and was left out",
+                ids(&behind)
+            );
+            findings.not_compared.insert(partition.clone(), why);
+        }
+        waiting.push(Cursor::new(
+            partition.clone(),
+            state.isr.clone(),
+            *start,
+            &compacted,
+        ));
+    }
+    let left = |cursor: &Cursor| {
+        let end = bounds.get(&cursor.partition).map_or(0, |(_, end)| *end);
+        u64::try_from(end - cursor.offset).unwrap_or(0)
+    };
+    waiting.retain(|cursor| left(cursor) > 0);
+    let total: u64 = waiting.iter().map(left).sum();
+    let (mut reading, mut done, mut advanced_at) = (Vec::new(), 0, Instant::now());
+    while !(waiting.is_empty() && reading.is_empty()) {
+        let room = AT_ONCE - reading.len();
+        reading.extend(waiting.drain(waiting.len().saturating_sub(room)..));
+        let before: u64 = reading.iter().map(left).sum();
+        match round(client, &mut reading, BYTES).await? {
+            true => advanced_at = Instant::now(),
+            false => tokio::time::sleep(PAUSE).await,
+        }
+        done += before - reading.iter().map(left).sum::<u64>();
+        bar.set(done, total);
+        let is_stuck = advanced_at.elapsed() >= PATIENCE;
+        reading.retain(|cursor| {
+            let partition = cursor.partition.clone();
+            if let Some(difference) = cursor.differences.first() {
+                findings.different.insert(partition, difference.to_string());
+            } else if is_stuck {
+                findings
+                    .not_compared
+                    .insert(partition, cursor.trouble.clone().unwrap_or_default());
+            }
+            cursor.differences.is_empty() && !is_stuck && left(cursor) > 0
+        });
+        if is_stuck {
+            advanced_at = Instant::now();
+        }
+    }
+    Ok((findings, done))
+}
