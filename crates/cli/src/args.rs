@@ -29,7 +29,7 @@ pub(crate) struct Cli {
 enum Command {
     /// Serve this machine from a folder, made when it is not there
     Dev(dev::DevArgs),
-    /// Run a node from a server.properties file
+    /// Run a node: from a server.properties file, from a folder, or as one more of a cluster (--join)
     Server(server::ServerArgs),
     /// Check a server.properties file and mend it; show, change and explain settings of a running cluster
     #[command(subcommand)]

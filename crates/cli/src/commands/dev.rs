@@ -31,7 +31,7 @@ const VOTERS: &str = "controller.quorum.voters";
 const DECIDED: [&str; 3] = ["process.roles", VOTERS, "controller.quorum.bootstrap.servers"];
 
 /// Copies, and how many of them must be there: one node holds one.
-const COPIES: [&str; 7] = [
+pub(super) const COPIES: [&str; 7] = [
     "default.replication.factor",
     "min.insync.replicas",
     "offsets.topic.replication.factor",
@@ -374,7 +374,7 @@ fn add_controller(given: &mut Given) {
 }
 
 /// Whose a folder is, where it is formatted.
-fn identity(folder: &Path) -> Option<MetaProperties> {
+pub(super) fn identity(folder: &Path) -> Option<MetaProperties> {
     MetaProperties::parse(&std::fs::read(folder.join("meta.properties")).ok()?).ok()
 }
 

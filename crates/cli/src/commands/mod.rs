@@ -24,6 +24,7 @@ mod secure;
 mod seed;
 pub(crate) mod server;
 pub(crate) mod settings;
+mod setup;
 pub(crate) mod share_group;
 pub(crate) mod storage;
 pub(crate) mod streams_group;

@@ -22,7 +22,6 @@ pub(super) fn securing(file: &Path, folder: Option<PathBuf>, hosts: Vec<String>)
     Ok(Securing { folder: whole, hosts })
 }
 
-/// The file is changed before the format: no node that was formatted so starts open.
 pub(super) fn run(
     disk: &Arc<dyn Disk>,
     file: &Path,
@@ -30,6 +29,18 @@ pub(super) fn run(
     options: FormatOptions,
     securing: &Securing,
 ) -> anyhow::Result<()> {
+    let secured = apply(disk, file, config, options, securing)?;
+    output::text(&report(file, &securing.folder, &secured))
+}
+
+/// The file is changed before the format: no node that was formatted so starts open.
+pub(super) fn apply(
+    disk: &Arc<dyn Disk>,
+    file: &Path,
+    config: &NodeConfig,
+    options: FormatOptions,
+    securing: &Securing,
+) -> anyhow::Result<Secured> {
     let secured = secure(disk, &given(file, &[])?, config, options, securing).map_err(not_formatted)?;
     if !secured.changes.is_empty() {
         let content = rewrite(
@@ -41,7 +52,7 @@ pub(super) fn run(
     }
     let formatted = format(disk, &secured.config, &secured.options, now_ms()).map_err(not_formatted)?;
     output::line(&formatted.to_string())?;
-    output::text(&report(file, &securing.folder, &secured))
+    Ok(secured)
 }
 
 fn report(file: &Path, folder: &Path, secured: &Secured) -> String {

@@ -11,6 +11,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, fmt, reload};
 
+use super::setup::SetupArgs;
 use crate::args::key_value;
 use crate::exit;
 use crate::failure::{self, Usage};
@@ -19,21 +20,25 @@ use crate::log_levels::{PARTS, Printer};
 
 #[derive(Debug, Args)]
 pub(crate) struct ServerArgs {
-    /// The node's settings, in Kafka's server.properties format
-    file: PathBuf,
+    /// The node's settings, in Kafka's server.properties format; with --join, what it lacks is added
+    #[arg(required_unless_present_any = ["data_dir", "join"])]
+    file: Option<PathBuf>,
     /// A setting instead of the file's; may be given several times
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = key_value)]
     overrides: Vec<(String, String)>,
+    #[command(flatten)]
+    setup: SetupArgs,
 }
 
 pub(crate) fn run(args: &ServerArgs) -> anyhow::Result<()> {
     log_to_stdout("info");
-    let given = given(&args.file, &args.overrides)?;
-    let config = node_of(&args.file, &given)?;
-    log_what_is_open(&args.file, &given.openings(&config));
+    let file = args.setup.prepare(args.file.as_deref(), &args.overrides)?;
+    let given = given(&file, &args.overrides)?;
+    let config = node_of(&file, &given)?;
+    log_what_is_open(&file, &given.openings(&config));
     let mut exit = broker::serve(config);
     if let Err(StartError::Directories(error)) = &mut exit {
-        error.name_file(&args.file);
+        error.name_file(&file);
     }
     ended(exit)
 }

@@ -1,0 +1,194 @@
+//! What a cluster tells a node that is to join it, and why the two could not reach each other. Changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, ToSocketAddrs as _, UdpSocket};
+
+use anyhow::Context as _;
+use client::{Client, ClientError, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource};
+use model::Uuid;
+
+use super::SetupArgs;
+use crate::args::Connect;
+
+const OPEN_UP: &str = "start it again with `gracchus server --data-dir FOLDER --host NAME`, where FOLDER is its own, \
+    also that of `gracchus dev`, and NAME is how other machines reach it; or change listeners and advertised.listeners \
+    in its file";
+
+/// A cluster that runs.
+#[derive(Debug, Default)]
+pub(super) struct Joined {
+    pub(super) cluster_id: String,
+    /// Of brokers and controllers, also of those that are away, and those that partitions still name.
+    pub(super) known_ids: BTreeSet<i32>,
+    /// Of the brokers that serve.
+    pub(super) serving_ids: BTreeSet<i32>,
+    /// Where the voters listen, as `host:port`.
+    pub(super) controllers: Vec<String>,
+    /// `controller.quorum.voters`, where that says who votes.
+    pub(super) fixed_voters: Option<String>,
+    /// How this machine is reached from there.
+    pub(super) own_host: String,
+    /// The settings of one of its brokers.
+    pub(super) settings: BTreeMap<String, ConfigEntry>,
+}
+
+impl Joined {
+    pub(super) async fn ask(server: &str, args: &SetupArgs) -> anyhow::Result<Joined> {
+        let client = connect(server, args).await?;
+        let is_far = !is_loopback(host_of(server)) || args.host.as_deref().is_some_and(|it| !is_loopback(it));
+        let cluster = client.describe_cluster().await?;
+        let serving: Vec<_> = cluster
+            .nodes
+            .iter()
+            .filter(|it| !it.is_fenced)
+            .map(|it| &it.broker)
+            .collect();
+        let peer = *serving
+            .first()
+            .context("no broker of that cluster serves at present")?;
+        // Before anything else is asked: it would be asked of this machine.
+        if let Some(near) = serving.iter().find(|it| is_far && is_loopback(&it.host)) {
+            let (id, address) = (near.id, near.address());
+            anyhow::bail!(
+                "broker {id} has others reach it at {address}, which is their own machine; {OPEN_UP}"
+            );
+        }
+        let mut joined = Joined {
+            cluster_id: cluster.id.clone(),
+            known_ids: cluster.nodes.iter().map(|it| it.broker.id).collect(),
+            serving_ids: serving.iter().map(|it| it.id).collect(),
+            own_host: match &args.host {
+                Some(host) => host.clone(),
+                None => way_to(&peer.address()).context("name this machine with --host")?,
+            },
+            ..Joined::default()
+        };
+        let resource = [ConfigResource::Broker(peer.id)];
+        for (_, entries) in client.describe_configs(&resource, ConfigDetail::Values).await? {
+            let entries = entries.with_context(|| format!("the settings of broker {}", peer.id))?;
+            joined
+                .settings
+                .extend(entries.into_iter().map(|it| (it.name.clone(), it)));
+        }
+        joined.learn_nodes(&client).await?;
+        anyhow::ensure!(
+            !joined
+                .listeners()
+                .iter()
+                .any(|(name, port)| *port == "0" && joined.is_of_controllers(name)),
+            "the controller of node {} has another port at each start, as under `gracchus dev`; {OPEN_UP}",
+            peer.id
+        );
+        if let Some(near) = joined
+            .controllers
+            .iter()
+            .find(|it| is_far && is_loopback(host_of(it)))
+        {
+            anyhow::bail!(
+                "a controller has others reach it at {near}, which is their own machine; {OPEN_UP}"
+            );
+        }
+        Ok(joined)
+    }
+
+    async fn learn_nodes(&mut self, client: &Client) -> Result<(), ClientError> {
+        let quorum = client.describe_quorum().await?;
+        self.known_ids
+            .extend(quorum.voters.iter().chain(&quorum.observers).map(|it| it.id));
+        let metadata = client.refresh_all().await?;
+        for partition in metadata.topics().flat_map(|topic| &topic.partitions) {
+            self.known_ids.extend(&partition.replicas);
+        }
+        let has_ids = quorum.voters.iter().any(|it| it.directory_id != Uuid::default());
+        let fixed = self.setting("controller.quorum.voters").filter(|_| !has_ids);
+        self.fixed_voters = fixed.map(str::to_owned);
+        let addresses: Vec<(&str, &str)> = match &self.fixed_voters {
+            Some(voters) => voters.split(',').filter_map(|it| it.split_once('@')).collect(),
+            None => {
+                let endpoints = quorum.voters.iter().filter_map(|it| it.endpoints.first());
+                endpoints.filter_map(|it| it.split_once("://")).collect()
+            }
+        };
+        self.controllers = addresses.iter().map(|(_, it)| it.trim().to_owned()).collect();
+        Ok(())
+    }
+
+    /// What holds for one of its brokers; `None` for what is empty.
+    pub(super) fn setting(&self, key: &str) -> Option<&str> {
+        self.settings
+            .get(key)?
+            .value
+            .as_deref()
+            .filter(|it| !it.is_empty())
+    }
+
+    /// The same where its file says it.
+    pub(super) fn in_file(&self, key: &str) -> Option<&str> {
+        let is_in_file = self.settings.get(key)?.source == ConfigSource::File;
+        self.setting(key).filter(|_| is_in_file)
+    }
+
+    /// The names and ports of that broker's listeners.
+    pub(super) fn listeners(&self) -> Vec<(&str, &str)> {
+        names_and_ports(self.setting("listeners").unwrap_or_default())
+    }
+
+    pub(super) fn is_of_controllers(&self, listener: &str) -> bool {
+        let mut names = self
+            .setting("controller.listener.names")
+            .unwrap_or_default()
+            .split(',');
+        names.any(|name| name.trim().eq_ignore_ascii_case(listener))
+    }
+}
+
+async fn connect(server: &str, args: &SetupArgs) -> anyhow::Result<Client> {
+    let connect = Connect {
+        bootstrap_server: Some(server.to_owned()),
+        command_config: args.command_config.clone(),
+        settings: Vec::new(),
+    };
+    connect.client().await.map_err(|error| {
+        let is_silent = matches!(
+            error.downcast_ref::<ClientError>(),
+            Some(ClientError::Unreachable(_))
+        );
+        match is_silent && !is_loopback(host_of(server)) {
+            true => anyhow::anyhow!(
+                "{error}\n  A node that listens on localhost alone is not heard here: {OPEN_UP}"
+            ),
+            false => error,
+        }
+    })
+}
+
+/// Of a list of `NAME://host:port`.
+pub(super) fn names_and_ports(listeners: &str) -> Vec<(&str, &str)> {
+    let items = listeners
+        .split(',')
+        .filter_map(|item| item.trim().split_once("://"));
+    items
+        .filter_map(|(name, address)| Some((name, address.rsplit_once(':')?.1)))
+        .collect()
+}
+
+fn host_of(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host)
+}
+
+pub(super) fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    host.eq_ignore_ascii_case("localhost") || address.is_ok_and(|it| it.is_loopback())
+}
+
+/// The address of this machine from which another is reached. Nothing is sent.
+fn way_to(address: &str) -> anyhow::Result<String> {
+    let resolved = address.to_socket_addrs().ok().and_then(|mut all| all.next());
+    let peer = resolved.with_context(|| format!("{address} cannot be resolved"))?;
+    if peer.ip().is_loopback() {
+        return Ok("localhost".to_owned());
+    }
+    let socket = UdpSocket::bind(if peer.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" })?;
+    socket.connect(peer)?;
+    Ok(socket.local_addr()?.ip().to_string())
+}

@@ -1,0 +1,172 @@
+//! `gracchus server --data-dir` and `--join`: a node that writes its own settings and formats itself, as the first of a
+//! cluster or as one more of a cluster that runs.
+//!
+//! The file comes first, then the format, whose last step marks the node as made: what is cut short is done again by the
+//! same command. A node that is made asks nobody, so that a whole cluster can start at one time.
+
+mod joined;
+mod settings;
+
+use std::fs::{DirBuilder, File};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use broker::config::{Changes, Given, NodeConfig, Origin, read_file, rewrite};
+use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id};
+use clap::{ArgGroup, Args};
+use storage::{Disk, RealDisk};
+
+use super::config::replace;
+use super::dev::{identity, now_ms};
+use super::server::variables;
+use super::storage::not_formatted;
+use crate::args::with_runtime;
+use crate::failure::Usage;
+use joined::Joined;
+
+const FOLDER: &str = "./gracchus-node";
+
+#[derive(Debug, Default, Args)]
+#[command(group = ArgGroup::new("setup").multiple(true).args(["data_dir", "join"]))]
+pub(crate) struct SetupArgs {
+    /// A folder for the node's data and its server.properties. An empty one is formatted, without --join for a new
+    /// cluster; one that `gracchus dev` left is taken over [default with --join: ./gracchus-node]
+    #[arg(short, long, value_name = "FOLDER")]
+    data_dir: Option<PathBuf>,
+    /// Become a broker of the cluster that this broker is of. Only the first start asks it
+    #[arg(long, value_name = "HOST:PORT")]
+    join: Option<String>,
+    /// Become a controller too, and vote; three voters outlive one, five two
+    #[arg(long, requires = "join")]
+    voter: bool,
+    /// The name or address by which clients and other nodes reach this machine [default: localhost; with --join, the
+    /// address that leads to the cluster]
+    #[arg(long, value_name = "NAME", requires = "setup")]
+    host: Option<String>,
+    /// The port for clients; that of the controller is 100 above [default: 9092]
+    #[arg(short, long, requires = "setup", value_parser = clap::value_parser!(u16).range(1..=60_000))]
+    port: Option<u16>,
+    /// The id of the node: for nodes that join at the same time, and for one that replaces another [default: the next]
+    #[arg(long, value_name = "ID", requires = "setup", value_parser = clap::value_parser!(i32).range(0..))]
+    node_id: Option<i32>,
+    /// With --join: a file of client settings with which the cluster is asked, as an administrator
+    #[arg(long, value_name = "FILE", env = "GRACCHUS_COMMAND_CONFIG")]
+    command_config: Option<PathBuf>,
+    /// A copy of the secrets of a cluster that was formatted with --secure [default: the folder of --command-config,
+    /// if it is one]
+    #[arg(long, value_name = "FOLDER", requires = "join")]
+    secrets: Option<PathBuf>,
+}
+
+impl SetupArgs {
+    /// Makes the node if it was asked to and the node is not made yet; the file that describes it.
+    pub(super) fn prepare(
+        &self,
+        file: Option<&Path>,
+        overrides: &[(String, String)],
+    ) -> anyhow::Result<PathBuf> {
+        if let Some(file) = file.filter(|_| self.join.is_none() && self.data_dir.is_none()) {
+            return Ok(file.to_owned());
+        }
+        let folder = std::path::absolute(self.data_dir.as_deref().unwrap_or(Path::new(FOLDER)))?;
+        let given_file = file.map(Given::in_file).transpose()?;
+        let file = file.map_or_else(|| folder.join("server.properties"), Path::to_owned);
+        let mut given = match given_file {
+            Some(given) => given,
+            None if file.exists() => Given::in_file(&file)?,
+            None => Given::default(),
+        };
+        given.add_variables(variables());
+        given.add_overrides(overrides.iter().cloned());
+        let named = ["metadata.log.dir", "log.dirs", "log.dir"]
+            .into_iter()
+            .find_map(|key| given.get(key));
+        let first = named.and_then(|dirs| dirs.split(',').next());
+        let own = identity(first.map_or(folder.as_path(), |dir| Path::new(dir.trim())));
+        let joined = match (&self.join, &own) {
+            (Some(server), None) => Some(with_runtime(Joined::ask(server, self))?),
+            _ => None,
+        };
+        let own_id = own.map(|own| own.node_id.0);
+        let changes = settings::changes(self, &given, &folder, own_id, joined.as_ref())?;
+        if own_id.is_some() && changes.is_empty() {
+            return Ok(file);
+        }
+        let config = changed(given, &changes)?;
+        broker::check_listeners(&config)?;
+        write(&file, &changes).with_context(|| format!("{} cannot be written", file.display()))?;
+        if own_id.is_none() {
+            self.format(&file, &config, joined)?;
+        }
+        Ok(file)
+    }
+
+    fn format(&self, file: &Path, config: &NodeConfig, joined: Option<Joined>) -> anyhow::Result<()> {
+        let (cluster_id, initial_controllers) = match joined {
+            Some(joined) if config.quorum.voters.is_empty() => (joined.cluster_id, InitialControllers::None),
+            Some(joined) => (joined.cluster_id, InitialControllers::Configured),
+            None => (new_id()?.to_string(), InitialControllers::Standalone),
+        };
+        let options = FormatOptions {
+            if_formatted: IfFormatted::Skip,
+            initial_controllers,
+            ..FormatOptions::standalone(cluster_id.as_str())
+        };
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+        match self.secrets() {
+            Some(folder) => {
+                let securing = super::secure::securing(file, Some(folder), Vec::new())?;
+                super::secure::apply(&disk, file, config, options, &securing)?;
+            }
+            None => {
+                format(&disk, config, &options, now_ms()).map_err(not_formatted)?;
+            }
+        }
+        tracing::info!(
+            "formatted as node {} of the cluster {cluster_id}; its settings are in {}",
+            config.node_id,
+            file.display()
+        );
+        Ok(())
+    }
+
+    /// The secrets that a joining node is secured with.
+    fn secrets(&self) -> Option<PathBuf> {
+        let beside = || {
+            let file = std::path::absolute(self.command_config.as_ref()?).ok()?;
+            let folder = file.parent()?;
+            folder.join("node.pem").exists().then(|| folder.to_owned())
+        };
+        self.secrets
+            .clone()
+            .or_else(beside)
+            .filter(|_| self.join.is_some())
+    }
+}
+
+/// The node that the settings describe once they are changed.
+fn changed(mut given: Given, changes: &Changes) -> Result<NodeConfig, Usage> {
+    for (key, value) in changes {
+        given.set(key, value.clone().unwrap_or_default(), Origin::Chosen);
+    }
+    given.review().config.map_err(|mistakes| {
+        let lines: Vec<_> = mistakes.iter().map(|mistake| given.located(mistake)).collect();
+        Usage(lines.join("\n  "))
+    })
+}
+
+/// Changes a file, or makes it; durably, for the format that follows is.
+fn write(file: &Path, changes: &Changes) -> anyhow::Result<()> {
+    let file = std::path::absolute(file)?;
+    let folder = file.parent().unwrap_or(Path::new("/"));
+    if !file.exists() {
+        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        File::create(&file)?;
+    }
+    if !changes.is_empty() {
+        replace(&file, &rewrite(&read_file(&file)?, changes, "gracchus server"))?;
+    }
+    Ok(File::open(folder)?.sync_all()?)
+}
