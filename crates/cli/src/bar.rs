@@ -4,7 +4,8 @@
 //! nothing is shown.
 
 use std::collections::VecDeque;
-use std::io::IsTerminal as _;
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Seek as _};
 use std::time::{Duration, Instant};
 
 use indicatif::{HumanBytes, HumanCount, ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -18,6 +19,8 @@ const LINE_EVERY: Duration = Duration::from_secs(5);
 const WINDOW: Duration = Duration::from_secs(15);
 /// Work that tells its progress more often is not looked at each time.
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
+/// A smaller file is soon read.
+const LARGE_FILE: u64 = 32 << 20;
 
 /// What is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +54,7 @@ impl Bar {
     pub(crate) fn new(format: Format, what: &str, unit: Unit) -> Bar {
         let shown = match format {
             Format::Json => Shown::Not,
-            Format::Table if std::io::stderr().is_terminal() => {
+            Format::Table if io::stderr().is_terminal() => {
                 let bar = ProgressBar::with_draw_target(Some(1), ProgressDrawTarget::stderr());
                 let style = ProgressStyle::with_template("{bar:24} {wide_msg}");
                 Shown::Drawn(bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar())))
@@ -102,6 +105,13 @@ impl Bar {
         }
     }
 
+    /// Takes the bar off the terminal, for what is printed next.
+    pub(crate) fn clear(&self) {
+        if let Shown::Drawn(bar) = &self.shown {
+            bar.finish_and_clear();
+        }
+    }
+
     /// Whether it was time for another sample.
     fn sample(&mut self, now: Instant, done: u64) -> bool {
         let age = |sample: &(Instant, u64)| now.duration_since(sample.0);
@@ -145,10 +155,24 @@ impl Bar {
 
 impl Drop for Bar {
     fn drop(&mut self) {
-        if let Shown::Drawn(bar) = &self.shown {
-            bar.finish_and_clear();
+        self.clear();
+    }
+}
+
+/// Shows how far a large file is read, by whoever shares its position, until this is dropped.
+pub(crate) async fn follow_file(file: io::Result<File>, format: Format, what: &str) {
+    if let Ok(mut file) = file
+        && let Ok(found) = file.metadata()
+        && found.is_file()
+        && found.len() >= LARGE_FILE
+    {
+        let mut bar = Bar::new(format, what, Unit::Bytes);
+        while let Ok(position) = file.stream_position() {
+            bar.set(position, found.len());
+            tokio::time::sleep(SAMPLE_EVERY).await;
         }
     }
+    std::future::pending().await
 }
 
 /// Bytes for people: `1.50 GiB`.

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use client::{ClientError, Consumer, ConsumerConfig, OffsetSpec, Producer, ProducerConfig};
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::{Value, json};
 
 use crate::args::Format;
+use crate::bar::{Bar, Unit};
 use crate::commands::produce::topic_to_write;
 use crate::commands::topic::ClusterArgs;
 use crate::failure::Usage;
@@ -123,12 +123,7 @@ async fn overdue(stop: &AtomicBool) {
     tokio::time::sleep(GRACE).await;
 }
 
-/// A bar on the error output, where that is a terminal.
-fn progress_bar(records: u64) -> ProgressBar {
-    let bar = ProgressBar::with_draw_target(Some(records), ProgressDrawTarget::stderr());
-    let style = ProgressStyle::with_template("{wide_bar} {human_pos}/{human_len} {per_sec} {eta}");
-    bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
-}
+const RECORDS: Unit = Unit::Count("records");
 
 /// A rate must be a number of records that can come in a second.
 fn checked_rate(rate: f64) -> Result<f64, Usage> {
@@ -211,7 +206,9 @@ struct Tally {
     bytes: u64,
     failed: u64,
     failure: Option<ClientError>,
-    bar: ProgressBar,
+    bar: Bar,
+    /// The records that are to be written.
+    wanted: u64,
 }
 
 impl Observer for Tally {
@@ -219,7 +216,7 @@ impl Observer for Tally {
         self.latencies.record(latency);
         self.bytes += bytes as u64;
         if self.latencies.count().is_multiple_of(1024) {
-            self.bar.set_position(self.latencies.count());
+            self.bar.set(self.latencies.count(), self.wanted);
         }
     }
 
@@ -253,7 +250,8 @@ impl ProduceArgs {
             bytes: 0,
             failed: 0,
             failure: None,
-            bar: progress_bar(self.records),
+            bar: Bar::new(self.cluster.output, "writing", RECORDS),
+            wanted: self.records,
         };
         let producer = Producer::new(client, config);
         let (began, cpu) = (Instant::now(), cpu_time());
@@ -268,7 +266,7 @@ impl ProduceArgs {
             elapsed: began.elapsed(),
             cpu: cpu_time() - cpu,
         };
-        tally.bar.finish_and_clear();
+        tally.bar.clear();
         if throughput.records == 0 && load.records > 0 {
             let failed = tally
                 .failure
@@ -321,10 +319,8 @@ impl ConsumeArgs {
         for partition in &partitions {
             consumer.seek_to(partition, client::OffsetReset::Earliest)?;
         }
-        let bar = progress_bar(
-            self.records
-                .unwrap_or_else(|| ends.values().sum::<i64>().unsigned_abs()),
-        );
+        let mut bar = Bar::new(self.cluster.output, "reading", RECORDS);
+        let total = self.records.unwrap_or(ends.values().sum::<i64>().unsigned_abs());
         let stop = stopped_by_signal()?;
         let (began, cpu) = (Instant::now(), cpu_time());
         let (mut records, mut bytes, mut last) = (0, 0, began);
@@ -350,7 +346,7 @@ impl ConsumeArgs {
                 .iter()
                 .map(|record| sized(&record.key) + sized(&record.value))
                 .sum::<u64>();
-            bar.set_position(records);
+            bar.set(records, total);
         }
         let throughput = Throughput {
             records,
@@ -358,7 +354,7 @@ impl ConsumeArgs {
             elapsed: last.duration_since(began),
             cpu: cpu_time() - cpu,
         };
-        bar.finish_and_clear();
+        bar.clear();
         if last.elapsed() > timeout {
             eprintln!(
                 "WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can use \
@@ -406,7 +402,7 @@ impl LatencyArgs {
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default())?;
         latency::stand_at_end(&mut consumer, &self.topic).await?;
         let producer = Producer::new(client, producer_config);
-        let bar = progress_bar(self.records);
+        let mut bar = Bar::new(self.cluster.output, "measuring", RECORDS);
         let stop = stopped_by_signal()?;
         let measured = tokio::select! {
             measured = latency::measure(
@@ -415,11 +411,11 @@ impl LatencyArgs {
                 (&self.topic, self.size),
                 (self.records, rate),
                 &stop,
-                |index| bar.set_position(index),
+                |index| bar.set(index, self.records),
             ) => measured?,
             () = overdue(&stop) => anyhow::bail!("stopped while records had no answer: nothing was measured"),
         };
-        bar.finish_and_clear();
+        bar.clear();
         if measured.acknowledged.count() == 0 && measured.failed > 0 {
             anyhow::bail!(
                 "nothing was measured: none of {} records was written",

@@ -21,6 +21,7 @@ use tokio::time::timeout;
 use wire::records::RecordHeader;
 
 use crate::args::{Format, PATIENCE, key_value};
+use crate::bar::follow_file;
 use crate::commands::progress::{Origin, OtherInput, Progress, ProgressFile, Way, fingerprint};
 use crate::commands::record_input::{Line, LineFormat};
 use crate::commands::topic::{self, ClusterArgs};
@@ -121,6 +122,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let mut stop = StopSignals::listen()?;
     let producer = Producer::new(client, config);
     let mut writing = Writing::new(&producer, progress, file);
+    let shown = follow_file(input.try_clone(), args.cluster.output, "writing");
     let lines = match &args.value {
         Some(value) => one_line(value.clone().into_bytes()),
         None => {
@@ -138,6 +140,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     };
     let ended = tokio::select! {
         ended = all => ended,
+        () = shown => Ok(()),
         code = stop.stopped() => {
             let _ = timeout(GRACE, producer.flush()).await;
             Err(Exit(code).into())

@@ -5,7 +5,7 @@ use std::process::Child;
 
 use tempfile::TempDir;
 
-use crate::gracchus::{begin, free_port, run, terminate};
+use crate::gracchus::{begin, free_port, run, run_connected, terminate};
 
 /// A cluster, until it is dropped.
 struct Cluster {
@@ -92,6 +92,42 @@ fn a_cluster_goes_on_with_its_data_whatever_was_done_to_its_nodes() {
 }
 
 #[test]
+fn a_cluster_outlives_the_node_that_it_began_with() {
+    let port = free_port();
+    let cluster = Cluster::start(
+        tempfile::tempdir().unwrap(),
+        &["1", "--port", &port.to_string(), "--disks", "2"],
+    );
+    run_connected(&["produce", "kept", "-b", &cluster.servers], "one\n").ok();
+    let second = format!("localhost:{}", port + 1);
+    assert_eq!(
+        cluster.tell(&["add", "--voter"]),
+        format!("node 2 serves {second}, and votes\n")
+    );
+    assert!(
+        cluster
+            .folder
+            .path()
+            .join("node-2/data-2/meta.properties")
+            .exists()
+    );
+    let removed = cluster.tell(&["remove", "1"]);
+    assert!(
+        removed.ends_with(&format!("The cluster serves {second}\n")),
+        "{removed}"
+    );
+    let on = |arguments: &[&str]| run_connected(&[arguments, &["-b", &second]].concat(), "").ok();
+    assert_eq!(
+        on(&["consume", "kept", "--from-beginning", "--until-end"]),
+        "one\n"
+    );
+    assert_eq!(on(&["cluster", "health"]), "well: 1 brokers, 1 partitions\n");
+    let (code, said, folder) = cluster.stop();
+    assert!(code == Some(0) && said.contains("node 2 was added"), "{said}");
+    assert_eq!(Cluster::start(folder, &[]).servers, second);
+}
+
+#[test]
 fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
     let port = free_port();
     let made = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port.to_string()]);
@@ -134,7 +170,7 @@ fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
             std::fs::remove_dir_all(cluster.folder.path().join("node-2/data")).unwrap();
         }
         cluster.tell(&["start", id]);
-        while run(&["cluster", "health", "-b", &servers], "").code != 0 {
+        while run(&["cluster", "health", "-b", &servers], "").code != 0 || !votes(&cluster, id) {
             std::thread::sleep(std::time::Duration::from_millis(100));
         }
     }
@@ -149,6 +185,22 @@ fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
         ""
     );
     a_setting_reaches_whoever_leads(&on, &servers);
+}
+
+/// Whether a node votes with the disk that it has now.
+fn votes(cluster: &Cluster, id: &str) -> bool {
+    let path = cluster
+        .folder
+        .path()
+        .join(format!("node-{id}/data/meta.properties"));
+    let meta = std::fs::read_to_string(path).unwrap();
+    let disk = meta
+        .lines()
+        .find_map(|line| line.strip_prefix("directory.id="))
+        .unwrap();
+    let quorum = run(&["quorum", "describe", "-o", "json", "-b", &cluster.servers], "").out;
+    let mut replicas = quorum.split('{');
+    replicas.any(|replica| replica.contains(disk) && !replica.contains("observer"))
 }
 
 /// The node that came back last leads nothing.

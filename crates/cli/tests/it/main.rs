@@ -9,6 +9,7 @@ mod descriptors;
 mod exit_codes;
 mod full_disk;
 mod gracchus;
+mod growing;
 mod manuals;
 mod memory;
 mod perf;

@@ -13,10 +13,17 @@ struct Logged(Child);
 
 impl Logged {
     fn start(file: &str) -> Logged {
+        Logged::start_with(file, &[])
+    }
+
+    fn start_with(file: &str, more: &[&str]) -> Logged {
         let log = format!("{file}.log");
         let out = File::create(&log).unwrap();
         let mut command = Command::new(BINARY);
-        command.args(["server", file]).env("GRACCHUS_LOG", "trace");
+        command
+            .args(["server", file])
+            .args(more)
+            .env("GRACCHUS_LOG", "trace");
         let mut server = Logged(
             command
                 .stderr(out.try_clone().unwrap())
@@ -166,6 +173,35 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     for secret in [password, "of-eve", "a-guess", "PRIVATE KEY"] {
         assert!(!logs.contains(secret), "{secret}");
     }
+}
+
+#[test]
+fn a_node_joins_a_secured_cluster_with_a_copy_of_its_secrets() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+    let [first, second] = [1, 2].map(|id| node_file(folder.path(), id, port));
+    format(&first, &[]).ok();
+    let _first = Logged::start(&first);
+    let whole = text(&second);
+    let is_own = |line: &&str| !line.starts_with("node.id") && !line.starts_with("controller.");
+    fs::write(
+        &second,
+        whole.lines().filter(is_own).collect::<Vec<_>>().join("\n"),
+    )
+    .unwrap();
+    let server = format!("127.0.0.1:{port}");
+    let admin = folder
+        .path()
+        .join("secrets/admin.properties")
+        .display()
+        .to_string();
+    let _second = Logged::start_with(&second, &["--join", &server, "--command-config", &admin]);
+    let joined = text(&second);
+    assert!(
+        joined.contains("node.id=2") && joined.contains("ssl.keystore.location"),
+        "{joined}"
+    );
+    let info = ["cluster", "health", "-b", &server, "--command-config", &admin];
+    until(|| run(&info, "").out.starts_with("well: 2 brokers"));
 }
 
 #[test]

@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use broker::config::{Given, NodeConfig};
+use broker::config::{Changes, Given, NodeConfig, read_file, rewrite};
 use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id};
 use model::property_line;
-use storage::{Disk, MetaProperties, RealDisk};
+use storage::{Disk, RealDisk};
 
 use super::node::Node;
-use crate::commands::dev::now_ms;
+use crate::commands::dev::{identity, now_ms};
 use crate::failure::Usage;
 
 const HOST: &str = "localhost";
@@ -24,7 +24,17 @@ const CONTROLLERS_ABOVE: u16 = 100;
 /// More nodes would share ports with controllers, and no machine serves them.
 pub(super) const NODES_MAX: u16 = 99;
 
+pub(super) const DISKS_MAX: u16 = 16;
+
 const NODE: &str = "node-";
+/// The folder of a node that has left; its id is not given again.
+const REMOVED: &str = "removed-";
+
+/// The voters of a new cluster, while not all of its nodes are formatted: each must be told the same.
+const FIRST_VOTERS: &str = "first-voters";
+
+const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 
 /// The nodes of the cluster in a folder, by id; none where there is no cluster.
 pub(super) fn nodes(folder: &Path) -> anyhow::Result<Vec<Node>> {
@@ -75,14 +85,17 @@ pub(super) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
     for port in steps.filter_map(|step| port.checked_add(step)) {
         let bound = std::net::TcpListener::bind((HOST, port));
         if bound.is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse) {
-            anyhow::bail!("port {port} is in use; stop what has it, or choose others with --port");
+            anyhow::bail!(
+                "port {port} is in use; stop what has it, or choose others with `cluster up --port`"
+            );
         }
     }
     Ok(())
 }
 
-/// Makes the settings of a cluster of `count` nodes, whose brokers listen from `port` on.
-pub(super) fn make(folder: &Path, count: u16, port: u16) -> anyhow::Result<Vec<Node>> {
+/// Makes the settings of a cluster of `count` nodes, whose brokers listen from `port` on and have `disks` log
+/// directories each.
+pub(super) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::Result<Vec<Node>> {
     let last = u32::from(port) + u32::from(CONTROLLERS_ABOVE) + u32::from(count);
     if port == 0 || last > u32::from(u16::MAX) {
         let text = format!("--port {port}: the cluster needs ports from there to {last}; choose another");
@@ -100,7 +113,7 @@ pub(super) fn make(folder: &Path, count: u16, port: u16) -> anyhow::Result<Vec<N
     for id in 1..=count {
         let node = Node::new(id.into(), folder.join(format!("{NODE}{id}")));
         std::fs::create_dir_all(&node.dir)?;
-        let settings = settings(&node, count, port);
+        let settings = settings(&node, count, port, disks);
         std::fs::write(node.properties(), settings)
             .with_context(|| format!("{} cannot be written", node.properties().display()))?;
     }
@@ -108,12 +121,12 @@ pub(super) fn make(folder: &Path, count: u16, port: u16) -> anyhow::Result<Vec<N
 }
 
 /// The `server.properties` of one node: what a cluster needs, and the copies that so many nodes can hold.
-fn settings(node: &Node, count: u16, port: u16) -> String {
+fn settings(node: &Node, count: u16, port: u16, disks: u16) -> String {
     let broker = |id: u16| port + id - 1;
     let controller = |id: u16| broker(id) + CONTROLLERS_ABOVE;
     let id = u16::try_from(node.id).unwrap_or(1);
     let voters: Vec<_> = (1..=count)
-        .map(|id| format!("{id}@{HOST}:{}", controller(id)))
+        .map(|id| format!("{HOST}:{}", controller(id)))
         .collect();
     let copies = count.min(3).to_string();
     let minimum = if count > 2 { "2" } else { "1" };
@@ -130,8 +143,10 @@ fn settings(node: &Node, count: u16, port: u16) -> String {
             ),
         ),
         ("controller.listener.names", "CONTROLLER"),
-        ("controller.quorum.voters", &voters.join(",")),
-        ("log.dirs", &node.dir.join("data").display().to_string()),
+        (BOOTSTRAP_SERVERS, &voters.join(",")),
+        // A node whose data was deleted votes again by itself.
+        (AUTO_JOIN, "true"),
+        ("log.dirs", &log_dirs(node, disks.into())),
         ("default.replication.factor", &copies),
         ("min.insync.replicas", minimum),
         ("offsets.topic.replication.factor", &copies),
@@ -144,6 +159,92 @@ fn settings(node: &Node, count: u16, port: u16) -> String {
         let _ = write!(text, "{}", property_line(key, value));
     }
     text
+}
+
+/// `data`, `data-2` and so on; the first has the metadata.
+fn log_dirs(node: &Node, count: usize) -> String {
+    let names = (1..=count).map(|number| match number {
+        1 => "data".to_owned(),
+        _ => format!("data-{number}"),
+    });
+    let dirs: Vec<String> = names
+        .map(|name| node.dir.join(name).display().to_string())
+        .collect();
+    dirs.join(",")
+}
+
+/// A node that is to be added.
+#[derive(Debug)]
+pub(super) struct Newcomer {
+    /// The highest id that the cluster knows.
+    pub(super) above: i32,
+    pub(super) is_voter: bool,
+    pub(super) disks: Option<u16>,
+}
+
+/// Makes the settings of one more node: those of the first, with what somebody has changed there.
+pub(super) fn add(
+    folder: &Path,
+    nodes: &[Node],
+    configs: &[NodeConfig],
+    newcomer: &Newcomer,
+) -> anyhow::Result<Node> {
+    let (first, model) = nodes
+        .first()
+        .zip(configs.first())
+        .context("there is no cluster")?;
+    let folder = folder.canonicalize()?;
+    let last = nodes.iter().map(|node| node.id).fold(newcomer.above, i32::max);
+    let mut ids = last.saturating_add(1)..=i32::from(NODES_MAX);
+    let id = ids.find(|id| !folder.join(format!("{REMOVED}{id}")).exists());
+    let id = id.with_context(|| format!("a cluster on one machine has no ids above {NODES_MAX}"))?;
+    let own = model.advertised.first().map_or(0, |told| i32::from(told.port));
+    let highest = u16::try_from(own + id - first.id + i32::from(CONTROLLERS_ABOVE));
+    let controller = highest.context("there are no ports left above those of the cluster")?;
+    let port = controller - CONTROLLERS_ABOVE;
+    check_ports(1, port)?;
+    let node = Node::new(id, folder.join(format!("{NODE}{id}")));
+    let (mut roles, mut listeners) = ("broker".to_owned(), format!("PLAINTEXT://{HOST}:{port}"));
+    if newcomer.is_voter {
+        roles += ",controller";
+        listeners += &format!(",CONTROLLER://{HOST}:{controller}");
+    }
+    let voters = configs.iter().filter_map(|it| it.advertised_controllers.first());
+    let voters: Vec<String> = voters.map(|it| format!("{}:{}", it.host, it.port)).collect();
+    let disks = newcomer.disks.map_or(model.log_dirs.len(), usize::from);
+    let changes = [
+        ("process.roles", Some(roles)),
+        ("node.id", Some(id.to_string())),
+        ("listeners", Some(listeners)),
+        ("log.dirs", Some(log_dirs(&node, disks))),
+        (
+            BOOTSTRAP_SERVERS,
+            model.quorum.voters.is_empty().then(|| voters.join(",")),
+        ),
+        (AUTO_JOIN, newcomer.is_voter.then(|| "true".to_owned())),
+        // Those of the first node are its own.
+        ("advertised.listeners", None),
+        ("metadata.log.dir", None),
+        ("cordoned.log.dirs", None),
+        ("http.listener", None),
+        ("audit.log.file", None),
+    ];
+    let changes = Changes::from(changes.map(|(key, value)| (key.to_owned(), value)));
+    let settings = rewrite(&read_file(&first.properties())?, &changes, "gracchus cluster add");
+    // With its file it is a node of the cluster: that is there whole or not at all.
+    let beside = node.dir.join("server.properties.new");
+    std::fs::create_dir_all(&node.dir)?;
+    std::fs::write(&beside, settings)?;
+    std::fs::rename(beside, node.properties())?;
+    Ok(node)
+}
+
+/// Has a node be none of the cluster any more; where its files are now.
+pub(super) fn put_aside(node: &Node) -> anyhow::Result<PathBuf> {
+    let aside = node.dir.with_file_name(format!("{REMOVED}{}", node.id));
+    std::fs::rename(&node.dir, &aside)
+        .with_context(|| format!("{} cannot be renamed", node.dir.display()))?;
+    Ok(aside)
 }
 
 /// What a node's file comes to. Variables do not count: they would say the same of each node.
@@ -162,25 +263,55 @@ pub(super) fn configs(nodes: &[Node]) -> anyhow::Result<Vec<NodeConfig>> {
 }
 
 /// Formats the nodes that are not formatted yet, for the cluster of those that are.
-pub(super) fn format_new(configs: &[NodeConfig]) -> anyhow::Result<()> {
-    let id_in = |dir: &PathBuf| {
-        let meta = std::fs::read(dir.join("meta.properties")).ok()?;
-        Some(MetaProperties::parse(&meta).ok()?.cluster_id)
-    };
-    let cluster_id = match configs.iter().flat_map(|config| &config.log_dirs).find_map(id_in) {
-        Some(known) => known,
+pub(super) fn format_new(folder: &Path, configs: &[NodeConfig]) -> anyhow::Result<()> {
+    let known = configs
+        .iter()
+        .flat_map(|config| &config.log_dirs)
+        .find_map(|dir| identity(dir));
+    let noted = folder.join(FIRST_VOTERS);
+    if known.is_none() && configs.iter().all(|config| config.quorum.voters.is_empty()) {
+        std::fs::write(&noted, first_voters(configs)?)?;
+        std::fs::File::open(&noted)?.sync_all()?;
+    }
+    let first_voters = std::fs::read_to_string(&noted).ok();
+    let cluster_id = match known {
+        Some(known) => known.cluster_id,
         None => new_id()?.to_string(),
     };
     let options = FormatOptions {
         if_formatted: IfFormatted::Skip,
-        initial_controllers: InitialControllers::Configured,
+        initial_controllers: first_voters
+            .clone()
+            .map_or(InitialControllers::None, InitialControllers::Given),
         ..FormatOptions::standalone(cluster_id)
     };
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     for config in configs {
         format(&disk, config, &options, now_ms())?;
     }
+    // From now on an empty disk must not pass for one of theirs.
+    if first_voters.is_some() {
+        std::fs::remove_file(&noted)?;
+        std::fs::File::open(folder)?.sync_all()?;
+    }
     Ok(())
+}
+
+/// The controllers, each with a new id for its directory, as `--initial-controllers` takes them.
+fn first_voters(configs: &[NodeConfig]) -> anyhow::Result<String> {
+    let mut voters = Vec::new();
+    for config in configs {
+        if let Some(own) = config.advertised_controllers.first() {
+            voters.push(format!(
+                "{}@{}:{}:{}",
+                config.node_id,
+                own.host,
+                own.port,
+                new_id()?
+            ));
+        }
+    }
+    Ok(voters.join(","))
 }
 
 #[cfg(test)]
@@ -198,30 +329,31 @@ mod tests {
                 .to_string()
                 .contains("cluster up")
         );
-        let made = make(&folder, 3, 9092).unwrap();
+        let made = make(&folder, 3, 9092, 2).unwrap();
         let configs: Vec<_> = made.iter().map(|node| config(node).unwrap()).collect();
         for (config, port) in configs.iter().zip(9092..) {
             assert_eq!(config.advertised[0].port, port);
-            assert_eq!(config.quorum.voters.len(), 3);
+            assert_eq!(config.quorum.bootstrap_servers.len(), 3);
+            assert_eq!(config.log_dirs.len(), 2);
             assert_eq!(config.groups.offsets_topic_replication_factor, 3);
-            let own = config
-                .quorum
-                .voters
-                .iter()
-                .find(|voter| voter.id == config.node_id);
-            assert_eq!(own.unwrap().address.port, config.advertised_controllers[0].port);
+            let own = config.advertised_controllers[0].port;
+            assert!(config.quorum.bootstrap_servers.iter().any(|it| it.port == own));
         }
-        format_new(&configs).unwrap();
-        let id = |node: &Node| {
-            let meta = std::fs::read(node.dir.join("data/meta.properties")).unwrap();
-            MetaProperties::parse(&meta).unwrap().cluster_id
-        };
+        format_new(&folder, &configs).unwrap();
+        let meta = |node: &Node| identity(&node.dir.join("data")).unwrap();
+        let id = |node: &Node| meta(node).cluster_id;
+        let disk = meta(&made[1]).directory_id;
         let ids: Vec<_> = made.iter().map(id).collect();
         assert!(ids[0] == ids[1] && ids[1] == ids[2], "{ids:?}");
         // A node with a new disk joins the others again.
         std::fs::remove_dir_all(made[1].dir.join("data")).unwrap();
-        format_new(&configs).unwrap();
+        format_new(&folder, &configs).unwrap();
         assert_eq!(id(&made[1]), ids[0]);
+        assert_ne!(
+            meta(&made[1]).directory_id,
+            disk,
+            "and not as the voter that it was"
+        );
         assert_eq!(chosen(&folder, &[2]).unwrap().len(), 1);
         assert!(
             chosen(&folder, &[4])
@@ -235,7 +367,7 @@ mod tests {
     fn a_cluster_without_room_for_its_ports_is_refused() {
         let folder = tempfile::tempdir().unwrap();
         for port in [0, 65_500] {
-            let error = make(folder.path(), 3, port).unwrap_err().to_string();
+            let error = make(folder.path(), 3, port, 1).unwrap_err().to_string();
             assert!(error.contains("choose another"), "{error}");
         }
         assert!(nodes(folder.path()).unwrap().is_empty());

@@ -3,6 +3,7 @@
 mod folder;
 mod health;
 mod info;
+mod members;
 mod node;
 mod up;
 
@@ -33,6 +34,10 @@ pub(crate) enum ClusterCommand {
     Stop(NodesArgs),
     /// Kill nodes, as a crash would end them
     Kill(KillArgs),
+    /// Give the cluster on this machine one more node, and wait until it serves
+    Add(members::AddArgs),
+    /// Take a node out of the cluster on this machine: it is drained, leaves the quorum, stops, and is forgotten
+    Remove(members::RemoveArgs),
 }
 
 #[derive(Debug, Args)]
@@ -66,11 +71,14 @@ pub(crate) fn run(command: ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Up(args) => up::run(&args),
         ClusterCommand::Start(args) => {
             let chosen = folder::chosen(&args.folder.data_dir, &args.ids)?;
-            folder::format_new(&folder::configs(&folder::nodes(&args.folder.data_dir)?)?)?;
+            let dir = &args.folder.data_dir;
+            folder::format_new(dir, &folder::configs(&folder::nodes(dir)?)?)?;
             node::start(&chosen)
         }
         ClusterCommand::Stop(args) => node::stop(&folder::chosen(&args.folder.data_dir, &args.ids)?),
         ClusterCommand::Kill(args) => node::kill(&folder::chosen(&args.folder.data_dir, &args.ids)?),
+        ClusterCommand::Add(args) => members::add(&args),
+        ClusterCommand::Remove(args) => members::remove(&args),
     }
 }
 

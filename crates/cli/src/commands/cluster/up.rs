@@ -15,7 +15,7 @@ use rustix::process::{Pid, Signal};
 use tokio::time::sleep;
 
 use super::FOLDER;
-use super::folder::{self, NODES_MAX};
+use super::folder::{self, DISKS_MAX, NODES_MAX};
 use super::node::Node;
 use crate::args::with_runtime;
 use crate::failure::Usage;
@@ -46,6 +46,9 @@ pub(crate) struct UpArgs {
     /// The port of the first broker; the others follow, controllers are 100 above [default: 9092]
     #[arg(short, long)]
     port: Option<u16>,
+    /// How many log directories each node of a new cluster has [default: 1]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=i64::from(DISKS_MAX)))]
+    disks: Option<u16>,
 }
 
 pub(crate) fn run(args: &UpArgs) -> anyhow::Result<()> {
@@ -57,8 +60,8 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<()> {
             broker::check_listeners(config)?;
         }
     }
-    folder::format_new(&configs)?;
-    with_runtime(serve(&nodes, &configs))
+    folder::format_new(&args.data_dir, &configs)?;
+    with_runtime(serve(&args.data_dir, &nodes, &configs))
 }
 
 impl UpArgs {
@@ -68,18 +71,26 @@ impl UpArgs {
         if known.is_empty() {
             let (count, port) = (self.count.unwrap_or(NODES), self.port.unwrap_or(PORT));
             folder::check_ports(count, port)?;
-            return folder::make(&self.data_dir, count, port);
+            return folder::make(&self.data_dir, count, port, self.disks.unwrap_or(1));
         }
         let dir = self.data_dir.display();
         if self.count.is_some_and(|count| usize::from(count) != known.len()) {
             let text = format!(
-                "{dir} has a cluster of {} nodes; leave the number out to go on with it, or name another folder with -d",
+                "{dir} has a cluster of {} nodes; leave the number out to go on with it (`gracchus cluster add` makes it \
+                 larger), or name another folder with -d",
                 known.len()
             );
             return Err(Usage(text).into());
         }
+        let config = known.first().map(folder::config).transpose()?;
+        let had = config.as_ref().map(|config| config.log_dirs.len());
+        if let Some(disks) = self.disks.filter(|disks| had != Some(usize::from(*disks))) {
+            let text = format!(
+                "--disks {disks}: {dir} has a cluster with its own log.dirs, in each server.properties"
+            );
+            return Err(Usage(text).into());
+        }
         if let Some(port) = self.port {
-            let config = known.first().map(folder::config).transpose()?;
             let own = config.and_then(|config| Some(config.advertised.first()?.port));
             if own != Some(port) {
                 let text = format!(
@@ -93,7 +104,7 @@ impl UpArgs {
 }
 
 /// Runs the nodes until a signal comes.
-async fn serve(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<()> {
+async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<()> {
     let mut signals = StopSignals::listen()?;
     let mut watched = Vec::new();
     for node in nodes {
@@ -117,6 +128,7 @@ async fn serve(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<()> {
                 eprintln!("{} nodes serve; Ctrl-C stops them", nodes.len());
             }
             () = sleep(TICK) => {
+                follow(dir, &mut watched);
                 let ended = look(&mut watched);
                 if let Some(failed) = ended.filter(|_| !is_ready) {
                     let last_words = failed.last_words();
@@ -126,8 +138,35 @@ async fn serve(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<()> {
             }
         }
     }
+    follow(dir, &mut watched);
     stop(&mut watched).await;
     Ok(())
+}
+
+/// Takes notice of the nodes that another terminal has added or removed.
+fn follow(dir: &Path, watched: &mut Vec<Watched>) {
+    let Ok(nodes) = folder::nodes(dir) else { return };
+    watched.retain(|it| {
+        let stays = it.pid.is_some() || nodes.iter().any(|node| node.id == it.node.id);
+        if !stays {
+            eprintln!("node {} was removed", it.node.id);
+        }
+        stays
+    });
+    for node in nodes {
+        if watched.iter().all(|it| it.node.id != node.id)
+            && let Some(pid) = node.running()
+        {
+            eprintln!("node {} was added", node.id);
+            watched.push(Watched {
+                node,
+                child: None,
+                pid: Some(pid),
+                read_to: 0,
+                is_stopping: false,
+            });
+        }
+    }
 }
 
 /// Who has it runs the cluster: another one would end its nodes.
@@ -169,7 +208,7 @@ async fn all_serve(client: &Client, count: usize) {
 }
 
 /// Tells what happened to each node since the last look; one that ended, if any did.
-fn look<'a>(watched: &mut [Watched<'a>]) -> Option<Ended<'a>> {
+fn look(watched: &mut [Watched]) -> Option<Ended> {
     let mut ended = None;
     for node in watched {
         ended = node.look().or(ended);
@@ -178,7 +217,7 @@ fn look<'a>(watched: &mut [Watched<'a>]) -> Option<Ended<'a>> {
 }
 
 /// Has all nodes stop in order and waits for them; what they say meanwhile is still told.
-async fn stop(watched: &mut [Watched<'_>]) {
+async fn stop(watched: &mut [Watched]) {
     // What happened before is no stop.
     look(watched);
     for node in watched.iter_mut() {
@@ -191,8 +230,8 @@ async fn stop(watched: &mut [Watched<'_>]) {
 }
 
 /// A node that is looked at now and then.
-struct Watched<'a> {
-    node: &'a Node,
+struct Watched {
+    node: Node,
     /// Its process as far as it was started here: it has to be asked how it ended.
     child: Option<Child>,
     /// Its process at the last look.
@@ -203,12 +242,12 @@ struct Watched<'a> {
 }
 
 /// A node whose process is gone.
-struct Ended<'a> {
-    node: &'a Node,
+struct Ended {
+    node: Node,
     how: String,
 }
 
-impl Ended<'_> {
+impl Ended {
     fn last_words(&self) -> String {
         let log = std::fs::read(self.node.log()).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
@@ -221,9 +260,9 @@ impl Ended<'_> {
     }
 }
 
-impl<'a> Watched<'a> {
+impl Watched {
     /// Starts the node, unless it runs already.
-    fn start(node: &'a Node) -> anyhow::Result<Watched<'a>> {
+    fn start(node: &Node) -> anyhow::Result<Watched> {
         let read_to = std::fs::metadata(node.log()).map_or(0, |log| log.len());
         let child = match node.running() {
             Some(_) => None,
@@ -234,7 +273,7 @@ impl<'a> Watched<'a> {
             .as_ref()
             .and_then(|child| Pid::from_raw(child.id().cast_signed()));
         Ok(Watched {
-            node,
+            node: node.clone(),
             pid: started.or_else(|| node.running()),
             child,
             read_to,
@@ -242,7 +281,7 @@ impl<'a> Watched<'a> {
         })
     }
 
-    fn look(&mut self) -> Option<Ended<'a>> {
+    fn look(&mut self) -> Option<Ended> {
         self.show_warnings();
         let id = self.node.id;
         let pid = self.node.running();
@@ -258,7 +297,10 @@ impl<'a> Watched<'a> {
                 true => eprintln!("node {id} {how}"),
                 false => eprintln!("node {id} {how}; `gracchus cluster start {id}` starts it again"),
             }
-            Ended { node: self.node, how }
+            Ended {
+                node: self.node.clone(),
+                how,
+            }
         });
         if pid.is_some() && before != pid {
             eprintln!("node {id} was started again");
@@ -350,6 +392,7 @@ mod tests {
             count,
             data_dir: folder.path().join("c"),
             port,
+            disks: None,
         };
         assert_eq!(args(Some(2), Some(9500)).nodes().unwrap().len(), 2);
         assert_eq!(args(None, None).nodes().unwrap().len(), 2);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, ToSocketAddrs as _, UdpSocket};
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use client::{Client, ClientError, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource};
@@ -9,6 +10,9 @@ use model::Uuid;
 
 use super::SetupArgs;
 use crate::args::Connect;
+
+/// For how long the cluster is waited for: it may have been started at the same moment.
+const PATIENCE: Duration = Duration::from_secs(30);
 
 const OPEN_UP: &str = "start it again with `gracchus server --data-dir FOLDER --host NAME`, where FOLDER is its own, \
     also that of `gracchus dev`, and NAME is how other machines reach it; or change listeners and advertised.listeners \
@@ -148,18 +152,24 @@ async fn connect(server: &str, args: &SetupArgs) -> anyhow::Result<Client> {
         command_config: args.command_config.clone(),
         settings: Vec::new(),
     };
-    connect.client().await.map_err(|error| {
-        let is_silent = matches!(
+    let began = Instant::now();
+    loop {
+        let error = match connect.client().await {
+            Ok(client) => return Ok(client),
+            Err(error) => error,
+        };
+        if !matches!(
             error.downcast_ref::<ClientError>(),
             Some(ClientError::Unreachable(_))
-        );
-        match is_silent && !is_loopback(host_of(server)) {
-            true => anyhow::anyhow!(
-                "{error}\n  A node that listens on localhost alone is not heard here: {OPEN_UP}"
-            ),
-            false => error,
+        ) {
+            return Err(error);
         }
-    })
+        anyhow::ensure!(
+            began.elapsed() < PATIENCE,
+            "{error}\n  A node that listens on localhost alone is not heard from other machines: {OPEN_UP}"
+        );
+        tracing::warn!("{error}; trying again");
+    }
 }
 
 /// Of a list of `NAME://host:port`.

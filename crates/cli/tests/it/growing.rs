@@ -1,0 +1,261 @@
+//! One node grows to three with one command each, and partitions are moved among them by the tools and by Kafka's scripts.
+
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command};
+use std::time::{Duration, Instant};
+
+use tempfile::TempDir;
+
+use crate::gracchus::{BINARY, Done, begin, free_port, run_connected, terminate};
+
+/// `gracchus server`, until it is dropped.
+struct Node(Child);
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Where the nodes are.
+struct Site {
+    folder: TempDir,
+    port: u16,
+}
+
+#[track_caller]
+fn until(holds: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(180);
+    while !holds() {
+        assert!(Instant::now() < deadline, "it does not come about");
+        std::thread::sleep(Duration::from_millis(200));
+    }
+}
+
+impl Site {
+    fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).display().to_string()
+    }
+
+    fn server(&self) -> String {
+        format!("localhost:{}", self.port)
+    }
+
+    /// Starts the node that is to get this id, and waits until it serves.
+    fn start(&self, id: u16, more: &str) -> Node {
+        let (dir, log) = (self.path(&id.to_string()), self.path(&format!("{id}.log")));
+        let out = File::create(&log).unwrap();
+        let mut command = Command::new(BINARY);
+        command
+            .args(["server", "-d", &dir, "--port", &(self.port + id - 1).to_string()])
+            .args(more.split_whitespace())
+            .env_remove("GRACCHUS_COMMAND_CONFIG")
+            .stderr(out.try_clone().unwrap())
+            .stdout(out);
+        let mut node = Node(command.spawn().unwrap());
+        let (deadline, said) = (Instant::now() + Duration::from_secs(180), || {
+            fs::read_to_string(&log).unwrap()
+        });
+        while !said().contains(&format!("nodeId={id}] Kafka Server started")) {
+            assert!(
+                Instant::now() < deadline && node.0.try_wait().unwrap().is_none(),
+                "{}",
+                said()
+            );
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        node
+    }
+
+    /// Runs a command, or a script.
+    fn run(&self, line: &str) -> Done {
+        let line = format!("{line} --bootstrap-server {}", self.server());
+        run_connected(&line.split(' ').collect::<Vec<_>>(), "one\ntwo\nthree\n")
+    }
+
+    fn shows(&self, line: &str, words: &str) -> bool {
+        self.run(line).out.contains(words)
+    }
+}
+
+#[test]
+fn one_node_grows_to_three_and_its_partitions_move_among_them() {
+    let site = Site {
+        folder: tempfile::tempdir().unwrap(),
+        port: free_port(),
+    };
+    let _first = site.start(1, "");
+    site.run("topic create t --partitions 3").ok();
+    site.run("produce t -p 0").ok();
+    let join = format!("--join {}", site.server());
+    let from_afar = run_connected(
+        &[
+            "server",
+            "-d",
+            &site.path("far"),
+            "--join",
+            &site.server(),
+            "--host",
+            "far",
+        ],
+        "",
+    );
+    assert!(from_afar.err.contains("--host NAME"), "{from_afar:?}");
+    assert!(!site.folder.path().join("far").exists());
+
+    let disks = format!("--override log.dirs={},{}", site.path("2"), site.path("more"));
+    let _second = site.start(2, &format!("{join} --voter {disks}"));
+    let third = site.start(3, &format!("{join} --voter"));
+    until(|| {
+        site.run("quorum describe -o json")
+            .out
+            .matches("\"voter\"")
+            .count()
+            == 2
+    });
+    until(|| site.shows("cluster health", "well: 3 brokers"));
+    assert!(site.shows("cluster health", "--all --min-replication-factor 3"));
+    let raise = "partition move --all --min-replication-factor 3";
+    assert!(
+        site.run(&format!("{raise} --dry-run"))
+            .ok()
+            .contains("3 partitions would move")
+    );
+    assert!(site.run(raise).ok().starts_with("moved 3 partitions"));
+    assert_eq!(site.run(raise).ok(), "all are where they are to be\n");
+    until(|| site.run("cluster health").out == "well: 3 brokers, 3 partitions\n");
+    assert_eq!(
+        site.run("partition verify t").ok(),
+        "all copies are the same in 3 of 3 partitions, over 3 offsets\n"
+    );
+    for dir in ["more", "2"] {
+        site.run(&format!("partition move t --log-dir 2:{}", site.path(dir)))
+            .ok();
+        assert!(site.folder.path().join(dir).join("t-0").exists());
+    }
+    for (wrong, words) in [
+        ("t --to 1,9", "no broker 9"),
+        ("t --to 1,2", "--replication-factor"),
+        ("t:7 --to 1", "no partition t-7"),
+        ("t --log-dir 1:/nowhere", "no log directory /nowhere"),
+    ] {
+        let refused = site.run(&format!("partition move {wrong}"));
+        assert!(refused.code == 1 && refused.err.contains(words), "{refused:?}");
+    }
+    scripts_move_and_compare(&site);
+
+    terminate(&third.0);
+    until(|| site.shows("cluster health", "brokers that are not there: 3"));
+    drop(third);
+    a_move_that_cannot_end_says_why_and_is_cancelled(&site);
+    // The same command again, of a node that asks nobody any more.
+    let _third = site.start(3, "--join localhost:1 --voter");
+    site.run("partition move t:0 --to 3 -r 1").ok();
+    assert_eq!(
+        site.run("consume t --from-beginning --until-end").ok(),
+        "one\ntwo\nthree\n"
+    );
+}
+
+/// Leaves partition 0 on brokers 2 and 1.
+fn scripts_move_and_compare(site: &Site) {
+    let file = site.path("plan.json");
+    let script = |rest: &str| site.run(&format!("kafka-reassign-partitions {rest}"));
+    fs::write(&file, r#"{"topics":[{"topic":"t"}]}"#).unwrap();
+    let proposed = script(&format!(
+        "--generate --broker-list 1,2,3 --topics-to-move-json-file {file}"
+    ))
+    .ok();
+    assert!(
+        proposed.contains("\n\nProposed partition reassignment configuration\n{\"version\":1,"),
+        "{proposed}"
+    );
+    fs::write(
+        &file,
+        r#"{"partitions":[{"topic":"t","partition":0,"replicas":[2,1]}]}"#,
+    )
+    .unwrap();
+    let with_file = |rest: &str| script(&format!("{rest} --reassignment-json-file {file}"));
+    let refused = with_file("--execute --disallow-replication-factor-change");
+    assert!(
+        refused.code == 1 && refused.out.contains("Error reassigning partition(s):\nt-0: "),
+        "{refused:?}"
+    );
+    let begun = with_file("--execute --throttle 1000000").ok();
+    assert!(
+        begun.ends_with("1000000 B/s\nSuccessfully started partition reassignment for t-0\n"),
+        "{begun}"
+    );
+    until(|| {
+        site.shows(
+            "topic describe t",
+            "leader.replication.throttled.replicas=0:1,0:2,0:3",
+        )
+    });
+    until(|| {
+        with_file("--verify")
+            .out
+            .contains("t-0 is completed.\n\nClearing broker-level throttles")
+    });
+    until(|| !site.shows("topic describe t", "throttled"));
+    assert_eq!(script("--list").ok(), "No partition reassignments found.\n");
+
+    let server = site.server();
+    let mut comparing = Node(begin(&[
+        "kafka-replica-verification",
+        "--broker-list",
+        &server,
+        "--time",
+        "-2",
+        "--report-interval-ms",
+        "100",
+    ]));
+    let lines = BufReader::new(comparing.0.stdout.take().unwrap()).lines();
+    let mut lines = lines.map(Result::unwrap).take(200);
+    assert!(
+        lines
+            .next()
+            .unwrap()
+            .ends_with(": verification process is started")
+    );
+    assert!(
+        lines.any(|line| line.ends_with("max lag is 0 for partition t-0 at offset 3 among 3 partitions"))
+    );
+}
+
+/// While broker 3 is away.
+fn a_move_that_cannot_end_says_why_and_is_cancelled(site: &Site) {
+    let server = site.server();
+    let mut waiting = Node(begin(&["partition", "move", "t:0", "--to", "2,3", "-b", &server]));
+    let mut said = BufReader::new(waiting.0.stderr.take().unwrap())
+        .lines()
+        .map(Result::unwrap)
+        .take(40);
+    assert!(said.any(|line| line.starts_with("t-0 waits: broker 3 is not there")));
+    terminate(&waiting.0);
+    assert!(said.any(|line| line.starts_with("the moves go on")));
+    assert_eq!(waiting.0.wait().unwrap().code(), Some(143));
+    for (line, words) in [
+        ("partition moves", "broker 3 is not there"),
+        ("topic describe t", "ADDING   REMOVING"),
+        (
+            "kafka-topics --describe",
+            "\tAdding Replicas: 3\tRemoving Replicas: 1\t",
+        ),
+        ("kafka-reassign-partitions --list", ". adding: 3. removing: 1.\n"),
+    ] {
+        until(|| site.shows(line, words));
+    }
+    assert_eq!(
+        site.run("partition move --all --cancel").ok(),
+        "cancelled the moves of t-0\n"
+    );
+    assert_eq!(site.run("partition moves --wait").ok(), "no partition moves\n");
+    assert_eq!(
+        site.run("partition verify t:1").code,
+        3,
+        "one of its copies is away"
+    );
+}
