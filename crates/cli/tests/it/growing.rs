@@ -130,6 +130,23 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
         site.run("partition verify t").ok(),
         "all copies are the same in 3 of 3 partitions, over 3 offsets\n"
     );
+    directories_change_and_mistakes_are_refused(&site);
+    scripts_move_and_compare(&site);
+
+    terminate(&third.0);
+    until(|| site.shows("cluster health", "brokers that are not there: 3"));
+    drop(third);
+    a_move_that_cannot_end_says_why_and_is_cancelled(&site);
+    // The same command again, of a node that asks nobody any more.
+    let _third = site.start(3, "--join localhost:1 --voter");
+    site.run("partition move t:0 --to 3 -r 1").ok();
+    assert_eq!(
+        site.run("consume t --from-beginning --until-end").ok(),
+        "one\ntwo\nthree\n"
+    );
+}
+
+fn directories_change_and_mistakes_are_refused(site: &Site) {
     for dir in ["more", "2"] {
         site.run(&format!("partition move t --log-dir 2:{}", site.path(dir)))
             .ok();
@@ -144,19 +161,6 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
         let refused = site.run(&format!("partition move {wrong}"));
         assert!(refused.code == 1 && refused.err.contains(words), "{refused:?}");
     }
-    scripts_move_and_compare(&site);
-
-    terminate(&third.0);
-    until(|| site.shows("cluster health", "brokers that are not there: 3"));
-    drop(third);
-    a_move_that_cannot_end_says_why_and_is_cancelled(&site);
-    // The same command again, of a node that asks nobody any more.
-    let _third = site.start(3, "--join localhost:1 --voter");
-    site.run("partition move t:0 --to 3 -r 1").ok();
-    assert_eq!(
-        site.run("consume t --from-beginning --until-end").ok(),
-        "one\ntwo\nthree\n"
-    );
 }
 
 /// Leaves partition 0 on brokers 2 and 1.

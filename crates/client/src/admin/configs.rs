@@ -280,6 +280,27 @@ impl Client {
         changes: &[(String, ConfigChange)],
         mode: CreateMode,
     ) -> Result<(), ClientError> {
+        self.alter_configs_at(resource.node(), resource, changes, mode)
+            .await
+    }
+
+    /// The same for a client that was given controllers, and means a broker: the active controller is asked in its place.
+    pub async fn alter_configs_by_controller(
+        &self,
+        resource: &ConfigResource,
+        changes: &[(String, ConfigChange)],
+    ) -> Result<(), ClientError> {
+        self.alter_configs_at(None, resource, changes, CreateMode::Create)
+            .await
+    }
+
+    async fn alter_configs_at(
+        &self,
+        node: Option<i32>,
+        resource: &ConfigResource,
+        changes: &[(String, ConfigChange)],
+        mode: CreateMode,
+    ) -> Result<(), ClientError> {
         let config = |(name, change): &(String, ConfigChange)| {
             let (config_operation, value) = change.on_wire();
             AlterableConfig {
@@ -299,7 +320,7 @@ impl Client {
         };
         let what = format!("settings of {resource}");
         let outcome = self.retry(&what, || async {
-            let connection = match resource.node() {
+            let connection = match node {
                 Some(id) => self.to_node(id).await?,
                 None => self.to_controller().await?,
             };

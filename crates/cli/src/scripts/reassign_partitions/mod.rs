@@ -412,7 +412,8 @@ async fn verify(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         .keys()
         .any(|(broker, it)| disks.future(*broker, it).is_some());
     if running.is_empty() && !is_copying && !parsed.has(PRESERVE) {
-        throttles::clear(client, &plan).await?;
+        // Nobody knows any more where the partitions came from.
+        throttles::clear(client, &plan, serving(client).await?).await?;
     }
     Ok(())
 }
@@ -473,11 +474,9 @@ async fn cancel(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
             "Successfully cancelled partition reassignment{s} for: {names}"
         ))?;
     }
-    let preserves = parsed.has(PRESERVE);
     anyhow::ensure!(
-        !parsed.has(CONTROLLER) || (plan.dirs.is_empty() && preserves),
-        "only brokers can be asked about log directories and throttles: use --bootstrap-server for them, or \
-         --{PRESERVE} and a file without log_dirs"
+        !parsed.has(CONTROLLER) || plan.dirs.is_empty(),
+        "only brokers can be asked about log directories: use --bootstrap-server for a file with log_dirs"
     );
     let mut back = disks_of(client, &plan).await?.leaving();
     back.retain(|replica, _| plan.dirs.contains_key(replica));
@@ -485,10 +484,21 @@ async fn cancel(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         output::text("None of the specified partition moves are active.")?;
     }
     move_dirs(client, back, patience).await?;
-    match preserves {
-        true => Ok(()),
-        false => throttles::clear(client, &plan).await,
+    if parsed.has(PRESERVE) {
+        return Ok(());
     }
+    let brokers = match parsed.has(CONTROLLER) {
+        // Controllers do not list the brokers.
+        true => {
+            &plan.brokers()
+                | &running
+                    .into_values()
+                    .flat_map(|it| it.replicas)
+                    .collect::<BTreeSet<i32>>()
+        }
+        false => serving(client).await?,
+    };
+    throttles::clear(client, &plan, brokers).await
 }
 
 async fn list(client: &Client) -> anyhow::Result<()> {

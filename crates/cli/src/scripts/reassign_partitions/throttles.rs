@@ -59,7 +59,10 @@ async fn alter(
     of: ConfigResource,
     changes: &[(String, ConfigChange)],
 ) -> Result<(), ClientError> {
-    client.alter_configs(&of, changes, CreateMode::Create).await
+    match client.config().bootstrap_servers.is_empty() {
+        true => client.alter_configs_by_controller(&of, changes).await,
+        false => client.alter_configs(&of, changes, CreateMode::Create).await,
+    }
 }
 
 /// `--throttle`.
@@ -99,10 +102,9 @@ pub(super) async fn between_dirs(client: &Client, plan: &Plan, rate: i64) -> any
     ))
 }
 
-/// Of all brokers that are there, for nobody knows any more where the partitions came from; and of the plan's topics.
-pub(super) async fn clear(client: &Client, plan: &Plan) -> anyhow::Result<()> {
+/// Of some brokers, and of the plan's topics.
+pub(super) async fn clear(client: &Client, plan: &Plan, brokers: BTreeSet<i32>) -> anyhow::Result<()> {
     let delete = |key: &str| (key.to_owned(), ConfigChange::Delete);
-    let brokers = serving(client).await?;
     let (s, names) = (plural(brokers.len()), joined(&brokers));
     output::line(&format!("Clearing broker-level throttles on broker{s} {names}"))?;
     for broker in brokers {
