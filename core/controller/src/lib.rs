@@ -27,6 +27,7 @@ mod producer_ids;
 mod registration;
 mod scram_credentials;
 mod sessions;
+mod unregister_controller;
 mod update_features;
 
 use std::collections::BTreeMap;
@@ -70,6 +71,7 @@ pub use scram_credentials::{
     SCRAM_NEEDS, ScramChange, ScramError, ScramResults, ScramWish, alter_scram_credentials,
 };
 pub use sessions::BrokerSessions;
+pub use unregister_controller::{UnregisterControllerError, unregister_controller};
 pub use update_features::{FeatureUpdate, UpdateFeaturesError, UpgradeType, update_features};
 
 /// What the node's configuration says about decisions.

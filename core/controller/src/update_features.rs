@@ -17,6 +17,9 @@ use crate::{Context, Decision, Mode};
 /// The levels of `metadata.version` that brought records an older level has no place for: there is no way back across one.
 const NEW_RECORDS: &[i16] = &[8, 11, 13, 14, 15, 17, 23, 30, 32, 33];
 
+/// The level of `metadata.version` that `kraft.version` 1 came with.
+const KRAFT_NEEDS: i16 = 21;
+
 /// Which way a level may go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UpgradeType {
@@ -60,22 +63,27 @@ impl UpdateFeaturesError {
     }
 }
 
-/// Decides on new levels.
+/// Decides on new levels. That of `kraft.version` is the quorum's own: it is judged here, and written there.
 pub fn update_features(
     context: &Context<'_>,
     updates: &[FeatureUpdate],
+    kraft_version: i16,
     mode: Mode,
 ) -> Decision<Result<(), UpdateFeaturesError>> {
     // Of two levels for one feature the last counts.
     let wanted: BTreeMap<&str, &FeatureUpdate> =
         updates.iter().map(|update| (&*update.feature, update)).collect();
+    let level_now = |feature: &str| match feature {
+        KRAFT_VERSION => kraft_version,
+        _ => context.image.features.level(feature),
+    };
     let level_after = |feature: &str| {
-        let now = || context.image.features.level(feature);
+        let now = || level_now(feature);
         wanted.get(feature).map_or_else(now, |update| update.level)
     };
     for update in wanted.values() {
         let refused = context
-            .refused_level(update)
+            .refused_level(update, level_now(&update.feature))
             .or_else(|| missing_dependency(update, &level_after));
         if let Some(reason) = refused {
             return Decision::without_records(Err(UpdateFeaturesError {
@@ -95,8 +103,14 @@ pub fn update_features(
     }
 }
 
-/// Replicas can be eligible only where the records of partitions have a field for them.
+/// Replicas can be eligible only where the records of partitions have a field for them, and voters change only where
+/// all nodes tell of their directories.
 fn missing_dependency(update: &FeatureUpdate, level_after: &dyn Fn(&str) -> i16) -> Option<String> {
+    if &*update.feature == KRAFT_VERSION && update.level > 0 && level_after(METADATA_VERSION) < KRAFT_NEEDS {
+        return Some(format!(
+            "{KRAFT_VERSION} needs {METADATA_VERSION} at level {KRAFT_NEEDS} or higher."
+        ));
+    }
     let concerns = matches!(&*update.feature, ELR_VERSION | METADATA_VERSION);
     let lacks = level_after(ELR_VERSION) > 0 && level_after(METADATA_VERSION) < ELR_NEEDS;
     (concerns && lacks)
@@ -110,13 +124,9 @@ fn release(level: i16) -> String {
 
 impl Context<'_> {
     /// Why a feature cannot have a level, whatever becomes of the others.
-    fn refused_level(&self, update: &FeatureUpdate) -> Option<String> {
-        let now = self.image.features.level(&update.feature);
+    fn refused_level(&self, update: &FeatureUpdate, now: i16) -> Option<String> {
         if update.upgrade_type == UpgradeType::Unknown {
             return Some("The upgrade type is none that is known.".to_owned());
-        }
-        if &*update.feature == KRAFT_VERSION {
-            return Some("Its level is the quorum's own and cannot be changed here.".to_owned());
         }
         if update.level < 0 {
             return Some("A level cannot be less than 0.".to_owned());
@@ -126,15 +136,19 @@ impl Context<'_> {
         }
         let is_upgrade = update.upgrade_type == UpgradeType::Upgrade;
         if update.level > now && !is_upgrade {
-            return Some("A downgrade cannot lead to a higher level.".to_owned());
+            return Some("Can't downgrade to a newer version.".to_owned());
         }
         if update.level >= now {
             return None;
         }
         if is_upgrade {
             return Some(
-                "A lower level needs an upgrade type that is a safe or an unsafe downgrade.".to_owned(),
+                "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe \
+                 downgrade.".to_owned(),
             );
+        }
+        if &*update.feature == KRAFT_VERSION {
+            return Some("Can't downgrade the version of this feature.".to_owned());
         }
         let crossed = |level: &&i16| **level > update.level && **level <= now;
         let lost = NEW_RECORDS
@@ -188,7 +202,7 @@ impl Context<'_> {
         let level = |feature: &str| self.image.features.level(feature);
         let changed = wanted
             .values()
-            .filter(|update| update.level != level(&update.feature));
+            .filter(|update| &*update.feature != KRAFT_VERSION && update.level != level(&update.feature));
         let mut records: Vec<MetadataRecord> = changed
             .map(|update| {
                 let record = FeatureLevelRecord {

@@ -17,7 +17,7 @@ use metadata::batch::Contents;
 use metadata::{Delta, Image, Replay};
 use model::{LeaderEpoch, Offset};
 use quorum::raft::{Flight, Input, Node, Raft, Request, Response, Ticket};
-use quorum::{Effect, LogError, Member, OpenedMember, SnapshotJob};
+use quorum::{Change, Effect, LogError, Member, OpenedMember, SnapshotJob, Unchanged};
 
 use active::Active;
 pub use error::{Broken, Refused, Undecided};
@@ -215,6 +215,30 @@ impl QuorumController {
                 })
             }
         }
+    }
+
+    /// Changes who votes, if this node decides. The record is durable with the next [`QuorumController::flush`], and there
+    /// to stay once the offset that is returned is committed.
+    pub fn change_voters(
+        &mut self,
+        now_ms: i64,
+        change: &Change,
+    ) -> Result<Result<Offset, Unchanged>, Undecided> {
+        let is_active = self.is_active();
+        let Some(active) = self.active.as_mut().filter(|_| is_active) else {
+            return Ok(Err(Unchanged::NotLeader));
+        };
+        let before = self.member.next_offset();
+        let changed = self.member.change_voters(change, now_ms).map_err(Broken::from)?;
+        if self.member.next_offset() > before {
+            active.decided.advance(self.member.last_position(now_ms));
+        }
+        Ok(changed)
+    }
+
+    /// This node as a member of the quorum, to look at.
+    pub fn member(&self) -> &Member {
+        &self.member
     }
 
     /// When a tick has to come at the latest.

@@ -1,9 +1,10 @@
 //! KRaft: the quorum that keeps the metadata log, in Apache Kafka's files.
 //!
 //! [`raft`] decides who leads and what is committed, without a disk; `store` has the files; a [`Member`] is a node of both.
-//! Nodes run a quorum of one as yet: it leads alone, and a record is committed once it is on its disk. No thread, no clock
+//! Who votes is changed by the leader ([`Change`]), at the wish of people or of a node itself ([`Seat`]). No thread, no clock
 //! and no network: the broker and the simulator run this same code. It knows nothing of what the records say.
 
+mod changes;
 mod error;
 mod format;
 mod member;
@@ -12,6 +13,7 @@ mod open;
 mod quorum_state;
 pub mod raft;
 mod reserve;
+mod seat;
 mod segments;
 mod snapshots;
 mod store;
@@ -21,11 +23,13 @@ mod voters;
 use metadata::batch::BATCH_BYTES_MAX;
 use storage::{CleanupPolicy, CompressedCheck, LogConfig};
 
+pub use changes::{Applicant, Change, KRAFT_VERSIONS, Unchanged};
 pub use error::{Fault, LogError, OpenError};
 pub use format::{Bootstrap, FirstVoters, first_snapshot, write_first_snapshot};
 pub use member::{Effect, Member};
 pub use of_one::QuorumOfOne;
 pub use open::{OpenMember, OpenQuorum, Opened, OpenedMember};
+pub use seat::{Joining, Petition, Seat};
 pub use snapshots::SnapshotJob;
 pub use voters::Voter;
 /// Where a voter listens.

@@ -3,7 +3,7 @@
 //! What [`Raft`] wants of the disk is done here, in its order; what it wants of others is given to the host, which has a
 //! network, a clock and threads. The broker and the simulator are such hosts.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,12 +11,13 @@ use bytes::Bytes;
 use metadata::batch::{BATCH_BYTES_MAX, BatchWriter, Contents, ControlRecord, read_batch};
 use metadata::snapshot::SnapshotId;
 use metadata::{Image, LogPosition, MetadataRecord, RecordVersions, Replay};
-use model::{LeaderEpoch, Offset};
+use model::{BrokerId, LeaderEpoch, Offset};
 use storage::{Random, Shortage};
 use wire::internal::metadata_log::BeginTransactionRecord;
 use wire::internal::raft::{LeaderChangeMessage, LeaderChangeMessageVoter};
 use wire::records::batches;
 
+use crate::changes::{Applicant, Change, Deciding, Unchanged};
 use crate::error::{LogError, OpenError, log_disk};
 use crate::format::{Bootstrap, read_bootstrap};
 use crate::raft::{
@@ -58,6 +59,8 @@ pub struct Member {
     random: Random,
     voter: Voter,
     known: History<Known>,
+    /// What the voters of the configuration have said of themselves while this node led.
+    told: BTreeMap<BrokerId, Applicant>,
     unfinished: Unfinished,
 }
 
@@ -97,6 +100,7 @@ impl Member {
             random,
             voter,
             known,
+            told: BTreeMap::new(),
             unfinished: Unfinished::default(),
         }
     }
@@ -190,6 +194,56 @@ impl Member {
         Ok(self.last_position(now_ms))
     }
 
+    /// This node, as a voter or as one that could be.
+    pub fn voter(&self) -> &Voter {
+        &self.voter
+    }
+
+    /// Whether the log says of this voter what it would say itself.
+    pub(crate) fn is_described(&self) -> bool {
+        self.known.latest().describes(&self.voter)
+    }
+
+    /// What [`Member::change_voters`] would say, without doing it.
+    pub fn check_change(&self, change: &Change, now_ms: i64) -> Result<(), Unchanged> {
+        self.decide(change, now_ms).map(drop)
+    }
+
+    /// Appends a change of the voters, which counts from now on; [`Member::sync`] is to follow. It is there to stay once
+    /// everything before the offset that is returned is committed.
+    pub fn change_voters(
+        &mut self,
+        change: &Change,
+        now_ms: i64,
+    ) -> Result<Result<Offset, Unchanged>, LogError> {
+        let control = match self.decide(change, now_ms) {
+            Ok(control) => control,
+            Err(unchanged) => return Ok(Err(unchanged)),
+        };
+        if !control.is_empty() {
+            self.store.clear_left_over()?;
+            self.append_control(&control, self.raft.epoch(), now_ms)?;
+        } else if let Change::Update(applicant) = change {
+            self.told.insert(BrokerId(applicant.voter.id), applicant.clone());
+        }
+        Ok(Ok(self.next_offset()))
+    }
+
+    fn decide(&self, change: &Change, now_ms: i64) -> Result<Vec<ControlRecord>, Unchanged> {
+        // The log may not be what the machine believes.
+        if self.is_held_up() {
+            return Err(Unchanged::NotLeader);
+        }
+        let deciding = Deciding {
+            raft: &self.raft,
+            known: self.known.latest(),
+            me: &self.voter,
+            told: &self.told,
+            now_ms,
+        };
+        deciding.decide(change)
+    }
+
     /// Makes durable what was proposed, and tells the others of it. Without a descriptor nothing was done, and it may be
     /// tried again.
     pub fn sync(&mut self, now_ms: i64) -> Result<Vec<Effect>, LogError> {
@@ -245,7 +299,8 @@ impl Member {
         kept.map_err(log_disk(&self.store.dir))
     }
 
-    pub(crate) fn last_position(&self, now_ms: i64) -> LogPosition {
+    /// The place of the last record, for who leads and has just appended it.
+    pub fn last_position(&self, now_ms: i64) -> LogPosition {
         LogPosition {
             offset: Offset(self.next_offset().0.saturating_sub(1)),
             epoch: self.raft.epoch(),
@@ -365,14 +420,13 @@ impl Member {
     /// Goes on from a snapshot that was fetched. Yields what it says, and who votes by it.
     fn restore(&mut self, id: SnapshotId, now_ms: i64) -> Result<(Image, VoterSet), LogError> {
         let (image, frame) = self.store.restore(id, now_ms)?;
-        let mut known = self.known.latest().clone();
+        // What the log said is gone with it: where the snapshot names no voters, the configuration does.
+        let mut known = Known::default();
         known.note(&frame.quorum, true);
         let voters = known.voters();
         self.known = History::new(known);
-        Ok((
-            image,
-            voters.unwrap_or_else(|| self.raft.voters().latest().clone()),
-        ))
+        let configured = || self.raft.voters().before(Offset::ZERO).clone();
+        Ok((image, voters.unwrap_or_else(configured)))
     }
 
     fn snapshot_part(&self, id: LogPoint, position: u64, standing: Standing) -> Response {
@@ -415,10 +469,19 @@ impl Member {
         };
         let mut control = vec![ControlRecord::LeaderChange(change)];
         control.extend(self.known.latest().to_tell(&self.voter));
+        self.append_control(&control, epoch, now_ms)
+    }
+
+    fn append_control(
+        &mut self,
+        control: &[ControlRecord],
+        epoch: LeaderEpoch,
+        now_ms: i64,
+    ) -> Result<(), LogError> {
         let offset = self.next_offset();
-        let batch = BatchWriter::new(offset, epoch, now_ms).control(&control)?;
+        let batch = BatchWriter::new(offset, epoch, now_ms).control(control)?;
         self.store.append(&batch, epoch, now_ms)?;
-        self.note(offset, &control);
+        self.note(offset, control);
         Ok(())
     }
 
@@ -465,7 +528,7 @@ fn snapshot_id(end: LogPoint) -> SnapshotId {
 impl From<&Voter> for Node {
     fn from(voter: &Voter) -> Node {
         Node {
-            id: model::BrokerId(voter.id),
+            id: BrokerId(voter.id),
             endpoints: Arc::from(voter.endpoints.as_slice()),
         }
     }

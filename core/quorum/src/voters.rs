@@ -1,16 +1,12 @@
 //! Who votes: as the configuration says, or as the log itself says (KIP-853).
-//!
-//! This version runs quorums of one. Any other set of voters is refused: leading alone what others may vote on would
-//! split the cluster.
 
 use std::sync::Arc;
 
 use metadata::batch::ControlRecord;
 use model::{BrokerId, Uuid};
-use wire::internal::raft::{
-    Endpoint, KRaftVersionFeature, KRaftVersionRecord, VotersRecord, VotersRecordVoter,
-};
+use wire::internal::raft::{Endpoint, KRaftVersionRecord, VotersRecord, VotersRecordVoter};
 
+use crate::changes::{Applicant, KRAFT_VERSIONS};
 use crate::error::OpenError;
 use crate::quorum_state::Form;
 use crate::raft::{Node, ReplicaKey, VoterNode, VoterSet};
@@ -27,7 +23,8 @@ pub struct Voter {
 }
 
 impl Voter {
-    pub(crate) fn key(&self) -> ReplicaKey {
+    /// Its replica of the log.
+    pub fn key(&self) -> ReplicaKey {
         ReplicaKey {
             id: BrokerId(self.id),
             directory_id: self.directory_id,
@@ -40,15 +37,15 @@ impl Voter {
     }
 
     fn record(&self) -> VotersRecordVoter {
-        VotersRecordVoter {
-            voter_id: self.id,
-            voter_directory_id: self.directory_id,
-            endpoints: self.endpoints.clone(),
-            kraft_version_feature: KRaftVersionFeature {
-                min_supported_version: 0,
-                max_supported_version: 1,
-            },
-        }
+        Applicant::from(self.clone()).record()
+    }
+}
+
+/// The replica that a record names.
+pub(crate) fn key_of(voter: &VotersRecordVoter) -> ReplicaKey {
+    ReplicaKey {
+        id: BrokerId(voter.voter_id),
+        directory_id: voter.voter_directory_id,
     }
 }
 
@@ -97,8 +94,25 @@ impl Known {
         }
     }
 
+    /// What a format says to a node that is to join is a guess: the quorum keeps its voters once they are known.
     pub(crate) fn kraft_version(&self) -> i16 {
-        self.kraft_version
+        self.kept().map_or(0, |_| self.kraft_version)
+    }
+
+    /// The record of the voters, where the quorum keeps them itself.
+    pub(crate) fn kept(&self) -> Option<&VotersRecord> {
+        self.voters.as_ref().filter(|_| self.kraft_version > 0)
+    }
+
+    /// Whether it says of a node what the node would.
+    pub(crate) fn describes(&self, me: &Voter) -> bool {
+        let mut voters = self.kept().into_iter().flat_map(|kept| &kept.voters);
+        voters.any(|voter| {
+            let versions = &voter.kraft_version_feature;
+            key_of(voter) == me.key()
+                && voter.endpoints == me.endpoints
+                && (versions.min_supported_version..=versions.max_supported_version) == KRAFT_VERSIONS
+        })
     }
 
     pub(crate) fn form(&self) -> Form {
@@ -132,7 +146,7 @@ impl Known {
                 self.kraft_version
             ));
         }
-        let Some(voters) = self.voters.as_ref().filter(|_| self.kraft_version > 0) else {
+        let Some(voters) = self.kept() else {
             let hint = "format the directory with --standalone, or set controller.quorum.voters=ID@HOST:PORT";
             return if configured {
                 Ok(())
@@ -169,7 +183,9 @@ impl Known {
         }
         let voters = self.voters();
         let voters = voters.as_ref().unwrap_or(configured);
+        // Who knows other controllers may have a new disk, and no more of the log yet than its beginning.
         if let [only] = voters.0.as_slice()
+            && bootstrap.len() < 2
             && only.key.id.0 == me.id
             && !only.key.is_same(me.key())
         {
@@ -191,12 +207,9 @@ impl Known {
 
     /// The voters that the quorum keeps itself; `None` where the configuration names them.
     pub(crate) fn voters(&self) -> Option<VoterSet> {
-        let record = self.voters.as_ref().filter(|_| self.kraft_version > 0)?;
+        let record = self.kept()?;
         let voter = |voter: &VotersRecordVoter| VoterNode {
-            key: ReplicaKey {
-                id: BrokerId(voter.voter_id),
-                directory_id: voter.voter_directory_id,
-            },
+            key: key_of(voter),
             node: Node {
                 id: BrokerId(voter.voter_id),
                 endpoints: Arc::from(voter.endpoints.as_slice()),
@@ -208,13 +221,16 @@ impl Known {
     /// What a leader tells about voters when its epoch begins, with where it listens now: nothing when the log says it
     /// already.
     pub(crate) fn to_tell(&self, me: &Voter) -> Vec<ControlRecord> {
-        let Some(said) = self.voters.as_ref().filter(|_| self.kraft_version > 0) else {
+        let Some(said) = self.kept() else {
             return Vec::new();
         };
         let mut now = said.clone();
-        let mine = now.voters.iter_mut().find(|voter| voter.voter_id == me.id);
+        let mine = now
+            .voters
+            .iter_mut()
+            .find(|voter| key_of(voter).is_same(me.key()));
         if let Some(mine) = mine {
-            mine.endpoints.clone_from(&me.endpoints);
+            *mine = me.record();
         }
         if self.in_log && now == *said {
             return Vec::new();

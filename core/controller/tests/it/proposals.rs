@@ -292,11 +292,11 @@ fn a_feature_goes_up_where_all_can_and_down_where_nothing_is_lost() {
         1,
         "\
 level group.version 0 up
-    A lower level needs an upgrade type that is a safe or an unsafe downgrade.
+    Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.
 level group.version 0 safely-down
     set
 level group.version 1 down
-    A downgrade cannot lead to a higher level.
+    Can't downgrade to a newer version.
 level group.version 1 up
     set
 level group.version 2 up
@@ -308,7 +308,9 @@ level metadata.version 32 safely-down
 level metadata.version 33 up
     set
 level kraft.version 1 up
-    Its level is the quorum's own and cannot be changed here.
+    set
+level kraft.version 1 safely-down
+    Can't downgrade to a newer version.
 level group.version 1 sideways
     The upgrade type is none that is known.
 ",

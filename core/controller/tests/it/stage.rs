@@ -405,7 +405,7 @@ impl Stage {
                 _ => UpgradeType::Unknown,
             },
         };
-        let reply = self.take(|context, _, _| update_features(context, &[update], Mode::Commit));
+        let reply = self.take(|context, _, _| update_features(context, &[update], 0, Mode::Commit));
         let told = reply.map_or_else(|refused| refused.reason, |()| "set".to_owned());
         self.output.insert(0, told);
     }

@@ -13,7 +13,7 @@ use super::{
 /// An election that this node stands in.
 #[derive(Clone, Debug)]
 pub(super) struct Election {
-    /// Who said yes: this node, first of all.
+    /// Who said yes: this node, first of all, if it votes.
     granted: BTreeSet<BrokerId>,
     /// Who said no.
     refused: BTreeSet<BrokerId>,
@@ -49,6 +49,7 @@ impl Raft {
     /// Somebody leads in this epoch.
     pub(super) fn follow(&mut self, scene: &mut Scene<'_>, epoch: LeaderEpoch, leader: Node) {
         self.unheard.clear();
+        self.rumoured = None;
         let remembered = Remembered {
             epoch,
             leader: Some(leader.id),
@@ -67,7 +68,7 @@ impl Raft {
         }
         let refusal = if candidacy.epoch < self.remembered.epoch {
             Some(Refusal::FencedEpoch)
-        } else if candidacy.candidate.is_same(self.key) {
+        } else if candidacy.candidate.is_same(self.key) || !candidacy.voter.is_same(self.key) {
             Some(Refusal::Invalid)
         } else {
             None
@@ -175,7 +176,7 @@ impl Raft {
             return false;
         };
         // What is still being written would stand in the log before the epoch begins, and count as part of it.
-        if self.is_voter() && until <= scene.now_ms && !self.is_writing && self.unheard.is_empty() {
+        if self.may_stand() && until <= scene.now_ms && !self.is_writing && self.unheard.is_empty() {
             self.forget_sent();
             self.role = Role::Prospective(self.election(scene));
             return true;
@@ -186,7 +187,7 @@ impl Raft {
 
     fn election(&self, scene: &mut Scene<'_>) -> Election {
         Election {
-            granted: BTreeSet::from([self.key.id]),
+            granted: self.is_voter().then_some(self.key.id).into_iter().collect(),
             refused: BTreeSet::new(),
             until: scene.now_ms + self.election_timeout(scene.random),
         }
@@ -226,6 +227,7 @@ impl Raft {
                 let candidacy = Candidacy {
                     epoch: self.remembered.epoch,
                     candidate: self.key,
+                    voter: voter.key,
                     end: scene.log.end(),
                     is_pre_vote,
                 };

@@ -23,6 +23,8 @@ struct Progress {
     heard_at: i64,
     /// When it last had everything.
     caught_up_at: i64,
+    /// Where the leader's log ended when it last asked.
+    owed: Offset,
 }
 
 /// How far a replica of the log is, as its leader tells it.
@@ -165,6 +167,30 @@ impl Raft {
         lately.count() >= voters.majority()
     }
 
+    /// Whether this node leads, and both a record of its own epoch and the last change of the voters are committed. Without
+    /// the first, a change of an earlier leader that this one has never seen could still come to count.
+    pub(crate) fn may_change_voters(&self) -> bool {
+        matches!(&self.role, Role::Leader(leading) if leading.has_told)
+            && self.voters.since(self.high_watermark).next().is_none()
+    }
+
+    /// How many offsets a replica lacks, as its leader sees it: none if it had all a moment ago. `None` where it was not
+    /// heard lately.
+    pub(crate) fn lag_of(&self, replica: ReplicaKey, now_ms: i64) -> Option<i64> {
+        let Role::Leader(leading) = &self.role else {
+            return None;
+        };
+        if replica == self.key {
+            return Some(0);
+        }
+        let is_lately = |at: i64| at >= 0 && at + self.config.fetch_timeout_ms > now_ms;
+        let progress = leading.others.get(&replica).filter(|it| is_lately(it.heard_at))?;
+        Some(match is_lately(progress.caught_up_at) {
+            true => 0,
+            false => progress.owed.0.saturating_sub(progress.end.0),
+        })
+    }
+
     /// Why a read of the log is not for this node.
     pub(super) fn refusal_of_read(&self, epoch: LeaderEpoch) -> Option<Refusal> {
         if epoch != LeaderEpoch::NONE && epoch < self.remembered.epoch {
@@ -218,19 +244,19 @@ impl Raft {
             .others
             .retain(|key, _| key.id != replica.id || key.directory_id == replica.directory_id);
         let heard_at = scene.now_ms;
-        let before = leading
-            .others
-            .get(&replica)
-            .map_or(-1, |progress| progress.caught_up_at);
-        let caught_up_at = if end >= scene.log.end().offset {
-            heard_at
-        } else {
-            before
+        let owed = scene.log.end().offset;
+        let caught_up_at = match leading.others.get(&replica) {
+            _ if end >= owed => heard_at,
+            // A log that grows all the time is never reached: it has what there was when it asked before.
+            Some(before) if end >= before.owed => before.heard_at,
+            Some(before) => before.caught_up_at,
+            None => -1,
         };
         let progress = Progress {
             end,
             heard_at,
             caught_up_at,
+            owed,
         };
         if leading.others.insert(replica, progress).is_none() {
             let voters = self.voters.latest();
@@ -253,6 +279,7 @@ impl Raft {
             end: self.durable_end,
             heard_at: self.now_ms,
             caught_up_at: self.now_ms,
+            owed: self.durable_end,
         };
         let voters = self.voters.latest();
         let of_voter = |key: ReplicaKey| match key.is_same(self.key) {
@@ -267,6 +294,7 @@ impl Raft {
             voters.0.iter().map(|voter| of_voter(voter.key)).collect(),
             observers
                 .map(|(key, progress)| told(*key, Some(*progress)))
+                .chain((!self.is_voter()).then(|| told(self.key, Some(mine))))
                 .collect(),
         ))
     }
@@ -303,6 +331,11 @@ impl Raft {
     pub(super) fn drive_leader(&mut self, scene: &mut Scene<'_>) -> bool {
         self.watermark(scene);
         self.answer_parked(scene);
+        if !self.is_voter() && self.may_change_voters() {
+            // Its removal is committed, by the others alone.
+            self.resign(scene);
+            return true;
+        }
         let Role::Leader(leading) = &self.role else {
             return false;
         };

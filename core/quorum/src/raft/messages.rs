@@ -85,6 +85,8 @@ pub struct Candidacy {
     pub epoch: LeaderEpoch,
     /// The candidate.
     pub candidate: ReplicaKey,
+    /// Whose vote it asks for: a node with another disk is not that voter.
+    pub voter: ReplicaKey,
     /// The end of its log.
     pub end: LogPoint,
     /// Only a question whether it would be elected (KIP-996).
@@ -115,7 +117,7 @@ pub enum Refusal {
     UnknownEpoch,
     /// NOT_LEADER_OR_FOLLOWER: somebody else leads, or nobody.
     NotLeader,
-    /// INVALID_REQUEST: two leaders in one epoch, or a sender that asks itself.
+    /// INVALID_REQUEST: two leaders in one epoch, a sender that asks itself, or one that means another voter.
     Invalid,
     /// SNAPSHOT_NOT_FOUND.
     NoSnapshot,

@@ -220,6 +220,8 @@ pub struct Raft {
     voters: VoterHistory,
     /// Who can be asked for the leader, beside the voters.
     bootstrap: Vec<Node>,
+    /// Who leads by the word of others. It is asked too: a log that is behind may not know it as a voter.
+    rumoured: Option<Node>,
     asked_last: usize,
     high_watermark: Offset,
     durable_end: Offset,
@@ -275,6 +277,7 @@ impl Raft {
             role: Role::Unattached { until: now_ms },
             voters: start.voters,
             bootstrap: start.bootstrap,
+            rumoured: None,
             asked_last: 0,
             high_watermark: start.high_watermark,
             durable_end: start.durable_end,
@@ -317,7 +320,7 @@ impl Raft {
     pub fn next_deadline(&self) -> i64 {
         let sent = self.sent.values().map(|sent| sent.deadline);
         let of_role = match &self.role {
-            Role::Unattached { until } if self.is_voter() => *until,
+            Role::Unattached { until } if self.may_stand() => *until,
             Role::Unattached { .. } => i64::MAX,
             Role::Prospective(election) | Role::Candidate(election) => election.until,
             Role::Leader(leading) => leading.next_deadline(self),
@@ -368,8 +371,16 @@ impl Raft {
         self.voters.changed(offset, voters);
     }
 
-    fn is_voter(&self) -> bool {
+    /// Whether this node votes, by the newest voters that it knows.
+    pub fn is_voter(&self) -> bool {
         self.voters.latest().has(self.key)
+    }
+
+    /// Voters stand for election, and so does one whose removal may not be committed: it may be the only one that has
+    /// that record, and then nobody else gets its vote.
+    fn may_stand(&self) -> bool {
+        let mut open = self.voters.since(self.high_watermark);
+        self.voters.before(self.high_watermark).has(self.key) || open.any(|voters| voters.has(self.key))
     }
 
     fn handle(&mut self, scene: &mut Scene<'_>, input: Input) {
@@ -539,9 +550,11 @@ impl Raft {
         };
         // A leader that has fallen silent is followed again when it speaks itself. Others may not have noticed yet, and
         // voters that believe one another would never elect anybody.
-        let is_news = self.remembered.leader.is_none() || leader.id == from || !self.is_voter();
+        let is_news = self.remembered.leader.is_none() || leader.id == from || !self.may_stand();
         if is_news {
             self.follow(scene, standing.epoch, leader);
+        } else if self.voters.latest().get(leader.id).is_none() {
+            self.rumoured = Some(leader);
         }
     }
 

@@ -109,6 +109,7 @@ impl Stage {
         let candidacy = Candidacy {
             epoch: LeaderEpoch(epoch),
             candidate: key(id),
+            voter: key(1),
             end: LogPoint {
                 epoch: LeaderEpoch(99),
                 offset: Offset(99),

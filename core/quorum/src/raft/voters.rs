@@ -78,6 +78,12 @@ impl<T> History<T> {
         change.map_or(&self.first, |(_, changed)| changed)
     }
 
+    /// What the records from an offset on have made of it, in their order.
+    pub fn since(&self, start: Offset) -> impl Iterator<Item = &T> {
+        let later = self.changes.iter().filter(move |(offset, _)| *offset >= start);
+        later.map(|(_, changed)| changed)
+    }
+
     /// Takes a change from a record at an offset.
     pub fn changed(&mut self, offset: Offset, changed: T) {
         self.changes.push((offset, changed));

@@ -1,6 +1,8 @@
 //! Quorums of several nodes, by seeds: messages are late, lost and cut off, nodes are killed and lose power, descriptors lack,
 //! logs are cut, and snapshots take the place of their beginnings. One epoch has one leader, and what was committed stays.
 
+mod changes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -10,7 +12,7 @@ use model::{BrokerId, LeaderEpoch, Offset, Uuid};
 use quorum::raft::{
     Flight, Input, Node, RaftConfig, ReplicaKey, Request, Response, Ticket, VoterNode, VoterSet,
 };
-use quorum::{Effect, Member, OpenMember, QuorumConfig, Voter};
+use quorum::{Effect, Joining, Member, OpenMember, QuorumConfig, Seat, Voter};
 use storage::{Random, SimDisk, SimFaults};
 use wire::internal::metadata_log::ConfigRecord;
 
@@ -41,6 +43,9 @@ fn voters(count: i32) -> VoterSet {
 /// A disk, and the process if it runs.
 struct Host {
     disk: SimDisk,
+    voter: Voter,
+    joining: Joining,
+    seat: Seat,
     member: Option<Member>,
     /// Counts its processes: what was sent to an earlier one does not arrive.
     life: u64,
@@ -61,6 +66,8 @@ struct World {
     random: Random,
     now_ms: i64,
     voters: i32,
+    /// Whether voters change: then the configuration names no directories, and every node as one to ask.
+    changes: bool,
     hosts: BTreeMap<i32, Host>,
     /// What is under way: when it arrives, to whom, in which life.
     network: BTreeMap<(i64, u64), (i32, u64, Message)>,
@@ -83,6 +90,7 @@ impl World {
             random: Random::new(seed),
             now_ms: 1_000_000,
             voters: voters_count,
+            changes: false,
             hosts: BTreeMap::new(),
             network: BTreeMap::new(),
             tickets: BTreeMap::new(),
@@ -99,6 +107,9 @@ impl World {
             make_log_dir(&disk).unwrap();
             let host = Host {
                 disk,
+                voter: voter(id),
+                joining: Joining::WhenAdded,
+                seat: Seat::new(Joining::WhenAdded),
                 member: None,
                 life: 0,
                 leads: None,
@@ -116,15 +127,20 @@ impl World {
     }
 
     fn start(&mut self, id: i32) {
-        let (now_ms, configured) = (self.now_ms, voters(self.voters));
+        let (now_ms, mut configured) = (self.now_ms, voters(self.voters));
+        let mut bootstrap = Vec::new();
+        if self.changes {
+            (configured.0.iter_mut()).for_each(|voter| voter.key.directory_id = Uuid::ZERO);
+            bootstrap.extend(self.hosts.values().map(|host| Node::from(&host.voter)));
+        }
         let random = self.random.fork();
         let host = self.host(id);
         let open = OpenMember {
             disk: Arc::new(host.disk.clone()),
             log_dir: log_dir(),
-            voter: voter(id),
+            voter: host.voter.clone(),
             configured,
-            bootstrap: Vec::new(),
+            bootstrap,
             times: RaftConfig::default(),
             config: QuorumConfig {
                 bytes_between_snapshots: 1_500,
@@ -139,6 +155,7 @@ impl World {
         host.heard = opened.member.raft().high_watermark();
         host.replay = Replay::from_image(opened.image);
         host.member = Some(opened.member);
+        host.seat = Seat::new(host.joining);
         host.life += 1;
         self.step(id, Input::Tick);
     }
@@ -320,6 +337,9 @@ impl World {
             for id in &ids {
                 if self.random.one_in(10) {
                     self.sync(*id);
+                    if self.changes {
+                        self.petition(*id);
+                    }
                 }
                 let due = self.hosts[id]
                     .member

@@ -20,10 +20,10 @@ pub(crate) fn request(me: &Member, to: &Node, candidacy: &Candidacy) -> VoteRequ
                 replica_epoch: candidacy.epoch.0,
                 replica_id: candidacy.candidate.id.0,
                 replica_directory_id: candidacy.candidate.directory_id,
+                voter_directory_id: candidacy.voter.directory_id,
                 last_offset_epoch: candidacy.end.epoch.0,
                 last_offset: candidacy.end.offset.0,
                 pre_vote: candidacy.is_pre_vote,
-                ..VoteRequestPartitionData::default()
             }],
         }],
     }
@@ -40,6 +40,7 @@ pub(crate) fn asked(me: &Member, request: VoteRequest) -> Result<Request, ErrorC
     Ok(Request::Vote(Candidacy {
         epoch: LeaderEpoch(partition.replica_epoch),
         candidate: replica(partition.replica_id, partition.replica_directory_id),
+        voter: me.key,
         end: LogPoint {
             epoch: LeaderEpoch(partition.last_offset_epoch),
             offset: Offset(partition.last_offset),
