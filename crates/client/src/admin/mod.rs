@@ -21,6 +21,7 @@ mod streams_groups;
 mod tokens;
 mod topics;
 mod transactions;
+mod voters;
 
 pub use cluster::{ClusterDescription, ClusterNode};
 pub use configs::{ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource, ConfigSynonym};
@@ -41,6 +42,7 @@ pub use streams_groups::{StreamsGroupDescription, StreamsMember, StreamsTasks, S
 pub use tokens::{DelegationToken, NewToken, TokenHmac};
 pub use topics::{CreateMode, NewTopic, PartitionDescription, TopicDescription};
 pub use transactions::{TransactionDescription, TransactionFilter};
+pub use voters::VoterEndpoint;
 
 use crate::error::BrokerError;
 
