@@ -40,7 +40,7 @@ enum Command {
     /// Show a cluster and what it lacks; run one on this machine
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
-    /// Show the controllers
+    /// Show, add and remove controllers
     #[command(subcommand)]
     Quorum(quorum::QuorumCommand),
     /// Create, list, describe, alter and delete topics

@@ -83,10 +83,6 @@ const REASONS: &[(&str, Effect)] = &[
     ),
     ("two.phase", NotServedYet("two-phase commit")),
     (
-        "auto.join",
-        NotServedYet("changing the controllers of a running quorum"),
-    ),
-    (
         "compression.codec",
         NotServedYet("compression of what coordinators write"),
     ),

@@ -92,6 +92,8 @@ pub struct QuorumConfig {
     pub voters: Vec<VoterAddress>,
     /// Controllers to ask for the quorum; used where no voters are named.
     pub bootstrap_servers: Vec<Address>,
+    /// Whether a controller that does not vote asks to.
+    pub auto_join: bool,
     /// A candidate without a majority after this stands again; random time up to as much is added.
     pub election_timeout_ms: i64,
     /// A follower that heard nothing of the leader for this long asks for votes; a leader without a majority that fetches
@@ -109,6 +111,7 @@ impl QuorumConfig {
         QuorumConfig {
             voters: voters(reader, node_id, roles, bootstrap_servers.is_empty()),
             bootstrap_servers,
+            auto_join: reader.flag("controller.quorum.auto.join.enable"),
             election_timeout_ms: reader.number("controller.quorum.election.timeout.ms"),
             fetch_timeout_ms: reader.number("controller.quorum.fetch.timeout.ms"),
             request_timeout_ms: reader.number("controller.quorum.request.timeout.ms"),

@@ -4,6 +4,8 @@
 //! Answers leave once what they tell of is committed and, for clients, once this node has acted on it. What is committed
 //! goes to the loader: partitions are opened on its thread, never on this one, which hears heartbeats and votes.
 
+mod voters;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -13,12 +15,14 @@ use std::time::Duration;
 
 use controller::{BrokerSessions, Context, Decision, Entropy};
 use model::Offset;
-use quorum::raft::{Flight, Input, Request, Response, Ticket};
-use quorum::{LogError, SnapshotJob};
+use quorum::raft::{Flight, Input, Request, Response, Ticket, VoterSet};
+use quorum::{Change, LogError, Petition, Seat, SnapshotJob};
 use quorum_controller::{Broken, Committed, Happening, QuorumController, Turn, Undecided};
 use storage::{LogDir, Shortage};
 use tokio::sync::{oneshot, watch};
 
+pub(crate) use self::voters::Ack;
+use self::voters::Changed;
 use super::clock::quorum_ms;
 use super::outside::Outside;
 use super::standing::Standing;
@@ -125,6 +129,10 @@ enum Task {
     Asked(Request, oneshot::Sender<Response>),
     /// Another node has answered; `None` if it has not.
     Answered(Flight, Option<Response>),
+    /// The voters are to change.
+    Change(Change, Ack, oneshot::Sender<Changed>),
+    /// The leader has answered what this node asked for itself.
+    Petitioned(Petition, Result<(), String>),
     /// Somebody wants to look.
     Look(Box<dyn FnOnce(&QuorumController) + Send>),
     Stop,
@@ -275,11 +283,15 @@ pub(super) struct Running {
     last_ticket: u64,
     fallback: storage::Random,
     refusals: LogLimit,
+    seat: Seat,
+    /// Who votes, as people were told last.
+    voters: VoterSet,
 }
 
 /// What the thread is made from.
 pub(super) struct Parts {
     pub(super) node: QuorumController,
+    pub(super) seat: Seat,
     pub(super) loader: Loader,
     pub(super) halt: Arc<Halt>,
     pub(super) metrics: Arc<Metrics>,
@@ -299,6 +311,8 @@ impl Running {
         };
         let running = Running {
             outside: outside(controller.clone()),
+            voters: parts.node.raft().voters().latest().clone(),
+            seat: parts.seat,
             node: parts.node,
             loader: parts.loader,
             halt: parts.halt,
@@ -362,6 +376,7 @@ impl Running {
             self.step(Input::Tick)?;
         }
         self.maintain(snapshot)?;
+        self.look_after_seat();
         self.tell_standing();
         Ok(true)
     }
@@ -391,6 +406,8 @@ impl Running {
                 self.step(Input::Response(flight, response))?;
             }
             Task::Answered(flight, None) => self.step(Input::Failed(flight))?,
+            Task::Change(change, ack, asker) => self.change_voters(&change, ack, asker)?,
+            Task::Petitioned(petition, outcome) => self.petitioned(&petition, outcome),
             Task::Look(look) => look(&self.node),
             Task::Stop => return Ok(false),
         }

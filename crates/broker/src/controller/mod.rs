@@ -9,7 +9,7 @@ mod outside;
 mod settings;
 mod standing;
 
-pub(crate) use host::{Answer, Controller, ControllerError};
+pub(crate) use host::{Ack, Answer, Controller, ControllerError};
 pub(crate) use open::{ControllerThread, OpenController, OpenControllerError, QuorumMember};
 
 #[cfg(test)]

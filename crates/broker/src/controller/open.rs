@@ -7,8 +7,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use model::{CLUSTER_METADATA, TopicPartition};
-use quorum::OpenMember;
 use quorum::raft::ReplicaKey;
+use quorum::{OpenMember, Seat};
 use quorum_controller::QuorumController;
 use storage::{Disk, FolderKind, PartitionFolder, Random};
 
@@ -135,6 +135,7 @@ impl OpenController<'_> {
         let loader = Loader::start(metadata.clone(), &self.halt).map_err(OpenControllerError::Thread)?;
         let parts = Parts {
             node: QuorumController::new(opened, settings::of_decisions(config), settings::upkeep(config)),
+            seat: Seat::new(settings::joining(config)),
             loader: loader.clone(),
             halt: self.halt.clone(),
             metrics: self.metrics,

@@ -5,10 +5,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use quorum::raft::{Flight, Node, Raft, Request, Response};
+use quorum::{Change, Petition};
 use wire::Request as WireRequest;
 
 use super::host::Controller;
-use super::messages::{Member, epochs, fetch, fetch_snapshot, vote};
+use super::messages::{Member, epochs, fetch, fetch_snapshot, vote, voters};
 use crate::peers::{Address, Lane, Peers};
 
 /// For how long a node that stops waits until the others have heard of it.
@@ -77,16 +78,8 @@ impl Outside {
         build: impl FnOnce(i16) -> R + Send + 'static,
         read: impl FnOnce(R::Response) -> Option<Response> + Send + 'static,
     ) {
-        let named = to
-            .endpoints
-            .iter()
-            .find(|endpoint| *endpoint.name == *self.listener);
-        let Some(endpoint) = named.or_else(|| to.endpoints.first()) else {
+        let Some(address) = self.address(to) else {
             return self.controller.answered(flight, None);
-        };
-        let address = Address {
-            host: endpoint.host.to_string(),
-            port: endpoint.port,
         };
         let (controller, under_way) = (self.controller.clone(), self.under_way.clone());
         under_way.fetch_add(1, Ordering::AcqRel);
@@ -98,6 +91,71 @@ impl Outside {
             move |answer| {
                 under_way.fetch_sub(1, Ordering::AcqRel);
                 controller.answered(flight, answer.ok().and_then(|(_, response)| read(response)));
+            },
+        );
+    }
+
+    fn address(&self, of: &Node) -> Option<Address> {
+        let named = of
+            .endpoints
+            .iter()
+            .find(|endpoint| *endpoint.name == *self.listener);
+        let endpoint = named.or_else(|| of.endpoints.first())?;
+        Some(Address {
+            host: endpoint.host.to_string(),
+            port: endpoint.port,
+        })
+    }
+
+    /// Asks the leader for a change that concerns this node; what comes of it is a task of the controller's thread.
+    pub(super) fn petition(&self, petition: Petition) {
+        match petition.change.clone() {
+            Change::Add(applicant) => {
+                let request = voters::add_request(&self.me, &applicant);
+                self.ask_leader(petition, request, |it| {
+                    voters::answered(it.error_code, it.error_message)
+                });
+            }
+            Change::Remove(former) => {
+                let request = voters::remove_request(&self.me, former);
+                self.ask_leader(petition, request, |it| {
+                    voters::answered(it.error_code, it.error_message)
+                });
+            }
+            Change::Update(applicant) => {
+                let request = voters::update_request(&self.me, petition.epoch, &applicant);
+                self.ask_leader(petition, request, |it| voters::answered(it.error_code, None));
+            }
+            Change::Upgrade => {
+                let why = "only people raise kraft.version".to_owned();
+                self.controller.petitioned(petition, Err(why));
+            }
+        }
+    }
+
+    fn ask_leader<R: WireRequest<Response: Send + 'static> + Send + 'static>(
+        &self,
+        petition: Petition,
+        request: R,
+        read: impl FnOnce(R::Response) -> Result<(), String> + Send + 'static,
+    ) {
+        let Some(address) = self.address(&petition.leader) else {
+            let why = "it is not known where the leader listens".to_owned();
+            return self.controller.petitioned(petition, Err(why));
+        };
+        let controller = self.controller.clone();
+        let timeout = self.request_timeout + Duration::from_millis(voters::TIMEOUT_MS.into());
+        self.peers.ask(
+            &address,
+            Lane::Voters,
+            timeout,
+            move |_| request,
+            move |answer| {
+                let outcome = match answer {
+                    Ok((_, response)) => read(response),
+                    Err(error) => Err(error.to_string()),
+                };
+                controller.petitioned(petition, outcome);
             },
         );
     }

@@ -6,7 +6,7 @@ use controller::Settings;
 use model::config::{Value, broker_key};
 use model::{BrokerId, Uuid};
 use quorum::raft::{Node, RaftConfig, ReplicaKey, VoterNode, VoterSet};
-use quorum::{QuorumConfig, VoterEndpoint};
+use quorum::{Joining, QuorumConfig, VoterEndpoint};
 use quorum_controller::Upkeep;
 
 use crate::config::{Address, NodeConfig};
@@ -72,6 +72,14 @@ pub(super) fn voters(config: &NodeConfig) -> VoterSet {
         node: node(config, voter.id, &voter.address),
     };
     VoterSet(config.quorum.voters.iter().map(voter).collect())
+}
+
+/// Whether this node asks to vote.
+pub(super) fn joining(config: &NodeConfig) -> Joining {
+    match config.quorum.auto_join && config.roles.is_controller() {
+        true => Joining::ByItself,
+        false => Joining::WhenAdded,
+    }
 }
 
 /// Whom to ask for the leader, where the log says who votes.

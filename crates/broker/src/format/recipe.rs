@@ -15,6 +15,8 @@ pub enum Recipe {
     OneOfSeveral,
     /// It is one of several controllers of a quorum that keeps its voters itself.
     InitialController,
+    /// It is a controller that asks a running quorum for a vote.
+    Joining,
 }
 
 impl Recipe {
@@ -22,6 +24,7 @@ impl Recipe {
     pub fn of(config: &NodeConfig) -> Recipe {
         match (config.quorum.voters.len(), config.quorum.bootstrap_servers.len()) {
             _ if !config.roles.is_controller() => Recipe::OneOfSeveral,
+            (0, 1..) if config.quorum.auto_join => Recipe::Joining,
             (0, 0 | 1) => Recipe::Standalone,
             (0, _) => Recipe::InitialController,
             (1, _) => Recipe::OnlyVoter,
@@ -39,6 +42,11 @@ impl Recipe {
             Recipe::Standalone => command(&format!("--standalone {NEW}")),
             Recipe::OnlyVoter => command(NEW),
             Recipe::OneOfSeveral => format!("{} {SAME}", command("--cluster-id ID")),
+            Recipe::Joining => format!(
+                "{} with the id of the cluster that it joins; only the first controller of a new cluster takes \
+                 --standalone instead",
+                command("--cluster-id ID --no-initial-controllers")
+            ),
             Recipe::InitialController => format!(
                 "{} {SAME}; the list is the same on every controller too, and one that joins later takes \
                  --no-initial-controllers instead",

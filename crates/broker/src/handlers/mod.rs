@@ -18,6 +18,7 @@ pub mod users;
 use std::collections::BTreeSet;
 
 use crate::dispatch::{Api, api};
+use cluster::unregister_controller::UnregisterController;
 use groups::consumer_group_describe::ConsumerGroupDescribe;
 use groups::consumer_group_heartbeat::ConsumerGroupHeartbeat;
 use groups::streams_group_describe::StreamsGroupDescribe;
@@ -120,6 +121,9 @@ pub static APIS: &[Api] = &[
     api::<ShareGroupDescribe>(),                                          // 77
     api::<data::share_fetch::ShareFetch>(),                               // 78
     api::<data::share_acknowledge::ShareAcknowledge>(),                   // 79
+    api::<quorum::add_raft_voter::AddRaftVoter>(),                        // 80
+    api::<quorum::remove_raft_voter::RemoveRaftVoter>(),                  // 81
+    api::<quorum::update_raft_voter::UpdateRaftVoter>(),                  // 82
     api::<InitializeShareGroupState>(),                                   // 83
     api::<ReadShareGroupState>(),                                         // 84
     api::<WriteShareGroupState>(),                                        // 85
@@ -131,6 +135,7 @@ pub static APIS: &[Api] = &[
     api::<AlterShareGroupOffsets>(),                                      // 91
     api::<DeleteShareGroupOffsets>(),                                     // 92
     api::<StreamsGroupTopologyDescriptionUpdate>(),                       // 93
+    api::<UnregisterController>(),                                        // 94
 ];
 
 /// The members of `all`, each once, in their order.

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use metadata::Image;
 use model::BrokerId;
+use quorum::raft::Raft;
 
 use super::page::{Kind, Page};
 use crate::dispatch::Node;
@@ -105,17 +106,20 @@ async fn write_quorum(page: &mut Page, node: &Arc<Node>) {
         let state = match (raft.is_leader(), leader) {
             (true, _) => "leader",
             (false, BrokerId::NONE) => "unattached",
-            (false, _) => "follower",
+            (false, _) if raft.is_voter() => "follower",
+            (false, _) => "observer",
         };
-        (state, leader, raft.epoch(), raft.high_watermark())
+        (
+            state,
+            leader,
+            raft.epoch(),
+            raft.high_watermark(),
+            voter_gauges(raft),
+        )
     });
     // Nobody answers once the node stops.
-    let Ok((state, leader, epoch, high_watermark)) = looked.await else {
+    let Ok((state, leader, epoch, high_watermark, of_voters)) = looked.await else {
         return;
-    };
-    let state = match state {
-        "follower" if !node.config.roles.is_controller() => "observer",
-        state => state,
     };
     page.family(
         "kafka_server_raftmetrics_current_state",
@@ -142,4 +146,28 @@ async fn write_quorum(page: &mut Page, node: &Arc<Node>) {
     ] {
         page.one(name, Kind::Gauge, help, value);
     }
+    for (name, help, value) in of_voters {
+        page.one(name, Kind::Gauge, help, value);
+    }
+}
+
+fn voter_gauges(raft: &Raft) -> [(&'static str, &'static str, usize); 3] {
+    let open = raft.voters().since(raft.high_watermark()).next();
+    [
+        (
+            "kafka_server_raftmetrics_number_of_voters",
+            "Controllers that vote, as this node knows it.",
+            raft.voters().latest().0.len(),
+        ),
+        (
+            "kafka_server_raftmetrics_number_of_observers",
+            "Nodes that follow the metadata log and do not vote; 0 but on the leader.",
+            raft.progress().map_or(0, |(_, observers)| observers.len()),
+        ),
+        (
+            "kafka_server_raftmetrics_uncommitted_voter_change",
+            "1 while a change of the voters is not known to be committed.",
+            usize::from(open.is_some()),
+        ),
+    ]
 }

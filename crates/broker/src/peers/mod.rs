@@ -45,6 +45,8 @@ pub(crate) enum Lane {
     Quorum,
     /// Registrations, heartbeats, and whatever else brokers ask controllers.
     Control,
+    /// Changes of the voters, which wait for fetches and must not hold up a heartbeat.
+    Voters,
     /// What clients ask of the controller, of any size and number.
     Forwarded,
     /// What is asked of other brokers for clients and for monitoring.
@@ -167,7 +169,7 @@ impl Settings {
     /// A lane leads to one kind of listener.
     fn way(&self, lane: Lane) -> Way {
         match lane {
-            Lane::Quorum | Lane::Control | Lane::Forwarded => self.to_controllers.clone(),
+            Lane::Quorum | Lane::Control | Lane::Voters | Lane::Forwarded => self.to_controllers.clone(),
             _ => self.to_brokers.clone(),
         }
     }

@@ -81,8 +81,7 @@ fn features_are_told_as_far_as_a_reader_can_take_them() {
         assert_eq!(level("group.version"), Some(1));
         assert_eq!(level("streams.version"), Some(1));
         assert_eq!(level("share.version"), Some(2));
-        // Clients that hear of it use it, and none of its APIs is served.
-        assert_eq!(level("kraft.version"), None);
+        assert_eq!(level("kraft.version"), Some(1));
     }
 }
 

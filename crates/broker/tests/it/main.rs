@@ -30,3 +30,4 @@ mod tokens;
 mod topics;
 mod transactions;
 mod users;
+mod voters;

@@ -94,7 +94,8 @@ impl Node {
         })
     }
 
-    fn formatted(more: &[(&str, &str)], initial_controllers: InitialControllers) -> Node {
+    /// A node with defaults and `more`, whose format is told of these controllers.
+    pub(crate) fn formatted(more: &[(&str, &str)], initial_controllers: InitialControllers) -> Node {
         let dir = tempfile::tempdir().unwrap();
         let settings = testkit::settings_in(&dir.path().join("data"), more);
         let config = NodeConfig::from_properties(settings).unwrap();
@@ -124,7 +125,7 @@ impl Node {
         self.broker = Some(Broker::start(self.config.clone()).unwrap());
     }
 
-    /// Stops a broker that is no controller, and starts it on an empty disk.
+    /// Stops a node whose quorum goes on without it, and starts it on an empty disk.
     pub(crate) fn replace_disk(&mut self) {
         self.stop();
         std::fs::remove_dir_all(self.dir.path().join("data")).unwrap();

@@ -1,5 +1,7 @@
 //! `gracchus quorum`: the controllers, who leads them, and how far each is.
 
+mod voters;
+
 use clap::{Args, Subcommand};
 use client::{QuorumDescription, QuorumReplica};
 use model::Uuid;
@@ -14,6 +16,10 @@ use crate::output;
 pub(crate) enum QuorumCommand {
     /// Show the leader, and how far each controller and broker is in the metadata log
     Describe(DescribeArgs),
+    /// Have a controller vote, once it has caught up
+    Add(voters::AddArgs),
+    /// Have a controller vote no more
+    Remove(voters::RemoveArgs),
 }
 
 #[derive(Debug, Args)]
@@ -23,7 +29,14 @@ pub(crate) struct DescribeArgs {
 }
 
 pub(crate) async fn run(command: QuorumCommand) -> anyhow::Result<()> {
-    let QuorumCommand::Describe(args) = command;
+    match command {
+        QuorumCommand::Describe(args) => describe(args).await,
+        QuorumCommand::Add(args) => voters::add(args).await,
+        QuorumCommand::Remove(args) => voters::remove(args).await,
+    }
+}
+
+async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let quorum = client.describe_quorum().await?;
     match args.cluster.output {

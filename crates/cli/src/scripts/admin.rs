@@ -26,6 +26,10 @@ impl Servers {
         self.bootstrap_controller.is_some()
     }
 
+    pub(super) fn command_config(&self) -> Option<&std::path::Path> {
+        self.command_config.as_deref()
+    }
+
     fn client(&self) -> anyhow::Result<Client> {
         let mut config = ClientConfig::default();
         if let Some(file) = &self.command_config {

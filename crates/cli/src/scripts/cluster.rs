@@ -22,6 +22,8 @@ enum Command {
     ClusterId,
     /// Unregister a broker
     Unregister(Unregister),
+    /// Unregister a controller
+    UnregisterController(Unregister),
     /// List endpoints
     ListEndpoints(ListEndpoints),
     /// Show which versions of which APIs each node serves
@@ -30,7 +32,7 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct Unregister {
-    /// The ID of the broker to unregister
+    /// The ID of the node to unregister
     #[arg(short, long)]
     id: i32,
 }
@@ -53,6 +55,10 @@ pub(super) fn run(script: Cluster) -> anyhow::Result<()> {
         Command::Unregister(Unregister { id }) => {
             client.unregister_broker(id).await?;
             output::line(&format!("Broker {id} is no longer registered."))
+        }
+        Command::UnregisterController(Unregister { id }) => {
+            client.unregister_controller(id).await?;
+            output::line(&format!("Controller {id} is no longer registered."))
         }
         Command::ListEndpoints(flags) => {
             let mut cluster = client.describe_cluster().await?;

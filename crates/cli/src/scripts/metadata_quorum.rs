@@ -1,5 +1,7 @@
 //! `kafka-metadata-quorum`: its flags and its columns.
 
+mod controllers;
+
 use clap::{Args, Parser, Subcommand};
 use client::{QuorumDescription, QuorumReplica};
 use model::Uuid;
@@ -9,7 +11,7 @@ use crate::commands::dev::now_ms;
 use crate::failure::Usage;
 use crate::output;
 
-/// Shows the quorum of controllers.
+/// Shows and changes the quorum of controllers.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-metadata-quorum")]
 pub(super) struct MetadataQuorum {
@@ -23,6 +25,10 @@ pub(super) struct MetadataQuorum {
 enum Command {
     /// Describe the metadata quorum info
     Describe(Describe),
+    /// Add the controller whose configuration --command-config names
+    AddController(controllers::AddController),
+    /// Remove a controller
+    RemoveController(controllers::RemoveController),
 }
 
 #[derive(Debug, Args)]
@@ -39,7 +45,11 @@ struct Describe {
 }
 
 pub(super) fn run(script: MetadataQuorum) -> anyhow::Result<()> {
-    let Command::Describe(flags) = script.command;
+    let flags = match script.command {
+        Command::Describe(flags) => flags,
+        Command::AddController(flags) => return controllers::add(&script.servers, &flags),
+        Command::RemoveController(flags) => return controllers::remove(&script.servers, &flags),
+    };
     if flags.human_readable && !flags.replication {
         let text = "The option --human-readable is only supported along with --replication";
         return Err(Usage(text.to_owned()).into());

@@ -90,6 +90,11 @@ pub(super) static CASES: &[Case] = cases! { s;
     update_features::UpdateFeaturesRequest, [1], "", "", "Alter:Cluster" => {validate_only: true,
         feature_updates: [{feature: "group.version", max_version_level: 1}]};
     unregister_broker::UnregisterBrokerRequest, [], "", "", "Alter:Cluster" => {broker_id: 99};
+    unregister_controller::UnregisterControllerRequest, [], "", "", "Alter:Cluster" => {controller_id: 98};
+    add_raft_voter::AddRaftVoterRequest, [], "", "", "Alter:Cluster" => {cluster_id: "another", voter_id: 99};
+    remove_raft_voter::RemoveRaftVoterRequest, [], "", "", "Alter:Cluster" => {cluster_id: "another", voter_id: 99};
+    update_raft_voter::UpdateRaftVoterRequest, [], "", "", "ClusterAction:Cluster" => {
+        cluster_id: "another", voter_id: 99};
 
     fetch::FetchRequest, [], "", "", "ClusterAction:Cluster" => {cluster_id: "another", replica_state: {replica_id: 99},
         topics: [{topic_id: (id 1_u128.to_be_bytes()), partitions: [{partition: 0}]}]} Controller;

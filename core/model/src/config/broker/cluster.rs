@@ -18,7 +18,8 @@ broker_keys! {
     "controller.listener.names" List NONE, ANY, ReadOnly,
         "The listeners of controllers; clients are not told about them. A node that is a broker only has none of them, and speaks to controllers by the first.";
     "controller.quorum.append.linger.ms" Int "25", at_least(0), ReadOnly, LATER;
-    "controller.quorum.auto.join.enable" Boolean "false", ANY, ReadOnly, LATER;
+    "controller.quorum.auto.join.enable" Boolean "false", ANY, ReadOnly,
+        "Whether a controller that does not vote asks to, once it has caught up; it takes the place of a voter with its id and another disk. One that is removed asks again only after its next start.";
     "controller.quorum.bootstrap.servers" List "", ANY, ReadOnly,
         "Controllers to ask for the quorum, as host:port; for quorums that keep their voters themselves.";
     "controller.quorum.election.backoff.max.ms" Int "1000", at_least(0), ReadOnly, LATER;

@@ -7,6 +7,7 @@ pub(crate) mod epochs;
 pub(crate) mod fetch;
 pub(crate) mod fetch_snapshot;
 pub(crate) mod vote;
+pub(crate) mod voters;
 
 use std::sync::Arc;
 
@@ -32,7 +33,7 @@ impl Member {
     }
 
     /// A request that names no cluster is for any.
-    fn is_of(&self, cluster_id: Option<&Str>) -> Result<(), ErrorCode> {
+    pub(crate) fn is_of(&self, cluster_id: Option<&Str>) -> Result<(), ErrorCode> {
         match cluster_id {
             Some(other) if **other != *self.cluster_id => {
                 static STRANGERS: LogLimit = LogLimit::new();

@@ -13,6 +13,7 @@ mod features;
 #[cfg(test)]
 mod tests;
 pub mod unregister_broker;
+pub mod unregister_controller;
 pub mod update_features;
 
 use std::fmt::Display;

@@ -6,16 +6,20 @@
 use std::sync::Arc;
 
 use controller::{FeatureUpdate, Mode, UpdateFeaturesError, UpgradeType, update_features};
+use metadata::image::KRAFT_VERSION;
 use model::ErrorCode;
 use model::acl::Operation;
+use quorum::Change;
 use tokio::sync::oneshot;
 use wire::messages::update_features::{
     FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 
 use super::outcome;
+use crate::controller::{Ack, ControllerError};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::quorum::voters::{self, Refused};
 use crate::handlers::topics::deadline_ms;
 
 /// The handler.
@@ -50,36 +54,106 @@ impl Handler for UpdateFeatures {
         } else {
             Mode::Commit
         };
-        let (sender, receiver) = oneshot::channel();
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            move |context, _| update_features(context, &updates, mode),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| {
-            Reply::Now(match outcome(reply, UpdateFeaturesError::code) {
-                Ok(()) => UpdateFeaturesResponse {
-                    error_message: None,
-                    results: if version < 2 {
-                        fine(&request.feature_updates)
-                    } else {
-                        Vec::new()
-                    },
-                    ..UpdateFeaturesResponse::default()
-                },
-                Err((error, message)) => {
-                    let message = format!(
-                        "The update failed for all features since the following feature had an error: {message}"
-                    );
-                    UpdateFeaturesResponse {
-                        error_code: error.code(),
-                        error_message: Some(message.into()),
-                        ..UpdateFeaturesResponse::default()
-                    }
-                }
-            })
+        let deadline_ms = deadline_ms(request.timeout_ms);
+        let kraft = updates.iter().rfind(|update| &*update.feature == KRAFT_VERSION);
+        if kraft.is_some_and(|kraft| kraft.level > node.controller.kraft_version()) {
+            let node = node.clone();
+            let raised = async move {
+                let outcome = with_quorum(&node, deadline_ms, updates, mode).await;
+                Reply::Now(response(version, &request, outcome))
+            };
+            return Reply::of_future(raised, Keeps::Request);
+        }
+        let decided = submit(node, deadline_ms, updates, mode);
+        Reply::after(decided, Keeps::Request, move |reply| {
+            Reply::Now(response(
+                version,
+                &request,
+                outcome(reply, UpdateFeaturesError::code),
+            ))
         })
+    }
+}
+
+type Decided = Result<Result<(), UpdateFeaturesError>, ControllerError>;
+
+fn submit(
+    node: &Node,
+    deadline_ms: Option<i64>,
+    updates: Vec<FeatureUpdate>,
+    mode: Mode,
+) -> oneshot::Receiver<Decided> {
+    let (sender, receiver) = oneshot::channel();
+    let kraft_version = node.controller.kraft_version();
+    node.controller.submit(
+        deadline_ms,
+        move |context, _| update_features(context, &updates, kraft_version, mode),
+        // A connection that is gone waits for nothing.
+        move |reply| drop(sender.send(reply)),
+    );
+    receiver
+}
+
+/// The level of `kraft.version` stands in records of the quorum: they are written once everything else is known to be in
+/// order, and before that is written.
+async fn with_quorum(
+    node: &Node,
+    deadline_ms: Option<i64>,
+    updates: Vec<FeatureUpdate>,
+    mode: Mode,
+) -> Result<(), Refused> {
+    let tried = submit(node, deadline_ms, updates.clone(), Mode::ValidateOnly).await;
+    outcome(
+        tried.unwrap_or(Err(ControllerError::Stopped)),
+        UpdateFeaturesError::code,
+    )?;
+    if matches!(mode, Mode::ValidateOnly) {
+        return voters::check(node, Change::Upgrade).await.map_err(of_features);
+    }
+    let raised = voters::change(node, Change::Upgrade, Ack::Committed, voters::patience(node)).await;
+    raised.map_err(of_features)?;
+    let decided = submit(node, None, updates, Mode::Commit).await;
+    outcome(
+        decided.unwrap_or(Err(ControllerError::Stopped)),
+        UpdateFeaturesError::code,
+    )
+}
+
+/// A refusal of the quorum, with the codes of this API.
+fn of_features((error, message): Refused) -> Refused {
+    let error = match error {
+        ErrorCode::NotLeaderOrFollower => ErrorCode::NotController,
+        ErrorCode::InvalidRequest => ErrorCode::InvalidUpdateVersion,
+        other => other,
+    };
+    (error, format!("{KRAFT_VERSION}: {message}"))
+}
+
+fn response(
+    version: i16,
+    request: &UpdateFeaturesRequest,
+    outcome: Result<(), Refused>,
+) -> UpdateFeaturesResponse {
+    match outcome {
+        Ok(()) => UpdateFeaturesResponse {
+            error_message: None,
+            results: if version < 2 {
+                fine(&request.feature_updates)
+            } else {
+                Vec::new()
+            },
+            ..UpdateFeaturesResponse::default()
+        },
+        Err((error, message)) => {
+            let message = format!(
+                "The update failed for all features since the following feature had an error: {message}"
+            );
+            UpdateFeaturesResponse {
+                error_code: error.code(),
+                error_message: Some(message.into()),
+                ..UpdateFeaturesResponse::default()
+            }
+        }
     }
 }
 

@@ -1,9 +1,12 @@
 //! `DescribeQuorum` (KIP-595): who leads the metadata log, and how far its replicas are. Only the leader knows.
+//!
+//! Beside those of the voters it tells the listeners of controllers that only follow: a tool adds one by its id alone.
 
 use std::sync::Arc;
 
+use metadata::Image;
 use model::acl::Operation;
-use model::{CLUSTER_METADATA, ErrorCode};
+use model::{BrokerId, CLUSTER_METADATA, ErrorCode};
 use quorum::raft::{ReplicaProgress, VoterSet};
 use quorum_controller::QuorumController;
 use wire::Str;
@@ -104,10 +107,14 @@ fn describe(node: &QuorumController) -> DescribeQuorumResponse {
         error_message: NOTHING_WRONG,
         ..DescribeQuorumResponsePartitionData::default()
     };
+    let mut nodes = nodes(raft.voters().latest());
     match raft.progress() {
         Some((voters, observers)) => {
             partition.current_voters = voters.iter().map(state).collect();
             partition.observers = observers.iter().map(state).collect();
+            let ids = observers.iter().map(|observer| observer.replica.id);
+            let others = ids.filter(|id| raft.voters().latest().get(*id).is_none());
+            nodes.extend(others.filter_map(|id| registered(node.image(), id)));
         }
         None => {
             partition.error_code = ErrorCode::NotLeaderOrFollower.code();
@@ -121,7 +128,7 @@ fn describe(node: &QuorumController) -> DescribeQuorumResponse {
             topic_name: CLUSTER_METADATA.into(),
             partitions: vec![partition],
         }],
-        nodes: nodes(raft.voters().latest()),
+        nodes,
     }
 }
 
@@ -150,4 +157,17 @@ fn nodes(voters: &VoterSet) -> Vec<QuorumNode> {
             .collect(),
     });
     voters.collect()
+}
+
+fn registered(image: &Image, id: BrokerId) -> Option<QuorumNode> {
+    let endpoints = image.cluster.controller(id)?.endpoints.iter();
+    let listeners = endpoints.map(|endpoint| Listener {
+        name: (&*endpoint.name).into(),
+        host: (&*endpoint.host).into(),
+        port: endpoint.port,
+    });
+    Some(QuorumNode {
+        node_id: id.0,
+        listeners: listeners.collect(),
+    })
 }

@@ -1,12 +1,16 @@
 //! The quorum: what its nodes ask one another, what people ask about it, and what brokers bring on behalf of clients.
 
+pub mod add_raft_voter;
 pub mod begin_quorum_epoch;
 pub mod describe_quorum;
 pub mod end_quorum_epoch;
 pub mod envelope;
 pub mod fetch;
 pub mod fetch_snapshot;
+pub mod remove_raft_voter;
+pub mod update_raft_voter;
 pub mod vote;
+pub(super) mod voters;
 
 use std::sync::Arc;
 

@@ -1,0 +1,131 @@
+//! `AddRaftVoter` (KIP-853): a controller that follows the metadata log is to vote. The leader first asks it, at the address
+//! that is given, which levels of `kraft.version` it works with.
+//!
+//! - v1 (KIP-1186): the answer may leave before the change is committed.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::image::KRAFT_VERSION;
+use model::ErrorCode;
+use model::acl::Operation;
+use quorum::{Applicant, Change, Voter, VoterEndpoint};
+use tokio::sync::oneshot;
+use wire::messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
+use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+
+use super::voters::{self, Refused};
+use crate::controller::Ack;
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::CLUSTER_REFUSED;
+use crate::peers::{Address, Lane, PeerError};
+
+/// The handler.
+pub struct AddRaftVoter;
+
+impl Handler for AddRaftVoter {
+    type Request = AddRaftVoterRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<AddRaftVoterRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Cluster(Operation::Alter);
+
+    fn refusal(_: AddRaftVoterRequest) -> Option<AddRaftVoterResponse> {
+        let refused = (ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED.to_owned());
+        Some(response(Err(refused)))
+    }
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: AddRaftVoterRequest,
+    ) -> Reply<AddRaftVoterResponse> {
+        let node = node.clone();
+        let added = async move { Reply::Now(response(add(&node, request).await)) };
+        Reply::of_future(added, Keeps::Request)
+    }
+}
+
+fn response(outcome: Result<(), Refused>) -> AddRaftVoterResponse {
+    let (error_code, error_message) = voters::told(outcome);
+    AddRaftVoterResponse {
+        throttle_time_ms: 0,
+        error_code,
+        error_message,
+    }
+}
+
+async fn add(node: &Node, request: AddRaftVoterRequest) -> Result<(), Refused> {
+    voters::check_cluster(node, request.cluster_id.as_ref())?;
+    let voter = described(node, &request)?;
+    // Nobody is connected to who does not follow the log.
+    voters::check(node, Change::Add(voter.clone().into())).await?;
+    let applicant = Applicant {
+        kraft_versions: kraft_versions(node, &voter).await?,
+        voter,
+    };
+    let ack = match request.ack_when_committed {
+        true => Ack::Committed,
+        false => Ack::Appended,
+    };
+    let timeout = match u64::try_from(request.timeout_ms) {
+        Ok(0) | Err(_) => voters::patience(node),
+        Ok(timeout_ms) => Duration::from_millis(timeout_ms),
+    };
+    voters::change(node, Change::Add(applicant), ack, timeout).await
+}
+
+fn described(node: &Node, request: &AddRaftVoterRequest) -> Result<Voter, Refused> {
+    let endpoints = request.listeners.iter().map(|listener| VoterEndpoint {
+        name: listener.name.clone(),
+        host: listener.host.clone(),
+        port: listener.port,
+    });
+    voters::voter(
+        node,
+        request.voter_id,
+        request.voter_directory_id,
+        endpoints.collect(),
+    )
+}
+
+/// What the node at a voter's address says that it works with.
+async fn kraft_versions(node: &Node, voter: &Voter) -> Result<RangeInclusive<i16>, Refused> {
+    let endpoint = voters::endpoint(node, voter)?;
+    let address = Address {
+        host: endpoint.host.to_string(),
+        port: endpoint.port,
+    };
+    let request = ApiVersionsRequest {
+        client_software_name: "gracchus".into(),
+        client_software_version: env!("CARGO_PKG_VERSION").into(),
+        ..ApiVersionsRequest::default()
+    };
+    let timeout = Duration::from_millis(node.config.quorum.request_timeout_ms.unsigned_abs());
+    let (sender, receiver) = oneshot::channel();
+    node.peers.ask(
+        &address,
+        Lane::Voters,
+        timeout,
+        |_| request,
+        move |answer| {
+            drop(sender.send(answer));
+        },
+    );
+    let unreachable = |why: String| {
+        let id = voter.id;
+        let words =
+            format!("the leader does not reach node {id} at {address}: {why}; see its advertised.listeners");
+        (ErrorCode::RequestTimedOut, words)
+    };
+    let answer = receiver.await.unwrap_or(Err(PeerError::Stopped));
+    let (_, response): (i16, ApiVersionsResponse) = answer.map_err(|error| unreachable(error.to_string()))?;
+    if response.error_code != 0 {
+        return Err(unreachable(format!(
+            "it answers with error {}",
+            response.error_code
+        )));
+    }
+    let mut features = response.supported_features.iter();
+    let kraft = features.find(|feature| &*feature.name == KRAFT_VERSION);
+    Ok(kraft.map_or(0..=0, |feature| feature.min_version..=feature.max_version))
+}

@@ -1,0 +1,101 @@
+//! `UpdateRaftVoter` (KIP-853): a voter tells its leader where it listens and which levels of `kraft.version` it works with.
+//! It is answered at once, for a node of Apache Kafka fetches nothing meanwhile; it tells the next leader again.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use model::ErrorCode;
+use model::acl::Operation;
+use quorum::{Applicant, Change, VoterEndpoint};
+use wire::messages::update_raft_voter::{CurrentLeader, UpdateRaftVoterRequest, UpdateRaftVoterResponse};
+
+use super::voters;
+use crate::controller::Ack;
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+
+/// The handler.
+pub struct UpdateRaftVoter;
+
+impl Handler for UpdateRaftVoter {
+    type Request = UpdateRaftVoterRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<UpdateRaftVoterRequest>(Place::Inline);
+    const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
+
+    fn refusal(_: UpdateRaftVoterRequest) -> Option<UpdateRaftVoterResponse> {
+        Some(UpdateRaftVoterResponse {
+            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
+            ..UpdateRaftVoterResponse::default()
+        })
+    }
+
+    fn handle(
+        node: &Arc<Node>,
+        context: &RequestContext,
+        request: UpdateRaftVoterRequest,
+    ) -> Reply<UpdateRaftVoterResponse> {
+        let (node, listener) = (node.clone(), context.listener().name.clone());
+        let updated = async move {
+            let error = update(&node, request).await.err().unwrap_or(ErrorCode::None);
+            Reply::Now(UpdateRaftVoterResponse {
+                throttle_time_ms: 0,
+                error_code: error.code(),
+                current_leader: current_leader(&node, &listener),
+            })
+        };
+        Reply::of_future(updated, Keeps::Request)
+    }
+}
+
+async fn update(node: &Node, request: UpdateRaftVoterRequest) -> Result<(), ErrorCode> {
+    let change = Change::Update(applicant(node, &request)?);
+    let changed = voters::change(node, change, Ack::Appended, voters::patience(node)).await;
+    changed.map_err(|(error, _)| error)
+}
+
+fn applicant(node: &Node, request: &UpdateRaftVoterRequest) -> Result<Applicant, ErrorCode> {
+    node.member.me.is_of(request.cluster_id.as_ref())?;
+    let epoch = node.controller.standing().borrow().epoch;
+    match request.current_leader_epoch.cmp(&epoch.0) {
+        Ordering::Less => return Err(ErrorCode::FencedLeaderEpoch),
+        Ordering::Greater => return Err(ErrorCode::UnknownLeaderEpoch),
+        Ordering::Equal => {}
+    }
+    let versions = &request.kraft_version_feature;
+    let kraft_versions = versions.min_supported_version..=versions.max_supported_version;
+    if versions.min_supported_version < 0 || kraft_versions.is_empty() {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    let endpoints = request.listeners.iter().map(|listener| VoterEndpoint {
+        name: listener.name.clone(),
+        host: listener.host.clone(),
+        port: listener.port,
+    });
+    let voter = voters::voter(
+        node,
+        request.voter_id,
+        request.voter_directory_id,
+        endpoints.collect(),
+    );
+    Ok(Applicant {
+        voter: voter.map_err(|(error, _)| error)?,
+        kraft_versions,
+    })
+}
+
+fn current_leader(node: &Node, listener: &str) -> CurrentLeader {
+    let standing = node.controller.standing().borrow().clone();
+    let leader = standing.leader.as_ref();
+    let endpoint = leader.and_then(|leader| {
+        let named = leader
+            .endpoints
+            .iter()
+            .find(|endpoint| &*endpoint.name == listener);
+        named.or_else(|| leader.endpoints.first())
+    });
+    CurrentLeader {
+        leader_id: leader.map_or(-1, |leader| leader.id.0),
+        leader_epoch: standing.epoch.0,
+        host: endpoint.map(|endpoint| endpoint.host.clone()).unwrap_or_default(),
+        port: endpoint.map_or(0, |endpoint| endpoint.port.into()),
+    }
+}

@@ -1,0 +1,186 @@
+//! `gracchus quorum add` and `remove`: a controller is named by its id alone, the rest is asked of the quorum. Both may be
+//! ended at any point and run again.
+
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use client::{Client, ClientError, QuorumDescription, QuorumReplica, VoterEndpoint};
+use model::ErrorCode;
+use serde_json::json;
+
+use crate::commands::topic::ClusterArgs;
+use crate::output;
+
+/// The pause between two looks at the quorum.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Args)]
+pub(crate) struct AddArgs {
+    /// The node.id of a controller that runs, or is about to
+    node: i32,
+    /// It takes the place of the voter with the same id, whose disk is lost
+    #[arg(long)]
+    replace: bool,
+    /// How long to wait for it to run and to catch up
+    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+    wait: u64,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct RemoveArgs {
+    /// The node.id of a controller; it may lead, and it need not run
+    node: i32,
+    /// Have the cluster forget it too: it will not come back
+    #[arg(long)]
+    unregister: bool,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// What is next for a controller that is to vote.
+#[derive(Debug, PartialEq, Eq)]
+enum Next<'a> {
+    Nothing,
+    Wait(&'static str),
+    RemoveFormer(&'a QuorumReplica),
+    Add(&'a QuorumReplica),
+}
+
+fn next<'a>(quorum: &'a QuorumDescription, args: &AddArgs) -> Next<'a> {
+    let voter = quorum.voters.iter().find(|voter| voter.id == args.node);
+    let observer = quorum.observers.iter().find(|observer| observer.id == args.node);
+    match (voter, observer) {
+        (Some(former), Some(_)) => Next::RemoveFormer(former),
+        (Some(_), None) => Next::Nothing,
+        (None, None) => Next::Wait(
+            "it does not follow the metadata log: format it with this cluster's id and --no-initial-controllers, name \
+             the controllers in its controller.quorum.bootstrap.servers, and start it",
+        ),
+        (None, Some(observer)) if observer.endpoints.is_empty() => Next::Wait(
+            "it has not registered as a controller: it still starts, or its process.roles lacks `controller`",
+        ),
+        (None, Some(observer)) => Next::Add(observer),
+    }
+}
+
+pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
+    let client = args.cluster.connect.client().await?;
+    let (id, began, mut said) = (args.node, Instant::now(), String::new());
+    loop {
+        let quorum = client.describe_quorum().await?;
+        let reason = match next(&quorum, &args) {
+            Next::Nothing if !(args.replace && is_silent(&quorum, id)) => {
+                return done(&args.cluster, &quorum, &format!("controller {id} votes"));
+            }
+            Next::Nothing => {
+                "the voter of that id is silent, and no node with a new disk has come yet".to_owned()
+            }
+            Next::Wait(reason) => reason.to_owned(),
+            Next::RemoveFormer(former) => {
+                anyhow::ensure!(
+                    args.replace,
+                    "node {id} votes with another disk ({}) than the one that it runs on now; if that one is lost, add \
+                     --replace",
+                    former.directory_id
+                );
+                client.remove_raft_voter(id, former.directory_id).await?;
+                eprintln!(
+                    "controller {id} with its former disk ({}) votes no more",
+                    former.directory_id
+                );
+                continue;
+            }
+            Next::Add(observer) => match admit(&client, observer).await {
+                Ok(()) => continue,
+                // It may have joined by itself, or an answer was lost.
+                Err(error) if error.code() == Some(ErrorCode::DuplicateVoter) => continue,
+                Err(error) if error.is_retriable() => error.to_string(),
+                Err(error) => return Err(error.into()),
+            },
+        };
+        let waited = began.elapsed().as_secs();
+        anyhow::ensure!(
+            waited < args.wait,
+            "controller {id} does not vote after {waited} s: {reason}"
+        );
+        if reason != said {
+            eprintln!("waiting for controller {id}: {}", output::harmless(&reason));
+            said = reason;
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Whether a voter has not asked its leader for some seconds, by the leader's clock.
+fn is_silent(quorum: &QuorumDescription, id: i32) -> bool {
+    let asked = |id: i32| quorum.voters.iter().find(|voter| voter.id == id)?.last_fetch_ms;
+    match (asked(quorum.leader), asked(id)) {
+        (Some(now_ms), Some(asked_ms)) => now_ms.saturating_sub(asked_ms) > 3_000,
+        _ => true,
+    }
+}
+
+async fn admit(client: &Client, observer: &QuorumReplica) -> Result<(), ClientError> {
+    let_change(client).await?;
+    let endpoints = observer.endpoints.iter();
+    let endpoints: Vec<VoterEndpoint> = endpoints.filter_map(|text| text.parse().ok()).collect();
+    client
+        .add_raft_voter(observer.id, observer.directory_id, &endpoints)
+        .await
+}
+
+async fn let_change(client: &Client) -> Result<(), ClientError> {
+    if client.let_voters_change().await? {
+        eprintln!(
+            "the quorum keeps its voters itself from now on (kraft.version 1): in each node's configuration, replace \
+             controller.quorum.voters by controller.quorum.bootstrap.servers"
+        );
+    }
+    Ok(())
+}
+
+pub(super) async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
+    let (id, client) = (args.node, args.cluster.connect.client().await?);
+    let before = client.describe_quorum().await?;
+    let votes = before.voters.iter().any(|voter| voter.id == id);
+    if votes {
+        anyhow::ensure!(
+            before.voters.len() > 1,
+            "controller {id} is the last voter: add another first"
+        );
+        let_change(&client).await?;
+        client.remove_voter(id).await?;
+    }
+    let mut what = match votes {
+        true => format!("controller {id} votes no more"),
+        false => format!("node {id} is no voter"),
+    };
+    // Answered once somebody leads: the one that is removed may have.
+    let quorum = client.describe_quorum().await?;
+    if args.unregister {
+        match client.unregister_controller(id).await {
+            Err(error) if error.code() != Some(ErrorCode::ControllerIdNotRegistered) => {
+                return Err(error.into());
+            }
+            _ => what += ", and is not registered",
+        }
+    }
+    done(&args.cluster, &quorum, &what)
+}
+
+fn done(cluster: &ClusterArgs, quorum: &QuorumDescription, what: &str) -> anyhow::Result<()> {
+    let ids: Vec<i32> = quorum.voters.iter().map(|voter| voter.id).collect();
+    let listed: Vec<String> = ids.iter().map(i32::to_string).collect();
+    let spare = ids.len().saturating_sub(1) / 2;
+    let sentence = format!(
+        "{what}; the voters are {}, of which {spare} may fail",
+        listed.join(", ")
+    );
+    output::done(
+        cluster.output,
+        &sentence,
+        &json!({ "voters": ids, "may_fail": spare }),
+    )
+}
