@@ -17,9 +17,6 @@ use crate::{Context, Decision, Mode};
 /// The levels of `metadata.version` that brought records an older level has no place for: there is no way back across one.
 const NEW_RECORDS: &[i16] = &[8, 11, 13, 14, 15, 17, 23, 30, 32, 33];
 
-/// The level of `metadata.version` that `kraft.version` 1 came with.
-const KRAFT_NEEDS: i16 = 21;
-
 /// Which way a level may go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UpgradeType {
@@ -63,6 +60,19 @@ impl UpdateFeaturesError {
     }
 }
 
+/// Voters change only where all nodes tell of their directories, and never go back into the configuration.
+fn refused_kraft_version(update: &FeatureUpdate, now: i16, metadata_version: i16) -> Option<String> {
+    const NEEDS: i16 = 21;
+    if &*update.feature != KRAFT_VERSION {
+        return None;
+    }
+    if update.level < now {
+        return Some("Can't downgrade the version of this feature.".to_owned());
+    }
+    (update.level > now && metadata_version < NEEDS)
+        .then(|| format!("{KRAFT_VERSION} needs {METADATA_VERSION} at level {NEEDS} or higher."))
+}
+
 /// Decides on new levels. That of `kraft.version` is the quorum's own: it is judged here, and written there.
 pub fn update_features(
     context: &Context<'_>,
@@ -84,6 +94,7 @@ pub fn update_features(
     for update in wanted.values() {
         let refused = context
             .refused_level(update, level_now(&update.feature))
+            .or_else(|| refused_kraft_version(update, kraft_version, level_after(METADATA_VERSION)))
             .or_else(|| missing_dependency(update, &level_after));
         if let Some(reason) = refused {
             return Decision::without_records(Err(UpdateFeaturesError {
@@ -103,14 +114,8 @@ pub fn update_features(
     }
 }
 
-/// Replicas can be eligible only where the records of partitions have a field for them, and voters change only where
-/// all nodes tell of their directories.
+/// Replicas can be eligible only where the records of partitions have a field for them.
 fn missing_dependency(update: &FeatureUpdate, level_after: &dyn Fn(&str) -> i16) -> Option<String> {
-    if &*update.feature == KRAFT_VERSION && update.level > 0 && level_after(METADATA_VERSION) < KRAFT_NEEDS {
-        return Some(format!(
-            "{KRAFT_VERSION} needs {METADATA_VERSION} at level {KRAFT_NEEDS} or higher."
-        ));
-    }
     let concerns = matches!(&*update.feature, ELR_VERSION | METADATA_VERSION);
     let lacks = level_after(ELR_VERSION) > 0 && level_after(METADATA_VERSION) < ELR_NEEDS;
     (concerns && lacks)
@@ -136,19 +141,15 @@ impl Context<'_> {
         }
         let is_upgrade = update.upgrade_type == UpgradeType::Upgrade;
         if update.level > now && !is_upgrade {
-            return Some("Can't downgrade to a newer version.".to_owned());
+            return Some("A downgrade cannot lead to a higher level.".to_owned());
         }
         if update.level >= now {
             return None;
         }
         if is_upgrade {
             return Some(
-                "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe \
-                 downgrade.".to_owned(),
+                "A lower level needs an upgrade type that is a safe or an unsafe downgrade.".to_owned(),
             );
-        }
-        if &*update.feature == KRAFT_VERSION {
-            return Some("Can't downgrade the version of this feature.".to_owned());
         }
         let crossed = |level: &&i16| **level > update.level && **level <= now;
         let lost = NEW_RECORDS

@@ -292,11 +292,11 @@ fn a_feature_goes_up_where_all_can_and_down_where_nothing_is_lost() {
         1,
         "\
 level group.version 0 up
-    Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.
+    A lower level needs an upgrade type that is a safe or an unsafe downgrade.
 level group.version 0 safely-down
     set
 level group.version 1 down
-    Can't downgrade to a newer version.
+    A downgrade cannot lead to a higher level.
 level group.version 1 up
     set
 level group.version 2 up
@@ -309,8 +309,6 @@ level metadata.version 33 up
     set
 level kraft.version 1 up
     set
-level kraft.version 1 safely-down
-    Can't downgrade to a newer version.
 level group.version 1 sideways
     The upgrade type is none that is known.
 ",

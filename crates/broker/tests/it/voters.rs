@@ -24,6 +24,7 @@ fn quorum_when(
             topic_name: CLUSTER_METADATA.into(),
             partitions: vec![DescribeQuorumRequestPartitionData { partition_index: 0 }],
         }],
+        ..DescribeQuorumRequest::default()
     };
     let mut found = None;
     wait_until(|| {
