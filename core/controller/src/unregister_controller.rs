@@ -45,7 +45,7 @@ pub fn unregister_controller(
         UnregisterControllerError::Active(id)
     } else if level < NEEDS {
         UnregisterControllerError::Level(level)
-    } else if context.image.cluster.controller(id).is_none() {
+    } else if context.image.cluster.controller(id.0).is_none() {
         UnregisterControllerError::Unknown(id)
     } else {
         return Decision {

@@ -160,7 +160,7 @@ fn nodes(voters: &VoterSet) -> Vec<QuorumNode> {
 }
 
 fn registered(image: &Image, id: BrokerId) -> Option<QuorumNode> {
-    let endpoints = image.cluster.controller(id)?.endpoints.iter();
+    let endpoints = image.cluster.controller(id.0)?.endpoints.iter();
     let listeners = endpoints.map(|endpoint| Listener {
         name: (&*endpoint.name).into(),
         host: (&*endpoint.host).into(),
