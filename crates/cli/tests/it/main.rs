@@ -21,5 +21,6 @@ mod sharing;
 mod start;
 mod streams_groups;
 mod transactions;
+mod voters;
 mod waiting;
 mod walk;
