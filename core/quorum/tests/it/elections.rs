@@ -133,6 +133,10 @@ impl World {
             (configured.0.iter_mut()).for_each(|voter| voter.key.directory_id = Uuid::ZERO);
             bootstrap.extend(self.hosts.values().map(|host| Node::from(&host.voter)));
         }
+        // On a new disk it would believe in the first voters.
+        if self.hosts[&id].voter != voter(id) {
+            configured.0.clear();
+        }
         let random = self.random.fork();
         let host = self.host(id);
         let open = OpenMember {

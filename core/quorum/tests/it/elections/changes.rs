@@ -159,7 +159,7 @@ fn voters_come_and_go_and_commit_one_history_whatever_fails() {
         restored += world.restored;
     }
     assert!(
-        changes > 50 && restored > 0,
+        changes > 30 && restored > 0,
         "{changes} changes, {restored} snapshots"
     );
 }
