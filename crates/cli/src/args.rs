@@ -44,7 +44,7 @@ enum Command {
     /// List, drain and remove brokers
     #[command(subcommand)]
     Broker(brokers::BrokerCommand),
-    /// Show the controllers
+    /// Show, add and remove controllers
     #[command(subcommand)]
     Quorum(quorum::QuorumCommand),
     /// Create, list, describe, alter and delete topics

@@ -308,7 +308,7 @@ level metadata.version 32 safely-down
 level metadata.version 33 up
     set
 level kraft.version 1 up
-    Its level is the quorum's own and cannot be changed here.
+    set
 level group.version 1 sideways
     The upgrade type is none that is known.
 ",

@@ -24,6 +24,7 @@ mod streams_groups;
 mod tokens;
 mod topics;
 mod transactions;
+mod voters;
 
 pub use balancing::{BalancingDescription, Drain};
 pub use cluster::{ClusterDescription, ClusterNode};
@@ -47,6 +48,7 @@ pub use streams_groups::{StreamsGroupDescription, StreamsMember, StreamsTasks, S
 pub use tokens::{DelegationToken, NewToken, TokenHmac};
 pub use topics::{CreateMode, NewTopic, PartitionDescription, TopicDescription};
 pub use transactions::{TransactionDescription, TransactionFilter};
+pub use voters::VoterEndpoint;
 
 use std::collections::BTreeMap;
 
