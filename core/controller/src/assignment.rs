@@ -131,3 +131,15 @@ pub(crate) fn check_manual(
         _ => Ok(()),
     }
 }
+
+/// Checks that each of the brokers that somebody chose for a new replica has a directory for it (KIP-1066).
+pub(crate) fn check_not_cordoned(cluster: &Cluster, brokers: &[BrokerId]) -> Result<(), TopicError> {
+    let mut registered = brokers.iter().filter_map(|id| cluster.broker(*id));
+    match registered.find(|broker| !broker.has_open_dir()) {
+        Some(broker) => Err(TopicError::Assignment(format!(
+            "The manual partition assignment includes broker {}, but all its log directories are cordoned.",
+            broker.id
+        ))),
+        None => Ok(()),
+    }
+}

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use metadata::image::{Partition, Topic};
 use model::BrokerId;
 
-use crate::assignment::{Directories, check_manual, new_partition, partition_records};
+use crate::assignment::{Directories, check_manual, check_not_cordoned, new_partition, partition_records};
 use crate::error::TopicError;
 use crate::placement::place;
 use crate::{Context, Decision, Mode};
@@ -93,6 +93,7 @@ fn new_partitions<'a>(
                 .zip(assignments)
                 .map(|(index, replicas)| {
                     check_manual(&context.image.cluster, replicas, Some(replication_factor))?;
+                    check_not_cordoned(&context.image.cluster, replicas)?;
                     new_partition(directories, replicas.clone()).ok_or(TopicError::inactive_assignment(index))
                 })
                 .collect()

@@ -12,7 +12,7 @@ use model::config::{topic_key, validate_topic_configs};
 use model::{BrokerId, CLUSTER_METADATA, Uuid, metric_name, validate_topic_name};
 use wire::internal::metadata_log::{ConfigRecord, TopicRecord};
 
-use crate::assignment::{Directories, check_manual, new_partition, partition_records};
+use crate::assignment::{Directories, check_manual, check_not_cordoned, new_partition, partition_records};
 use crate::error::TopicError;
 use crate::placement::place;
 use crate::{Context, Decision, Entropy, Mode, random_uuid};
@@ -250,6 +250,7 @@ impl Request<'_, '_> {
                 return Err(TopicError::Assignment(text));
             }
             check_manual(&self.context.image.cluster, replicas, replication_factor)?;
+            check_not_cordoned(&self.context.image.cluster, replicas)?;
             replication_factor = Some(replicas.len());
             let partition = new_partition(&mut self.directories, replicas.clone());
             by_index.insert(*index, partition.ok_or(TopicError::inactive_assignment(*index))?);

@@ -7,6 +7,7 @@
 mod acls;
 mod alter_configs;
 mod alter_partition;
+mod amendment;
 mod assignment;
 mod bootstrap;
 mod brokers;

@@ -13,7 +13,7 @@ use crate::leadership::{Change, NO_DOUBT, Presence};
 use crate::{Context, Decision};
 
 /// Decides on log directories of a broker that have failed: nothing new is placed in them, and what lies there is led by
-/// nobody until they are back with the broker's next registration.
+/// nobody until the broker registers them again.
 pub fn leave_log_dirs(
     context: &Context<'_>,
     id: BrokerId,

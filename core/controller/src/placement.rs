@@ -33,9 +33,8 @@ impl Rack {
 
 /// Whether new replicas have a place there: it may be about to stop, or have closed all its directories to them.
 fn takes_replicas(broker: &Broker) -> bool {
-    let is_open = |dir| !broker.cordoned_log_dirs.contains(dir);
     let stops = !broker.fenced && broker.in_controlled_shutdown;
-    !stops && (broker.log_dirs.is_empty() || broker.log_dirs.iter().any(is_open))
+    !stops && broker.has_open_dir()
 }
 
 /// Chooses the replicas of `count` partitions with `replication_factor` replicas each, where the cluster has `present`

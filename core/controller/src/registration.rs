@@ -171,7 +171,8 @@ fn check_size(
 /// Decides on a broker that joins: fenced until it asks to serve, under an epoch that is the offset of its registration.
 /// It leaves every in-sync set, and stays eligible only where it says that it kept everything. Another process with its id
 /// is refused as long as the session of the first one lasts, unless it has one of its directories: a process locks those as
-/// long as it lives. The same process, whose answer was lost, gets its epoch again.
+/// long as it lives. The same process, whose answer was lost or whose directories are others by now, gets its epoch
+/// again.
 ///
 /// Brokers that ended together leave together, so that all stay eligible: one after the other they would leave everything to
 /// the last, which may never come. So a broker waits while it would leave a partition to those alone that this controller
@@ -233,13 +234,15 @@ pub fn register_broker(
         },
         cordoned_log_dirs: amended.map_or_else(Vec::new, |existing| existing.cordoned_log_dirs.clone()),
     };
-    let mut records = match amended {
-        Some(existing) if *existing == broker => return Decision::without_records(Ok(epoch)),
-        Some(_) => Vec::new(),
-        None => match context.ended_with(sessions, id) {
-            Ok(others) => context.leave_in_sync_sets(registration, existing, &others),
-            Err(error) => return Decision::without_records(Err(error)),
-        },
+    if let Some(existing) = amended {
+        return Decision {
+            records: context.amend(existing, &broker, &registration.kept),
+            reply: Ok(epoch),
+        };
+    }
+    let mut records = match context.ended_with(sessions, id) {
+        Ok(others) => context.leave_in_sync_sets(registration, existing, &others),
+        Err(error) => return Decision::without_records(Err(error)),
     };
     sessions.heard(id, epoch, Offset::NONE, now_ms);
     records.push(broker.to_record().into());

@@ -6,6 +6,7 @@
 mod acls;
 mod brokers;
 mod configs;
+mod disks;
 mod features;
 mod liveness;
 mod proposals;

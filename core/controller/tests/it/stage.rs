@@ -192,7 +192,7 @@ impl Stage {
             kept,
             ..registration(id)
         };
-        if let [.., "in", place] = how {
+        if let [.., "in", place] | [.., "in", place, "again"] = how {
             joining.log_dirs = numbers(place).map(directory).collect();
         }
         if let [.., "again"] = how {

@@ -344,8 +344,8 @@ fn a_cordoned_directory_takes_no_new_replicas() {
     let mut cluster = with_directories(Some(vec![directory(1), directory(2), directory(3)]));
     let refused = create_one(&mut cluster, topic("a", 1, 1));
     assert_eq!(code(refused), ErrorCode::InvalidReplicationFactor);
-    create_one(&mut cluster, assigned("a", &[(0, &[1])])).unwrap();
-    assert_eq!(partition(&cluster, "a", 0).directories, [DIRECTORY_UNASSIGNED]);
+    let refused = create_one(&mut cluster, assigned("a", &[(0, &[1])]));
+    assert_eq!(code(refused), ErrorCode::InvalidReplicaAssignment);
 }
 
 #[test]

@@ -87,6 +87,12 @@ impl Broker {
         }
     }
 
+    /// Whether one of its directories is online and not cordoned (KIP-1066), as far as the metadata names directories.
+    pub fn has_open_dir(&self) -> bool {
+        let is_open = |dir| !self.cordoned_log_dirs.contains(dir);
+        self.log_dirs.is_empty() || self.log_dirs.iter().any(is_open)
+    }
+
     /// Whether it tells, and understands, how much of a log is durable; a broker of Apache Kafka does not.
     pub fn tells_durable_end(&self) -> bool {
         self.features

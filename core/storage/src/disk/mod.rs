@@ -8,6 +8,7 @@
 mod contract;
 mod random;
 mod real;
+mod revocable;
 mod shortage;
 mod sim;
 mod write_back;
@@ -22,6 +23,7 @@ use wire::FileSource;
 
 pub use random::Random;
 pub use real::RealDisk;
+pub(crate) use revocable::{RevocableDisk, out_of_use};
 pub use shortage::Shortage;
 pub use sim::{SimDisk, SimFaults};
 

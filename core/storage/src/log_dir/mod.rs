@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
 
-use crate::disk::{DirLock, Disk};
+use crate::disk::{DirLock, Disk, RevocableDisk, out_of_use};
 use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
 pub use checkpoints::Checkpoints;
@@ -34,8 +34,11 @@ const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 /// A log directory that this process holds.
 pub struct LogDir {
     disk: Arc<dyn Disk>,
+    /// The same, for [`LogDir::release`].
+    revocable: Arc<RevocableDisk>,
     path: PathBuf,
-    lock: Box<dyn DirLock>,
+    /// `None` once it was released.
+    lock: Mutex<Option<Arc<dyn DirLock>>>,
     checkpoint_files: CheckpointFiles,
     /// Partitions whose folder is here and whose log is not open, with how that was left.
     unopened: Mutex<BTreeMap<TopicPartition, Shutdown>>,
@@ -85,13 +88,29 @@ impl LogDir {
             .ok_or_else(|| OpenError::Locked {
                 path: path.display().to_string(),
             })?;
+        let revocable = Arc::new(RevocableDisk::new(disk));
         Ok(LogDir {
-            disk,
+            disk: revocable.clone(),
+            revocable,
             path: path.to_owned(),
-            lock,
+            lock: Mutex::new(Some(Arc::from(lock))),
             checkpoint_files: CheckpointFiles::new(),
             unopened: Mutex::default(),
         })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Arc<dyn DirLock>>> {
+        self.lock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Lets go of a directory that has failed, whoever still holds it: nothing is reached by its name any more, neither from
+    /// here nor by its logs. Whether it can be opened anew; else a call is still under way, and this is to be asked again.
+    pub fn release(&self) -> bool {
+        let is_quiet = self.revocable.revoke();
+        if is_quiet {
+            *self.lock() = None;
+        }
+        is_quiet
     }
 
     fn unopened(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Shutdown>> {
@@ -122,12 +141,13 @@ impl LogDir {
     /// Makes everything in it durable at once, for who has many files to sync. A failure is final for the directory: what
     /// was not durable before may be gone (rule 109).
     pub fn sync_file_system(&self) -> io::Result<()> {
-        self.lock.sync_file_system()
+        let lock = self.lock().clone();
+        lock.ok_or_else(out_of_use)?.sync_file_system()
     }
 
     /// Whether [`LogDir::sync_file_system`] can be relied on here.
     pub fn can_sync_file_system(&self) -> bool {
-        self.lock.reports_failures()
+        self.lock().as_ref().is_some_and(|lock| lock.reports_failures())
     }
 
     /// Its identity; `None` when it was never formatted.

@@ -299,3 +299,16 @@ fn a_file_of_the_directory_that_cannot_be_read_is_named() {
     let error = open().unwrap_err().to_string();
     assert!(error.contains(lock.to_str().unwrap()), "{error}");
 }
+
+#[test]
+fn a_directory_that_was_released_is_opened_anew_and_out_of_reach_of_its_old_holder() {
+    let disk = SimDisk::new(1);
+    let old = open(&disk);
+    let of_a_log = old.disk().clone();
+    old.write_meta_properties(&meta()).unwrap();
+    assert!(old.release());
+    let new = open(&disk);
+    assert!(old.write_meta_properties(&meta()).is_err() && old.sync_file_system().is_err());
+    assert!(of_a_log.remove_dir_all(Path::new(DIR)).is_err());
+    assert_eq!(new.meta_properties().unwrap(), Some(meta()));
+}

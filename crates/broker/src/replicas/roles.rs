@@ -163,6 +163,11 @@ impl Replicas {
         Vec::clone(&self.cordoned.load())
     }
 
+    /// Whether a directory works, and is not cordoned.
+    pub(super) fn takes_replicas(&self, dir: &HostedDir) -> bool {
+        !dir.is_failed() && !self.cordoned.load().contains(&dir.id())
+    }
+
     /// Returns when there was something for the controller since the last call: a directory failed, or a replica lies where
     /// the controller does not know it.
     pub(crate) async fn news(&self) {
@@ -333,9 +338,9 @@ impl Replicas {
     /// anew, empty, beside the directory that holds its records would hide them.
     fn dir_for(&self, job: &Job<'_>) -> Option<&Arc<HostedDir>> {
         let working = || self.dirs.iter().filter(|dir| !dir.is_failed());
-        let cordoned = self.cordoned.load();
         // One that takes no new partitions is better than none.
-        let fewest = || working().min_by_key(|dir| (cordoned.contains(&dir.id()), dir.member_count()));
+        let fewest =
+            || working().min_by_key(|dir| (!self.takes_replicas(dir), dir.is_full(), dir.member_count()));
         match assigned_dir(job.partition, self.config.node_id) {
             None => fewest(),
             Some(_) if self.is_made_anew(job.partition, &job.config) => fewest(),
