@@ -14,6 +14,7 @@ use model::{BrokerEpoch, Uuid};
 use rustix::io::Errno;
 use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
+use wire::messages::broker_registration::BrokerRegistrationRequest;
 
 use crate::audit::Audit;
 use crate::cluster::{
@@ -413,7 +414,7 @@ impl Opened {
         let groups = Groups::of_replicas(config, replicas.clone(), catalog.clone(), due, halt)?;
         let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog.clone(), halt)?;
         let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), catalog, halt)?;
-        let epoch = self.register_broker(&image, &replicas)?;
+        let (epoch, registration) = self.register_broker(&image, &replicas)?;
         replicas.set_broker_epoch(epoch);
         let followers = Followers::new(
             replicas.clone(),
@@ -441,20 +442,37 @@ impl Opened {
         SharePartitions::start(&node, arrivals)?;
         // The thread that acts ends after this one at the earliest.
         let _ = self.parts.controller.loader.install(listeners).blocking_recv();
-        self.parts.lifecycle = Some(Lifecycle::start(&node, epoch, me)?);
+        self.parts.lifecycle = Some(Lifecycle::start(&node, epoch, registration, me)?);
         Lifecycle::wait_until_serving(&node)?;
         // The coordinators come last, and the first client may ask for one.
         self.parts.controller.loader.settle();
-        Ok(node.replicas().start_scrubbing(&node)?)
+        Ok(self.watch_disks()?)
+    }
+
+    /// Has the log directories scrubbed, and brought back when they fail.
+    fn watch_disks(&self) -> std::io::Result<()> {
+        let (replicas, disk) = (self.node.replicas(), self.dirs.metadata_dir.log_dir.disk());
+        replicas.start_scrubbing(&self.node)?;
+        replicas.start_keepers(&self.node, &self.parts.controller.loader, disk)
     }
 
     /// Registers with what the disks have kept.
-    fn register_broker(&mut self, image: &Image, replicas: &Replicas) -> Result<BrokerEpoch, StartError> {
+    fn register_broker(
+        &mut self,
+        image: &Image,
+        replicas: &Replicas,
+    ) -> Result<(BrokerEpoch, BrokerRegistrationRequest), StartError> {
         let node = self.node.clone();
+        // Nobody has looked at the logs of one that could not be read, and nothing can be noted there.
+        let failed = replicas.failed_dirs();
+        self.dirs
+            .log_dirs
+            .retain(|dir| !failed.contains(&dir.directory_id));
         let mut kept = self.dirs.kept(&node.config, image, replicas.counted_early());
         // What is damaged lacks records, however the directory was left.
         let repairs = replicas.repairs().iter();
         kept.doubtful.extend(repairs.flat_map(|repairs| &repairs.lacking));
+        kept.doubtful.extend(replicas.eligible_in_lost_dirs(image));
         let request = registration::broker(
             &node.config,
             &node.cluster_id,
@@ -469,7 +487,7 @@ impl Opened {
         let epoch = register(&node, &request)?;
         self.dirs.note_broker_epoch(epoch)?;
         self.parts.broker_epoch = epoch;
-        Ok(epoch)
+        Ok((epoch, request))
     }
 }
 
@@ -483,8 +501,7 @@ fn log_start(config: &NodeConfig, dirs: &OpenedDirs) {
     );
     for error in &dirs.offline {
         tracing::error!(
-            "a log directory is offline, and what it holds is not served until it is in order and the node starts \
-                 again: {error}"
+            "a log directory is offline, and what it holds is not served until it is in order: {error}"
         );
     }
 }
@@ -601,7 +618,10 @@ mod tests {
     fn with_two_dirs(dir: &std::path::Path) -> (Arc<NodeConfig>, std::path::PathBuf) {
         let (first, second) = (dir.join("a"), dir.join("b"));
         let dirs = format!("{},{}", first.display(), second.display());
-        let settings = testkit::settings_in(dir, &[("log.dirs", &dirs)]);
+        let settings = testkit::settings_in(
+            dir,
+            &[("log.dirs", &dirs), ("log.dir.retry.backoff.ms", "600000")],
+        );
         let config = Arc::new(NodeConfig::from_properties(settings).unwrap());
         let disk: Arc<dyn Disk> = Arc::new(RealDisk);
         format(&disk, &config, &FormatOptions::standalone("cluster"), now_ms()).unwrap();

@@ -121,6 +121,21 @@ impl Progress {
         }
     }
 
+    /// A broker without one of its directories is ready: it serves what lies in the others.
+    fn ready(&self) -> String {
+        let node = self.node.get().and_then(Weak::upgrade);
+        let states = node.and_then(|node| Some(node.broker.get()?.replicas.dir_states()));
+        let troubles = states.into_iter().flatten().filter_map(|state| {
+            let trouble = state.trouble?;
+            Some(format!(
+                "log directory {} is offline: {trouble}",
+                state.path.display()
+            ))
+        });
+        let lines: Vec<String> = std::iter::once("ready".to_owned()).chain(troubles).collect();
+        lines.join("\n")
+    }
+
     /// Whoever restarts nodes in turn waits for this one's copies. Once after a start only: a follower that falls behind
     /// later still serves what it leads.
     fn catching_up(&self, node: &Node) -> Option<String> {
@@ -325,7 +340,7 @@ async fn answer(
     let (status, text) = match request.uri().path() {
         "/livez" => (StatusCode::OK, "alive".to_owned()),
         "/readyz" => match progress.waits_for().await {
-            None => (StatusCode::OK, "ready".to_owned()),
+            None => (StatusCode::OK, progress.ready()),
             Some(waits) => (StatusCode::SERVICE_UNAVAILABLE, waits),
         },
         "/metrics" => return Ok(metrics(progress, pages).await),

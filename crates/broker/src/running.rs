@@ -286,7 +286,13 @@ mod tests {
     /// All of a configuration that may change while its node runs.
     fn changeable(it: &NodeConfig) -> String {
         let of_node = (&it.sasl, &it.secured, &it.network, &it.replication);
-        let of_logs = (&it.logs, &it.cleaner, &it.scrubber, &it.cordoned_log_dirs);
+        let of_logs = (
+            &it.logs,
+            &it.cleaner,
+            &it.scrubber,
+            &it.cordoned_log_dirs,
+            &it.disks,
+        );
         let of_groups = (&it.consumer_groups, &it.share_groups, &it.streams_groups);
         let of_others = (&it.transactions, &it.share_partitions);
         format!("{of_node:?} {of_logs:?} {of_groups:?} {of_others:?}")

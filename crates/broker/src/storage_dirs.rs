@@ -243,6 +243,25 @@ pub(crate) fn open_log_dirs(
     })
 }
 
+/// Opens one directory of a node that runs.
+pub(crate) fn open_again(
+    disk: &Arc<dyn Disk>,
+    config: &NodeConfig,
+    cluster_id: &str,
+    path: &Path,
+) -> Result<OpenedDir, StorageDirsError> {
+    let (log_dir, meta) = check_identity(config, &[], lock(disk, config, path)?)?;
+    if meta.cluster_id != cluster_id {
+        return Err(StorageDirsError::Cluster {
+            path: path.to_owned(),
+            found: meta.cluster_id,
+            first: config.metadata_log_dir.clone(),
+            expected: cluster_id.to_owned(),
+        });
+    }
+    open_known(log_dir, meta)
+}
+
 /// Takes the mark of the last end off, and gives an id to a directory that a broker left which knew none yet (KIP-858).
 fn open_known(log_dir: Arc<LogDir>, meta: MetaProperties) -> Result<OpenedDir, StorageDirsError> {
     let failed = |error| StorageDirsError::Disk {

@@ -7,7 +7,7 @@ use controller::{
     CreatePartitions, CreateTopic, CreatedTopic, DeletedTopic, Mode, TopicError, TopicReference,
     create_partitions, create_topics, delete_topics,
 };
-use metadata::image::{DIRECTORY_UNASSIGNED, Partition};
+use metadata::image::Partition;
 use model::{BrokerId, ErrorCode, LeaderEpoch, Uuid};
 use wire::internal::metadata_log::BrokerRegistrationChangeRecord;
 

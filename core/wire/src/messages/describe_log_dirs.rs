@@ -41,6 +41,9 @@ pub struct DescribeLogDirsResult {
     pub usable_bytes: i64,
     #[wire(versions = "5+")]
     pub is_cordoned: bool,
+    /// Ours alone: why the directory is out of use, and what is being done.
+    #[wire(versions = "2+", tag = 1000)]
+    pub trouble: Str,
 }
 
 /// An element of [`DescribeLogDirsResult::topics`].

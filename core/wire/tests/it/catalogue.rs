@@ -105,7 +105,8 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
 }
 
 /// Fields that Kafka's schema does not have, with tags from 1000 on, which only our own nodes send.
-const OURS: [&str; 10] = [
+const OURS: [&str; 11] = [
+    "trouble",
     "group_log_end",
     "asks_for_origins",
     "origin_host",

@@ -17,6 +17,7 @@ use wire::messages::broker_registration::BrokerRegistrationRequest;
 use wire::messages::controller_registration::ControllerRegistrationRequest;
 
 use super::ask::{Unanswered, ask_controller};
+use super::directories::Amendments;
 use crate::broker::StartError;
 use crate::config::SessionsConfig;
 use crate::dispatch::{Node, steady_ms};
@@ -225,12 +226,14 @@ impl Lifecycle {
     pub(crate) fn start(
         node: &Arc<Node>,
         epoch: BrokerEpoch,
+        registration: BrokerRegistrationRequest,
         controller: Option<ControllerRegistrationRequest>,
     ) -> std::io::Result<Lifecycle> {
         let (wish, wishes) = watch::channel(Wish::Serve);
         let beating = Beating {
             node: node.clone(),
             epoch,
+            amendments: Amendments::new(registration),
             wishes,
             controller,
         };
@@ -293,6 +296,7 @@ async fn tell_of_controller(node: &Arc<Node>, request: &ControllerRegistrationRe
 struct Beating {
     node: Arc<Node>,
     epoch: BrokerEpoch,
+    amendments: Amendments,
     wishes: watch::Receiver<Wish>,
     /// What this node tells of itself as a controller, until the metadata has it.
     controller: Option<ControllerRegistrationRequest>,
@@ -325,6 +329,9 @@ impl Beating {
                     tracing::warn!("no controller took over what this broker leads; it stops all the same");
                     return;
                 }
+            }
+            if wish == Wish::Serve {
+                self.amendments.tell(&self.node, self.epoch).await;
             }
             self.tell_places().await;
             let session_end_ms = steady_ms().saturating_add(self.node.config.sessions.session_timeout_ms);

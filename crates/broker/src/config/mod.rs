@@ -8,6 +8,7 @@ mod cleaner;
 mod cluster;
 mod collector;
 mod consumer_groups;
+mod disks;
 mod given;
 mod layers;
 mod listeners;
@@ -35,6 +36,7 @@ pub use cluster::{
 };
 pub use collector::CollectorConfig;
 pub use consumer_groups::ConsumerGroupsConfig;
+pub use disks::DisksConfig;
 pub use given::{Given, Origin, Properties, ReadError, Repeated, read_file};
 pub use layers::{ConfigSource, Effective, Layers, Setting};
 pub use listeners::{Endpoint, Listener, ListenerUse, SecurityProtocol};

@@ -5,6 +5,7 @@ use super::cleaner::CleanerConfig;
 use super::cluster::{Address, LeadersConfig, QuorumConfig, ReplicationConfig, Roles, SessionsConfig};
 use super::collector::CollectorConfig;
 use super::consumer_groups::{ConsumerGroupsConfig, consumer_groups};
+use super::disks::DisksConfig;
 use super::given::Properties;
 use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
 use super::of_listener::ListenerConfig;
@@ -54,6 +55,8 @@ pub struct NodeConfig {
     pub log_dirs: Vec<PathBuf>,
     /// Those of the data directories that take no new partitions.
     pub cordoned_log_dirs: Vec<PathBuf>,
+    /// What is done about one that fails.
+    pub disks: DisksConfig,
     /// The directory of the metadata log.
     pub metadata_log_dir: PathBuf,
     /// Connections, requests and threads.
@@ -333,6 +336,7 @@ impl NodeConfig {
             share_partitions: SharePartitionsConfig::read(&reader),
             streams_groups: StreamsGroupsConfig::read(&reader),
             cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
+            disks: DisksConfig::read(&reader),
             ..self.clone()
         };
         mistakes.or(now)
@@ -365,6 +369,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
             .text("metadata.log.dir")
             .map_or_else(first_dir, PathBuf::from),
         cordoned_log_dirs: cordoned_log_dirs(reader, &log_dirs),
+        disks: DisksConfig::read(reader),
         log_dirs,
         network: network(reader),
         fetch: FetchConfig {

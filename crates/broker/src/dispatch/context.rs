@@ -149,6 +149,12 @@ impl std::fmt::Debug for AtEnd {
 }
 
 impl ConnectionInfo {
+    /// Whether it stands for the client of a broker that has passed a request on, in an Envelope or by a call: one of its ends
+    /// is no socket.
+    pub(crate) fn is_passed_on(&self) -> bool {
+        self.peer.port() == 0 || self.listener.address.port() == 0
+    }
+
     /// Reads nothing from the client for so long.
     pub(crate) fn mute(&self, ms: i32) {
         if ms > 0 {

@@ -72,6 +72,22 @@ pub(crate) fn broker(
     }
 }
 
+/// The registration of the same process once more, with the directories that work now, and replicas of other ones that have
+/// less than they had. Taken for a new registration, it vouches for nothing.
+pub(crate) fn amended(
+    first: &BrokerRegistrationRequest,
+    log_dirs: Vec<Uuid>,
+    doubts: &[(Uuid, i32)],
+) -> BrokerRegistrationRequest {
+    BrokerRegistrationRequest {
+        log_dirs,
+        previous_broker_epoch: -1,
+        kept_broker_epoch: -1,
+        doubtful: doubtful(doubts),
+        ..first.clone()
+    }
+}
+
 /// The logs of this node that may lack something after an end that was not in order: all that counted was on stable
 /// storage, but for topics that are acknowledged from the page cache.
 pub(crate) fn doubtful_after_crash(config: &NodeConfig, image: &Image) -> Vec<(Uuid, i32)> {

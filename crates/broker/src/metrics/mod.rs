@@ -4,6 +4,7 @@
 //! what its JMX exporter makes of its metrics, and those of kafka_exporter for offsets and groups.
 
 mod cluster;
+mod disks;
 mod groups;
 mod logins;
 mod otlp;
@@ -216,6 +217,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
             "Transactions that no coordinator would have ended, and that this broker aborted in a partition it leads.",
             node.metrics.hanging_transactions_aborted.load(Ordering::Relaxed),
         );
+        disks::write(&mut page, node.replicas());
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         share_partitions::write(&mut page, node.share_partitions());
         let led = partitions::write(&mut page, node);

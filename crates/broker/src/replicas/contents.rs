@@ -12,6 +12,8 @@ pub(crate) struct DirContent {
     pub(crate) path: PathBuf,
     /// The bytes of its file system, and those that can still be written; `None` where the directory is out of use.
     pub(crate) room: Option<(u64, u64)>,
+    /// Why it is out of use, and what is being done.
+    pub(crate) trouble: Option<String>,
     /// The bytes of each partition that was asked for, by topic.
     pub(crate) topics: BTreeMap<Arc<str>, Vec<(i32, u64)>>,
 }
@@ -19,11 +21,13 @@ pub(crate) struct DirContent {
 impl Replicas {
     /// What each directory of `log.dirs` holds of the partitions that are asked for. Looks at the file systems.
     pub(crate) fn contents(&self, is_asked_for: impl Fn(&str, i32) -> bool) -> Vec<DirContent> {
-        let paths = self.config.log_dirs.iter();
+        let (paths, states) = (self.config.log_dirs.iter(), self.dir_states());
         let contents = paths.map(|path| {
+            let state = states.iter().find(|state| state.path == *path);
             let mut content = DirContent {
                 path: path.clone(),
                 room: None,
+                trouble: state.and_then(|state| state.trouble.clone()),
                 topics: BTreeMap::new(),
             };
             let mut dirs = self.dirs.iter();

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread::JoinHandle;
 
 use model::{Offset, TopicPartition, Uuid};
 use parking_lot::{Condvar, Mutex};
@@ -13,6 +14,7 @@ use storage::{LogDir, OffsetMap, Shortage};
 use tokio::sync::Notify;
 
 use super::ballast::Ballast;
+use super::disks::Identity;
 use super::journal::DirJournal;
 use super::partition::HostedPartition;
 use super::scrubber::ScrubberInbox;
@@ -21,6 +23,7 @@ use super::syncer::SyncQueue;
 use super::waiting::HostedReplica;
 use crate::halt::Halt;
 use crate::network::LogLimit;
+use crate::storage_dirs::OpenedDir;
 
 /// Below this much free space, or a twentieth of a small disk, clients' records are refused: what is left is for
 /// checkpoints, the metadata log, committed offsets, and for retention to do its work (rule 110, where we differ from
@@ -63,6 +66,12 @@ pub(crate) struct HostedDir {
     holds: Holds,
     health: Arc<DirHealth>,
     failed: AtomicBool,
+    /// Why it has failed.
+    failure: OnceLock<String>,
+    /// What it was when its keeper first looked; one of several only.
+    pub(super) identity: OnceLock<Identity>,
+    /// Its syncer, its checkpointer and its scrubber.
+    pub(super) threads: Mutex<Vec<JoinHandle<()>>>,
     full: AtomicBool,
     /// The bytes that may be appended before the room is looked at again.
     room: AtomicI64,
@@ -97,6 +106,9 @@ impl HostedDir {
             holds,
             health,
             failed: AtomicBool::new(false),
+            failure: OnceLock::new(),
+            identity: OnceLock::new(),
+            threads: Mutex::default(),
             full: AtomicBool::new(false),
             room: AtomicI64::new(0),
             ballast: Mutex::default(),
@@ -111,6 +123,52 @@ impl HostedDir {
             shortages: LogLimit::new(),
             lacked_descriptor: AtomicBool::new(false),
         })
+    }
+
+    /// Another directory of the same broker, opened while that runs. It does not count yet.
+    pub(super) fn beside(&self, opened: &OpenedDir) -> Arc<HostedDir> {
+        let (log_dir, health) = (opened.log_dir.clone(), self.health.clone());
+        HostedDir::new(log_dir, opened.directory_id, Holds::PartitionsOnly, health)
+    }
+
+    /// From now on it is one of those without which the node halts.
+    pub(super) fn count_as_online(&self) {
+        self.health.online.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Starts the syncer and the checkpointer.
+    pub(super) fn start_threads(self: &Arc<Self>) -> io::Result<()> {
+        let mut threads = self.threads.lock();
+        threads.push(self.start_syncing()?);
+        threads.push(self.start_journal()?);
+        Ok(())
+    }
+
+    /// Ends its threads and waits for them. One that has failed holds no file of its own afterwards.
+    pub(super) fn end_threads(&self) {
+        self.stop_syncing();
+        self.scrubber.stop();
+        if self.is_failed() {
+            // The syncer may wait for a checkpoint that never comes.
+            self.stop_journal();
+        }
+        let threads = std::mem::take(&mut *self.threads.lock());
+        for thread in threads {
+            if thread.join().is_err() {
+                tracing::error!("a thread of a log directory ended in a panic");
+            }
+        }
+        if self.is_failed() {
+            self.drop_journal();
+            *self.queue.lock() = SyncQueue::default();
+            *self.ballast.lock() = Ballast::default();
+            self.full.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Why it has failed, if it has.
+    pub(super) fn failure(&self) -> Option<&str> {
+        self.failure.get().map(String::as_str)
     }
 
     pub(super) fn log_dir(&self) -> &Arc<LogDir> {
@@ -223,13 +281,14 @@ impl HostedDir {
         }
     }
 
-    /// The directory does not work: its partitions are served no more until the broker starts anew (rule 107).
+    /// The directory does not work: its partitions are served no more until it is opened anew (rule 107).
     pub(super) fn fail(&self, what: &str) {
+        self.failure.get_or_init(|| what.to_owned());
         if self.failed.swap(true, Ordering::AcqRel) {
             return;
         }
         let path = self.log_dir.path().display();
-        tracing::error!("log directory {path} is offline until the next start: {what}");
+        tracing::error!("log directory {path} is offline: {what}");
         let left = self.health.online.fetch_sub(1, Ordering::AcqRel) - 1;
         if left == 0 || self.holds == Holds::MetadataLog {
             self.health

@@ -264,6 +264,11 @@ impl HostedDir {
         self.journal.changed.notify_all();
     }
 
+    /// Lets go of the files of a directory that has failed: whoever opens it anew replays them.
+    pub(super) fn drop_journal(&self) {
+        self.journal.state.lock().journal = None;
+    }
+
     fn checkpoint_until_stopped(&self) -> std::io::Result<()> {
         let mut state = self.journal.state.lock();
         while !state.stopped && !self.is_failed() {

@@ -20,11 +20,13 @@ use storage::{
 use super::dir::{DirHealth, Holds, HostedDir, is_out_of_descriptors};
 use super::partition::HostedPartition;
 use super::repairs::Repairs;
+use super::superseded::superseded;
 use super::table::{Hosted, Topics};
 use super::{OpenReplicas, ReplicasError};
 use crate::config::{Durability, Layers, NodeConfig, TopicConfig};
 use crate::descriptors::Descriptors;
 use crate::dispatch::now_ms;
+use crate::storage_dirs::OpenedDir;
 
 /// What an unclean start may read of a directory that it would not have to, in equal shares (ADR 0042).
 const WHOLE_BYTES: u64 = 512 << 20;
@@ -45,6 +47,8 @@ struct DirLoad<'a> {
     is_journal_left: AtomicBool,
     repairs: Mutex<Repairs>,
     files: &'a OpenFiles,
+    /// Partitions that lie in another directory by now.
+    superseded: &'a BTreeSet<TopicPartition>,
 }
 
 /// The files that the logs of all directories have open, one each.
@@ -143,7 +147,13 @@ pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
         };
         let dir = HostedDir::new(opened.log_dir.clone(), opened.directory_id, holds, health.clone());
         let is_needed = holds == Holds::MetadataLog || open.dirs.len() == 1;
-        match load_dir(open, &dir, opened.last_shutdown, &files) {
+        match load_dir(
+            open,
+            &dir,
+            opened.last_shutdown,
+            &files,
+            &superseded(open, opened),
+        ) {
             Err(error) if is_needed => return Err(error.into()),
             Err(error) => {
                 let mut failed = Repairs::new(dir.log_dir().path(), opened.last_shutdown.shutdown);
@@ -165,6 +175,27 @@ pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
         topics,
         repairs,
     })
+}
+
+/// Opens the logs of one directory of a broker that runs, and has these partitions in others.
+pub(super) fn load_again(
+    open: &OpenReplicas,
+    opened: &OpenedDir,
+    dir: &Arc<HostedDir>,
+    mut elsewhere: BTreeSet<TopicPartition>,
+) -> Result<(Topics, Repairs), ReplicasError> {
+    let files = OpenFiles {
+        descriptors: open.descriptors,
+        asked: AtomicUsize::new(elsewhere.len()),
+        refused: AtomicUsize::new(0),
+    };
+    elsewhere.extend(superseded(open, opened));
+    let (loaded, repairs) = load_dir(open, dir, opened.last_shutdown, &files, &elsewhere)?;
+    let (mut topics, mut seen) = (Topics::default(), BTreeMap::new());
+    for loaded in loaded {
+        take_in(dir, loaded, &mut topics, &mut seen)?;
+    }
+    Ok((topics, repairs))
 }
 
 fn take_in(
@@ -206,6 +237,7 @@ fn load_dir(
     dir: &Arc<HostedDir>,
     last_shutdown: LastShutdown,
     files: &OpenFiles,
+    superseded: &BTreeSet<TopicPartition>,
 ) -> Result<(Vec<Loaded>, Repairs), OpenError> {
     let log_dir = dir.log_dir();
     let checkpoints = log_dir.checkpoints()?;
@@ -228,6 +260,7 @@ fn load_dir(
         node: &open.config,
         now_ms: now_ms(),
         files,
+        superseded,
     };
     let live = folders.iter().filter(|folder| folder.kind == FolderKind::Live);
     let live = live.map(|folder| folder.topic_partition.clone()).collect();
@@ -265,19 +298,21 @@ fn load_dir(
     repairs.lacking.extend(unopened);
     let replayed = match load.is_journal_left.into_inner() {
         false => Replayed::Whole,
-        true => {
-            repairs.tell(format!(
-                "the journal in {} is kept under names that end in .damaged: `gracchus log dump` shows what it has; \
-                 send again what is missing, and remove the files when nobody needs them",
-                path.display()
-            ));
-            Replayed::InPart
-        }
+        true => journal_left(&mut repairs, path),
     };
     load.journal
         .finish(disk, path, &kept, replayed)
         .map_err(|error| disk_error(path, error))?;
     Ok((loaded, repairs))
+}
+
+fn journal_left(repairs: &mut Repairs, dir: &Path) -> Replayed {
+    repairs.tell(format!(
+        "the journal in {} is kept under names that end in .damaged: `gracchus log dump` shows what it has; \
+         send again what is missing, and remove the files when nobody needs them",
+        dir.display()
+    ));
+    Replayed::InPart
 }
 
 impl DirLoad<'_> {
@@ -342,7 +377,7 @@ impl DirLoad<'_> {
     fn expected(&self, partition: &TopicPartition) -> Option<Uuid> {
         let topic = self.image.topics.by_name(&partition.topic)?;
         let known = topic.partition(partition.partition)?;
-        is_replica(known, self.node.node_id).then_some(topic.id)
+        (is_replica(known, self.node.node_id) && !self.superseded.contains(partition)).then_some(topic.id)
     }
 
     /// Whether anything was ever appended: the segments, the journal or a checkpoint say so. Each of them may have lost what

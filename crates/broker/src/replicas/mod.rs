@@ -10,6 +10,7 @@ mod cleaner;
 mod contents;
 mod deletion;
 mod dir;
+mod disks;
 mod early;
 mod fetch;
 mod follow;
@@ -30,6 +31,7 @@ mod sharing;
 mod skipped;
 mod start_log;
 mod stop;
+mod superseded;
 mod syncer;
 mod table;
 mod timers;
@@ -88,6 +90,7 @@ use crate::running::Reconfigured;
 use crate::storage_dirs::OpenedDir;
 pub(crate) use deletion::NotedStarts;
 use dir::HostedDir;
+use disks::{Dirs, Keepers};
 use fetch::{FetchSession, Lasting, Tells};
 use table::Table;
 use timers::Timers;
@@ -141,7 +144,8 @@ pub enum ReplicasError {
 /// The replicas of this broker.
 pub(crate) struct Replicas {
     config: Arc<NodeConfig>,
-    dirs: Vec<Arc<HostedDir>>,
+    dirs: Dirs,
+    keepers: Keepers,
     table: Table,
     timers: Arc<Timers>,
     sessions: Mutex<SessionCache<Arc<FetchSession>>>,
@@ -187,7 +191,7 @@ impl Reconfigured for Replicas {
     fn reconfigure(&self, now: &NodeConfig) {
         let threads = now.logs.recovery_threads_per_data_dir;
         self.closing_threads.store(threads, Ordering::Relaxed);
-        for dir in &self.dirs {
+        for dir in self.dirs.iter() {
             dir.scrubber.reconfigure(now.scrubber);
         }
         self.cleaners.reconfigure(&now.cleaner);
@@ -243,8 +247,9 @@ impl Replicas {
             cordoned: ArcSwap::default(),
             closing_threads: AtomicUsize::new(0),
             repairs,
+            dirs: Dirs::new(&dirs, &open.config.log_dirs),
+            keepers: Keepers::default(),
             config: open.config,
-            dirs,
         });
         replicas.start_threads(&open.halt)?;
         Ok(replicas)
@@ -263,10 +268,7 @@ impl Replicas {
 
     fn start_threads(self: &Arc<Self>, halt: &Arc<Halt>) -> std::io::Result<()> {
         let mut threads = self.threads.lock();
-        for dir in &self.dirs {
-            threads.push(dir.start_syncing()?);
-            threads.push(dir.start_journal()?);
-        }
+        self.dirs.iter().try_for_each(HostedDir::start_threads)?;
         threads.push(self.timers.start(halt)?);
         threads.push(upkeep::start(self, halt)?);
         cleaner::start(self, &mut threads)?;

@@ -144,18 +144,19 @@ impl Replicas {
         });
     }
 
-    /// Partitions that could not be made for want of room or descriptors, if there may be some by now.
+    /// Partitions that could not be made for want of room or descriptors, if there may be some by now, and those whose
+    /// directory has gone or come.
     pub(crate) fn unhosted(&self) -> Vec<(Uuid, i32)> {
-        if self.dirs.iter().any(|dir| dir.is_full()) {
-            return Vec::new();
+        let mut again = self.keepers.take_revisits();
+        if !self.dirs.iter().any(|dir| dir.is_full()) {
+            again.extend(self.unhosted.lock().iter());
         }
-        self.unhosted.lock().iter().copied().collect()
+        again
     }
 
     /// The directories that do not work any more.
     pub(crate) fn failed_dirs(&self) -> Vec<Uuid> {
-        let failed = self.dirs.iter().filter(|dir| dir.is_failed());
-        failed.map(|dir| dir.id()).collect()
+        self.dirs.failed()
     }
 
     /// The directories that take no new partitions.
@@ -202,10 +203,10 @@ impl Replicas {
                 .or_insert_with(|| topic_config(image, &self.config, &topic.name))
                 .clone();
             let hosted = match hosted {
-                // Out of use until the broker starts anew, but for want of room.
+                // Out of use until its directory is opened anew, but for want of room or where that is gone.
                 Some(Hosted::Offline)
                     if !self.unhosted.lock().contains(&(topic.id, index))
-                        && !self.is_made_anew(partition, &config) =>
+                        && !self.is_made_anew((topic.id, index), partition, &config) =>
                 {
                     continue;
                 }
@@ -306,6 +307,12 @@ impl Replicas {
     fn create(&self, job: &Job<'_>) -> Option<Arc<HostedPartition>> {
         let partition = TopicPartition::new(job.topic.name.clone(), job.index);
         let dir = self.dir_for(job)?;
+        if dir.identity.get().is_some() {
+            dir.look_at_place();
+        }
+        if dir.is_failed() {
+            return None;
+        }
         if let Err(error) = dir.forget_offsets(&partition) {
             self.hosting_failed(job, dir, &error);
             return None;
@@ -343,7 +350,7 @@ impl Replicas {
             || working().min_by_key(|dir| (!self.takes_replicas(dir), dir.is_full(), dir.member_count()));
         match assigned_dir(job.partition, self.config.node_id) {
             None => fewest(),
-            Some(_) if self.is_made_anew(job.partition, &job.config) => fewest(),
+            Some(_) if self.is_made_anew((job.topic.id, job.index), job.partition, &job.config) => fewest(),
             Some(_) if self.has_lost_dir(job.partition) => {
                 let (topic, index) = (&job.topic.name, job.index);
                 tracing::warn!(
@@ -357,23 +364,19 @@ impl Replicas {
     }
 
     /// Whether a replica begins empty in place of one whose directory is gone: where another broker leads, to copy from it.
-    /// Without a leader it may be elected, and the others would give up their records: only where there are no others, or the
-    /// topic says so.
-    fn is_made_anew(&self, partition: &Partition, config: &TopicConfig) -> bool {
+    /// Without a leader it may be elected, and its records would be gone for everybody: only where the topic says so.
+    fn is_made_anew(&self, key: (Uuid, i32), partition: &Partition, config: &TopicConfig) -> bool {
         let may_be_empty = match partition.leader {
             Some(leader) => leader != self.config.node_id,
-            None => partition.replicas.len() == 1 || config.unclean_election,
+            None => config.unclean_election,
         };
-        may_be_empty && self.has_lost_dir(partition)
+        may_be_empty && self.has_lost_dir(partition) && self.may_have_less(key, partition)
     }
 
     /// Whether the directory of a replica is gone for good, as after a change of the disk. One that is only out of use may
     /// come back with its records.
-    fn has_lost_dir(&self, partition: &Partition) -> bool {
-        let works = |dir: &&Arc<HostedDir>| !dir.is_failed();
-        let all_work = self.dirs.iter().filter(works).count() == self.config.log_dirs.len();
-        let assigned = assigned_dir(partition, self.config.node_id);
-        all_work && assigned.is_some_and(|id| self.dirs.iter().all(|dir| dir.id() != id))
+    pub(super) fn has_lost_dir(&self, partition: &Partition) -> bool {
+        assigned_dir(partition, self.config.node_id).is_some_and(|id| self.dirs.is_lost(id))
     }
 
     /// Remembers where a replica lies for the controller, if that believes something else.
@@ -404,7 +407,7 @@ impl Replicas {
     /// directories only: told that they lie in one that is lost, it takes them out of the in-sync set and has another lead.
     pub(crate) fn lost(&self, image: &Image) -> Vec<((Uuid, i32), Uuid)> {
         let mut all = Vec::from_iter(self.unhosted.lock().iter().copied());
-        for dir in &self.dirs {
+        for dir in self.dirs.iter() {
             all.extend(dir.broken.lock().iter());
         }
         let is_waited_for = |(id, index): &(Uuid, i32)| {
@@ -472,7 +475,7 @@ impl Replicas {
     /// Takes partitions out of use. Their folders have other names at once, so that their own names are free for other
     /// topics, and one sync a directory makes that durable: the controller waits here, however many there are. The
     /// files go after `file.delete.delay.ms`.
-    fn retire<'h>(&self, all: impl IntoIterator<Item = &'h Hosted>) {
+    pub(super) fn retire<'h>(&self, all: impl IntoIterator<Item = &'h Hosted>) {
         let mut renamed: Vec<(&Arc<HostedDir>, Vec<JournalKey>)> = Vec::new();
         for hosted in all {
             let Hosted::Online(hosted) = hosted else { continue };
@@ -558,7 +561,7 @@ impl Replicas {
 }
 
 /// The directory that the metadata log assigns to a broker's replica, if it does.
-fn assigned_dir(partition: &Partition, broker: BrokerId) -> Option<Uuid> {
+pub(super) fn assigned_dir(partition: &Partition, broker: BrokerId) -> Option<Uuid> {
     let assigned = partition.directory_of(broker);
     assigned.filter(|id| !matches!(*id, DIRECTORY_UNASSIGNED | DIRECTORY_MIGRATING))
 }

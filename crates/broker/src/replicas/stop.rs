@@ -41,6 +41,7 @@ impl Replicas {
 
     fn join_threads(&self) {
         self.stopping.store(true, Ordering::Release);
+        self.keepers.stop();
         self.upkeep.stop();
         self.cleaners.stop();
         self.dirs.iter().for_each(|dir| dir.stop_syncing());
@@ -52,6 +53,7 @@ impl Replicas {
                 tracing::error!("a thread of the replicas ended in a panic");
             }
         }
+        self.dirs.iter().for_each(|dir| dir.end_threads());
     }
 
     /// Ends the threads and leaves everything as a killed process does.

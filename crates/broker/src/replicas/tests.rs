@@ -617,7 +617,7 @@ fn with_several_directories_one_that_fails_takes_only_its_own_partitions_with_it
     fixture.assigned = DIRECTORY_UNASSIGNED;
     fixture.topic("others", 4, &[]);
     let partitions: Vec<_> = (0..4).map(|index| partition(&fixture, "others", index)).collect();
-    let second = fixture.replicas().dirs.last().unwrap().clone();
+    let second = fixture.replicas().dirs.iter().last().unwrap().clone();
     assert!(
         partitions
             .iter()
@@ -803,10 +803,11 @@ fn a_log_that_cannot_be_opened_is_offline_and_the_others_are_served() {
 }
 
 #[test]
-fn a_partition_in_two_directories_is_an_error_that_names_both() {
+fn a_partition_in_two_directories_and_assigned_to_neither_is_an_error_that_names_both() {
     let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let dirs = format!("{},{}", first.path().display(), second.path().display());
     let mut fixture = Fixture::with(&[("log.dirs", &dirs)]);
+    fixture.assigned = DIRECTORY_UNASSIGNED;
     fixture.topic("orders", 1, &[]);
     fixture.close();
     let (from, to) = (first.path().join("orders-0"), second.path().join("orders-0"));

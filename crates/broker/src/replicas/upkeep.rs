@@ -228,7 +228,7 @@ impl HostedDir {
         }
     }
 
-    fn write_recovery_points(&self) -> std::io::Result<()> {
+    pub(super) fn write_recovery_points(&self) -> std::io::Result<()> {
         let flushed = || self.offsets(|replica| Some(replica.log().flushed_offset()));
         self.log_dir().write_recovery_points(flushed)
     }

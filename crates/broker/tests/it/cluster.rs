@@ -9,6 +9,7 @@ use wire::messages::incremental_alter_configs::{
 };
 
 use crate::compaction::fetch;
+use crate::configs::{TOPIC, alter};
 use crate::scrubbing::{fill, wait_until};
 use crate::support::{Client, Node, api_versions_request};
 
@@ -161,11 +162,14 @@ fn three_initial_controllers_are_a_quorum_that_goes_on_without_each_of_them() {
 }
 
 #[test]
-fn the_only_replica_of_a_partition_begins_empty_on_a_new_disk() {
+fn the_only_replica_of_a_partition_begins_empty_on_a_new_disk_only_where_its_topic_says_so() {
     let controller = Node::start(&[]);
     let mut broker = controller.another_broker("2", &[]);
     fill(&broker, &[2]);
     broker.replace_disk();
+    assert!(!broker.dir().join("data/t-0").exists());
+    let unclean = [("unclean.leader.election.enable", Some("true"))];
+    alter(&mut controller.connect(), TOPIC, "t", &unclean);
     wait_until(|| fetch(&mut broker.connect(), "t", 0).error_code == 0);
     assert_eq!(fetch(&mut broker.connect(), "t", 0).high_watermark, 0);
 }

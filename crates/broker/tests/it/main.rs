@@ -11,6 +11,7 @@ mod configs;
 mod consumer_groups;
 mod data;
 mod deposed;
+mod disks;
 mod groups;
 mod listeners;
 mod quotas;

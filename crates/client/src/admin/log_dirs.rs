@@ -52,7 +52,7 @@ impl From<DescribeLogDirsResult> for LogDirDescription {
         replicas.sort();
         LogDirDescription {
             path: dir.log_dir.to_string(),
-            error: BrokerError::from_code(dir.error_code, None),
+            error: BrokerError::from_code(dir.error_code, Some(&*dir.trouble)),
             replicas,
         }
     }

@@ -40,7 +40,8 @@ broker_keys! {
         "A broker that cannot register with the controller for this long after its start gives up.";
     "leader.imbalance.check.interval.seconds" Long "300", at_least(1), ReadOnly,
         "How often partitions are looked for whose preferred replica does not lead.";
-    "log.dir.failure.timeout.ms" Long "30000", at_least(1), ReadOnly, LATER;
+    "log.dir.failure.timeout.ms" Long "30000", at_least(1), ReadOnly,
+        "A broker that is still named as the leader of partitions in a failed log directory after this long, while others could lead them, halts.";
     "metadata.log.dir" String NONE, ANY, ReadOnly,
         "The directory of the cluster metadata log; the first of log.dirs when unset.";
     "metadata.log.max.record.bytes.between.snapshots" Long "20971520", at_least(1), ReadOnly,

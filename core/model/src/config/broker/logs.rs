@@ -42,6 +42,10 @@ broker_keys! {
     "log.compressed.batch.check" String "records", ONE_OF(&["records", "header"]), ClusterWide,
         "How much of a compressed batch is checked before it is stored as it came: records decompresses it and looks at every record, as is always done with uncompressed ones; header trusts the producer for what the checksum covers, and costs no decompression. What needs the records, a compacted topic or another codec, reads them all the same. Gracchus's own.";
     "log.dir" List "/tmp/kafka-logs", ANY, ReadOnly, "The data directory, when log.dirs is unset.";
+    "log.dir.rebuild.delay.ms" Long "-1", at_least(-1), ClusterWide,
+        "Once a log directory has been out of use for this long, its replicas are copied from their leaders into the other directories; with -1 they wait for it. Gracchus's own.";
+    "log.dir.retry.backoff.ms" Long "5000", at_least(1), ReadOnly,
+        "The pause before a log directory that has failed is tried again. It grows to 8 times as much while that fails, and to 256 times for a directory that fails again and again. Gracchus's own.";
     "log.dirs" List NONE, ANY, ReadOnly, "The data directories, separated by commas.";
     "log.durability" String "fsync", ONE_OF(&["fsync", "pagecache"]), ReadOnly,
         "What acks=all waits for: fsync means on stable storage, pagecache means handed to the operating system, as in Apache Kafka. Gracchus's own.";

@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use wire::{Request, Str};
 
 use super::{BROKER_LOGGER, Refusal, authorize};
-use crate::cluster::forward_rest;
+use crate::cluster::{cordons_known, forward_rest};
 use crate::config::ListenerUse;
 use crate::dispatch::{Handler, Keeps, Node, Reply, RequestContext};
 use crate::handlers::topics::controller_code;
@@ -25,6 +25,7 @@ use crate::telemetry::check_patterns;
 
 /// The subscriptions whose patterns are compiled for one request.
 const COMPILED_MAX: usize = 256;
+const CORDONED: &str = "cordoned.log.dirs";
 
 /// What one of the two APIs says of its messages.
 pub(super) trait Altering: Handler {
@@ -96,6 +97,10 @@ where
     let (node, context) = (node.clone(), context.clone());
     let answer = async move {
         let answered = forward_rest::<A>(&node, &context, request).await;
+        if changes.iter().any(|change| change.kind == ConfigKind::BROKER) {
+            // Who makes a topic next finds it placed by what was cordoned.
+            cordons_known(&node).await;
+        }
         let mut by_resource = BTreeMap::new();
         let lost = match answered {
             Ok(response) => {
@@ -218,6 +223,9 @@ fn part_of_node(
             }
             // Whoever asks a controller asks for any broker.
             (ConfigKind::BROKER, _) if of_client => check_broker(node, change).map(|()| false),
+            (ConfigKind::BROKER, _) if !context.connection.is_passed_on() => {
+                check_cordons(node, change).map(|()| false)
+            }
             (ConfigKind::CLIENT_METRICS, _) => check_subscription(change, &mut compiled).map(|()| false),
             _ => Ok(false),
         }
@@ -261,6 +269,25 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
         node.secured.check(&then).map_err(wrong)?;
     }
     Ok(())
+}
+
+/// A controller knows no paths: whoever asks it directly may lift cordons, of a broker that is down too, and set none (KIP-1066).
+fn check_cordons(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
+    let Some((_, text)) = wanted(change).into_iter().find(|(name, _)| *name == CORDONED) else {
+        return Ok(());
+    };
+    let image = node.metadata.image();
+    let now = image.configs.of(ConfigKind::BROKER, &change.name).get(CORDONED);
+    let is_cordoned = |dir: &str| now.is_some_and(|now| now.split(',').any(|it| it.trim() == dir));
+    if text
+        .split(',')
+        .map(str::trim)
+        .all(|dir| dir.is_empty() || is_cordoned(dir))
+    {
+        return Ok(());
+    }
+    let why = "A controller takes only a part of what cordoned.log.dirs is now: ask the broker itself to cordon more.";
+    Err((ErrorCode::InvalidConfig, why.to_owned()))
 }
 
 /// The controller's decisions know no regular expressions.

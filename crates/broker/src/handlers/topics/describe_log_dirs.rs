@@ -1,7 +1,8 @@
 //! `DescribeLogDirs`: the log directories of this broker and what partitions take there.
 //!
 //! - v4 (KIP-827): the room of the file systems. v5 (KIP-1066): whether a directory is cordoned.
-//! - A directory that is out of use is listed with an error and without partitions.
+//! - A directory that is out of use is listed with an error and without partitions; a tagged field of ours says why, and
+//!   what is being done.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -86,5 +87,6 @@ fn result(dir: DirContent, cordoned: &[PathBuf]) -> DescribeLogDirsResult {
         total_bytes,
         usable_bytes,
         is_cordoned: cordoned.contains(&dir.path),
+        trouble: dir.trouble.unwrap_or_default().into(),
     }
 }

@@ -77,26 +77,29 @@ impl ScrubberInbox {
 impl Replicas {
     /// Starts the threads; they end with the others.
     pub(crate) fn start_scrubbing(&self, node: &Arc<Node>) -> std::io::Result<()> {
-        for (number, dir) in self.dirs.iter().enumerate() {
-            let mut scrubber = Scrubber {
-                dir: dir.clone(),
-                copies: Copies::of(node),
-                metrics: self.metrics.clone(),
-                passes: Passes::new(),
-                cases: BTreeMap::new(),
-                failures: LogLimit::new(),
-            };
-            let thread = std::thread::Builder::new().name(format!("scrubber-{number}"));
-            self.threads.lock().push(thread.spawn(move || {
-                if catch_unwind(AssertUnwindSafe(|| scrubber.run())).is_err() {
-                    tracing::error!(
-                        "{} is not scrubbed until this broker starts anew: the scrubber panicked; this is a bug, \
+        self.dirs.iter().try_for_each(|dir| self.scrub(dir, node))
+    }
+
+    /// Starts the thread of one directory.
+    pub(super) fn scrub(&self, dir: &Arc<HostedDir>, node: &Arc<Node>) -> std::io::Result<()> {
+        let mut scrubber = Scrubber {
+            dir: dir.clone(),
+            copies: Copies::of(node),
+            metrics: self.metrics.clone(),
+            passes: Passes::new(),
+            cases: BTreeMap::new(),
+            failures: LogLimit::new(),
+        };
+        let thread = std::thread::Builder::new().name("scrubber".to_owned());
+        dir.threads.lock().push(thread.spawn(move || {
+            if catch_unwind(AssertUnwindSafe(|| scrubber.run())).is_err() {
+                tracing::error!(
+                    "{} is not scrubbed until this broker starts anew: the scrubber panicked; this is a bug, \
                          please report it",
-                        scrubber.dir.log_dir().path().display()
-                    );
-                }
-            })?);
-        }
+                    scrubber.dir.log_dir().path().display()
+                );
+            }
+        })?);
         Ok(())
     }
 }

@@ -86,6 +86,17 @@ struct Health {
     under_replicated: Vec<String>,
     /// A broker or directory with a copy is not there.
     offline_copies: Vec<String>,
+    /// Log directories that are out of use.
+    offline_dirs: Vec<OfflineDir>,
+}
+
+/// A log directory that is out of use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct OfflineDir {
+    broker: i32,
+    path: String,
+    /// Why, and what its broker does about it.
+    trouble: String,
 }
 
 impl Health {
@@ -110,7 +121,9 @@ impl Health {
             .iter()
             .filter_map(|(topic, entries)| Some((topic.clone(), minimum(entries)?)));
         let mut health = Health::judged(&cluster, &topics, &minima.collect());
-        health.is_without_controller = !has_controller(client).await;
+        let (is_led, offline_dirs) = tokio::join!(has_controller(client), offline_dirs(client));
+        health.is_without_controller = !is_led;
+        health.offline_dirs = offline_dirs;
         Ok(health)
     }
 
@@ -160,6 +173,7 @@ impl Health {
     fn is_well(&self) -> bool {
         !self.is_without_controller
             && self.fenced.is_empty()
+            && self.offline_dirs.is_empty()
             && self.partition_lists().iter().all(|(_, names)| names.is_empty())
     }
 
@@ -190,6 +204,12 @@ impl Health {
             let ids: Vec<_> = self.fenced.iter().map(i32::to_string).collect();
             report += &format!("  brokers that are not there: {}\n", ids.join(", "));
         }
+        for dir in &self.offline_dirs {
+            report += &format!(
+                "  log directory {} of broker {} is offline: {}\n",
+                dir.path, dir.broker, dir.trouble
+            );
+        }
         for (what, names) in self.partition_lists() {
             if names.is_empty() {
                 continue;
@@ -205,6 +225,8 @@ impl Health {
     }
 
     fn json(&self) -> Value {
+        let dir = |it: &OfflineDir| json!({ "broker": it.broker, "path": it.path, "trouble": it.trouble });
+        let offline_dirs: Vec<Value> = self.offline_dirs.iter().map(dir).collect();
         json!({
             "well": self.is_well(),
             "brokers": self.brokers,
@@ -215,8 +237,28 @@ impl Health {
             "under_min_isr": self.under_minimum,
             "under_replicated": self.under_replicated,
             "offline_replicas": self.offline_copies,
+            "offline_log_dirs": offline_dirs,
         })
     }
+}
+
+/// None while a broker does not answer: its partitions tell of that.
+async fn offline_dirs(client: &Client) -> Vec<OfflineDir> {
+    let Ok(Ok(brokers)) = timeout(CONTROLLERS, client.describe_all_log_dirs()).await else {
+        return Vec::new();
+    };
+    let mut offline = Vec::new();
+    for (broker, dirs) in brokers {
+        for dir in dirs {
+            let Some(error) = dir.error else { continue };
+            offline.push(OfflineDir {
+                broker,
+                path: dir.path,
+                trouble: error.message.unwrap_or_else(|| error.code.name().to_owned()),
+            });
+        }
+    }
+    offline
 }
 
 /// Whether the controllers have a leader, as far as a cluster of this kind tells.
@@ -290,6 +332,22 @@ mod tests {
             report.contains("2 under min.insync.replicas, acks=all is refused: t-2, t-3\n"),
             "{report}"
         );
+    }
+
+    #[test]
+    fn a_log_directory_that_is_offline_is_named_with_what_is_being_done() {
+        let dir = OfflineDir {
+            broker: 2,
+            path: "/b".to_owned(),
+            trouble: "it is tried again".to_owned(),
+        };
+        let health = Health {
+            offline_dirs: vec![dir],
+            ..judged(&[], &[&[1, 2, 3]], 1)
+        };
+        let line = "log directory /b of broker 2 is offline: it is tried again\n";
+        assert!(!health.is_well() && health.report().contains(line));
+        assert_eq!(health.json()["offline_log_dirs"][0]["broker"], 2);
     }
 
     #[test]

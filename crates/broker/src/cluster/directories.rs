@@ -1,0 +1,130 @@
+//! What the controller is told of log directories beyond what a heartbeat says: that one is back, and which replicas have
+//! less than they had (ADR 0055).
+//!
+//! Both go in a registration of the same process, which keeps its epoch with our controllers and with Apache Kafka's. What is
+//! sent follows from how the metadata differs from the directories, so a request that is lost or late is made up for.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::Image;
+use model::{BrokerEpoch, Uuid};
+use tokio::time::{Instant, timeout};
+use wire::messages::broker_registration::BrokerRegistrationRequest;
+
+use super::ask::ask_controller;
+use super::lifecycle::QUESTION;
+use crate::dispatch::Node;
+use crate::handlers::cluster::assign_replicas_to_dirs::AssignReplicasToDirs;
+use crate::handlers::cluster::broker_registration::BrokerRegistration;
+use crate::metadata::registration;
+use crate::network::LogLimit;
+
+/// After so long a controller that did nothing about doubts is told of the same ones again: it may be another by then.
+const DOUBTS_AGAIN: Duration = Duration::from_secs(60);
+/// For how long who has cordoned directories waits until the controller knows.
+const CORDONS: Duration = Duration::from_secs(5);
+
+static FAILURES: LogLimit = LogLimit::new();
+
+/// See the module.
+pub(super) struct Amendments {
+    /// What this process has registered with.
+    registration: BrokerRegistrationRequest,
+    /// The doubts that a controller has heard last, and when.
+    doubted: Option<(Vec<(Uuid, i32)>, Instant)>,
+    /// Directories that are back, and may hold partitions that nobody leads.
+    returned: BTreeSet<Uuid>,
+}
+
+impl Amendments {
+    pub(super) fn new(registration: BrokerRegistrationRequest) -> Amendments {
+        Amendments {
+            registration,
+            doubted: None,
+            returned: BTreeSet::new(),
+        }
+    }
+
+    /// Tells what the metadata does not show yet.
+    pub(super) async fn tell(&mut self, node: &Arc<Node>, epoch: BrokerEpoch) {
+        let image = node.metadata.image();
+        // Without its registration this would be a new one.
+        let broker = image.cluster.broker(node.config.node_id);
+        let Some(broker) = broker.filter(|it| it.epoch == epoch && !it.log_dirs.is_empty()) else {
+            return;
+        };
+        let working = node.replicas().working_dirs();
+        let (known, back): (Vec<Uuid>, Vec<Uuid>) = working
+            .iter()
+            .copied()
+            .partition(|id| broker.log_dirs.contains(id));
+        // The heartbeat comes first: Apache Kafka moves no leader for a directory that a registration merely leaves out.
+        if !known.is_empty() && known.len() < broker.log_dirs.len() {
+            return;
+        }
+        let doubts = node.replicas().open_doubts(&image);
+        let is_told =
+            |(told, at): &(Vec<(Uuid, i32)>, Instant)| *told == doubts && at.elapsed() < DOUBTS_AGAIN;
+        if doubts.is_empty() {
+            self.doubted = None;
+        }
+        let has_doubts = !doubts.is_empty() && !self.doubted.as_ref().is_some_and(is_told);
+        if has_doubts || !back.is_empty() {
+            self.returned.extend(back);
+            let request = registration::amended(&self.registration, working, &doubts);
+            match ask_controller::<BrokerRegistration>(node, QUESTION, |_| request).await {
+                Ok(response) if response.error_code == 0 => self.doubted = Some((doubts, Instant::now())),
+                Ok(response) => tell_failure(&format!("error {}", response.error_code)),
+                Err(error) => tell_failure(&error.to_string()),
+            }
+        } else if !self.returned.is_empty() && ask_for_leaders(node, epoch, &image, &self.returned).await {
+            self.returned.clear();
+        }
+    }
+}
+
+fn tell_failure(failure: &str) {
+    if let Some(left_out) = FAILURES.permit() {
+        tracing::warn!(
+            left_out,
+            "the controller does not know yet what has become of a log directory: {failure}"
+        );
+    }
+}
+
+/// Apache Kafka's controller elects nobody for a directory that is back, but does when it is told where a replica lies. Whether
+/// that is done.
+async fn ask_for_leaders(node: &Arc<Node>, epoch: BrokerEpoch, image: &Image, dirs: &BTreeSet<Uuid>) -> bool {
+    let id = node.config.node_id;
+    let mut places = Vec::new();
+    for (topic, index, partition) in image.topics.partitions() {
+        let dir = partition.directory_of(id).filter(|dir| dirs.contains(dir));
+        if let Some(dir) = dir.filter(|_| partition.leader.is_none()) {
+            places.push(((topic.id, index), dir));
+        }
+    }
+    if places.is_empty() {
+        return true;
+    }
+    let request = registration::places(id, epoch, &places);
+    let answer = ask_controller::<AssignReplicasToDirs>(node, QUESTION, |_| request).await;
+    answer.is_ok_and(|response| response.error_code == 0)
+}
+
+/// Waits until the controller places replicas by the cordons that hold here, but not for long.
+pub(crate) async fn cordons_known(node: &Node) {
+    let is_known = |image: &Image| {
+        let registered = image.cluster.broker(node.config.node_id);
+        let cordoned = node.replicas().cordoned_dirs();
+        registered
+            .filter(|_| image.features.has_cordons())
+            .is_none_or(|broker| {
+                let agrees = |dir: &Uuid| broker.cordoned_log_dirs.contains(dir) == cordoned.contains(dir);
+                broker.log_dirs.iter().all(agrees)
+            })
+    };
+    // The next heartbeat tells it all the same.
+    let _ = timeout(CORDONS, node.metadata.wait_for(is_known)).await;
+}

@@ -1,0 +1,133 @@
+//! Log directories that fail, come back, are replaced or stay dead, while their broker runs (ADR 0055).
+//!
+//! Each of several has a keeper: a thread that notices the failure, takes the directory out and tries to bring it back.
+//! The table is changed on the loader's thread alone, and the controller is told by the thread of the heartbeats.
+
+mod doubts;
+mod keeper;
+mod mounts;
+mod returning;
+mod slots;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use model::Uuid;
+use parking_lot::{Condvar, Mutex};
+use storage::Disk;
+
+use super::Replicas;
+use super::table::Hosted;
+use crate::dispatch::Node;
+use crate::metadata::Loader;
+use doubts::Doubts;
+use keeper::Keeper;
+pub(super) use mounts::Identity;
+pub(super) use slots::Dirs;
+
+/// A partition: its topic's id and its index.
+type Key = (Uuid, i32);
+
+/// What the keepers share with each other and with the replicas.
+#[derive(Default)]
+pub(super) struct Keepers {
+    doubts: Mutex<Doubts>,
+    /// Partitions that are to be looked at once more, though the metadata says nothing new of them.
+    revisits: Mutex<BTreeSet<Key>>,
+    /// Held while the note of mount points is written.
+    noting: Mutex<()>,
+    is_stopped: Mutex<bool>,
+    stopped: Condvar,
+    threads: Mutex<Vec<JoinHandle<()>>>,
+}
+
+impl Keepers {
+    /// Waits; `None` when the broker stops.
+    fn pause(&self, time: Duration) -> Option<()> {
+        let mut is_stopped = self.is_stopped.lock();
+        self.stopped.wait_while_for(&mut is_stopped, |it| !*it, time);
+        (!*is_stopped).then_some(())
+    }
+
+    /// Ends the threads: from here on the directories are those that they are.
+    pub(super) fn stop(&self) {
+        *self.is_stopped.lock() = true;
+        self.stopped.notify_all();
+        let threads = std::mem::take(&mut *self.threads.lock());
+        // Their panics have halted the node.
+        threads.into_iter().for_each(|thread| drop(thread.join()));
+    }
+
+    pub(super) fn take_revisits(&self) -> Vec<Key> {
+        Vec::from_iter(std::mem::take(&mut *self.revisits.lock()))
+    }
+}
+
+/// How an entry of `log.dirs` is.
+#[derive(Debug)]
+pub(crate) struct DirState {
+    pub(crate) path: PathBuf,
+    /// Why it is out of use, and what is being done; `None` while it works.
+    pub(crate) trouble: Option<String>,
+    /// How often it was taken into use again since this broker started.
+    pub(crate) returns: usize,
+}
+
+impl Replicas {
+    /// Starts a keeper for each directory. A broker with one cannot do without it, and has none.
+    pub(crate) fn start_keepers(
+        &self,
+        node: &Arc<Node>,
+        loader: &Loader,
+        disk: &Arc<dyn Disk>,
+    ) -> std::io::Result<()> {
+        if self.config.log_dirs.len() < 2 {
+            return Ok(());
+        }
+        for (number, slot) in self.dirs.slots().iter().enumerate() {
+            let mut keeper = Keeper::new(node.clone(), loader.clone(), disk.clone(), slot.clone());
+            let guard = node.halt.on_panic("keeper");
+            let thread = std::thread::Builder::new().name(format!("keeper-{number}"));
+            self.keepers.threads.lock().push(thread.spawn(move || {
+                let _guard = guard;
+                while keeper.see_through_one_outage().is_some() {}
+            })?);
+        }
+        Ok(())
+    }
+
+    /// How each entry of `log.dirs` is. Waits for no disk.
+    pub(crate) fn dir_states(&self) -> Vec<DirState> {
+        let states = self.dirs.slots().iter().map(|slot| DirState {
+            path: slot.path.clone(),
+            trouble: slot.trouble(),
+            returns: slot.returns(),
+        });
+        states.collect()
+    }
+
+    /// The directories that work.
+    pub(crate) fn working_dirs(&self) -> Vec<Uuid> {
+        let working = self.dirs.iter().filter(|dir| !dir.is_failed());
+        working.map(|dir| dir.id()).collect()
+    }
+
+    /// The partitions that are not served.
+    fn offline(&self) -> Vec<Key> {
+        let mut offline = Vec::new();
+        for topic in self.topics().iter() {
+            let all = topic.partitions.iter();
+            let missing = all.filter(|(_, hosted)| matches!(hosted, Hosted::Offline));
+            offline.extend(missing.map(|(index, _)| (topic.id, *index)));
+        }
+        offline
+    }
+
+    /// Has the loader act on partitions once more.
+    fn revisit(&self, keys: impl IntoIterator<Item = Key>) {
+        self.keepers.revisits.lock().extend(keys);
+    }
+}
