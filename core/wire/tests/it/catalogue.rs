@@ -105,8 +105,7 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
 }
 
 /// Fields that Kafka's schema does not have, with tags from 1000 on, which only our own nodes send.
-const OURS: [&str; 11] = [
-    "trouble",
+const OURS: &[&str] = &[
     "group_log_end",
     "asks_for_origins",
     "origin_host",
@@ -117,6 +116,7 @@ const OURS: [&str; 11] = [
     "durable_end_offset",
     "kept_broker_epoch",
     "doubtful",
+    "trouble",
 ];
 
 /// A value in the vectors' form: bytes and ids in hexadecimal, without the fields that are ours.

@@ -10,8 +10,8 @@ use super::OpenReplicas;
 use super::roles::assigned_dir;
 use crate::storage_dirs::OpenedDir;
 
-/// The partitions with a folder in a directory that the metadata assigns to another one, where that has a folder too, or this
-/// one has been away. A folder that somebody has moved by hand is neither.
+/// The partitions with a folder in a directory that the metadata assigns to another one, where that has a folder too, or
+/// cannot be asked while this one has been away. A folder that somebody has moved by hand is neither.
 pub(super) fn superseded(open: &OpenReplicas, opened: &OpenedDir) -> BTreeSet<TopicPartition> {
     if open.config.log_dirs.len() < 2 {
         return BTreeSet::new();
@@ -20,20 +20,18 @@ pub(super) fn superseded(open: &OpenReplicas, opened: &OpenedDir) -> BTreeSet<To
     let registered = open.image.cluster.broker(node).map(|broker| &broker.log_dirs);
     let was_away = opened.lives.broker_epoch.is_some()
         && registered.is_some_and(|dirs| !dirs.is_empty() && !dirs.contains(&id));
-    let has_folder = |other: Uuid, partition: &TopicPartition| {
-        let mut dirs = open.dirs.iter().filter(|dir| dir.directory_id == other);
-        dirs.any(|dir| {
-            let folder = dir.log_dir.partition_path(partition);
-            dir.log_dir.disk().exists(&folder).unwrap_or(false)
-        })
+    let has_replaced = |other: Uuid, partition: &TopicPartition| {
+        let Some(dir) = open.dirs.iter().find(|dir| dir.directory_id == other) else {
+            return was_away;
+        };
+        let folder = dir.log_dir.partition_path(partition);
+        dir.log_dir.disk().exists(&folder).unwrap_or(was_away)
     };
     let is_superseded = |partition: &TopicPartition| {
         let topic = open.image.topics.by_name(&partition.topic);
         let known = topic.and_then(|topic| topic.partition(partition.partition));
         let assigned = known.and_then(|known| assigned_dir(known, node));
-        assigned.is_some_and(|other| {
-            other != id && other != DIRECTORY_LOST && (was_away || has_folder(other, partition))
-        })
+        assigned.is_some_and(|other| other != id && other != DIRECTORY_LOST && has_replaced(other, partition))
     };
     // Who opens the logs tells of a directory that cannot be read.
     let folders = opened.log_dir.partition_folders().unwrap_or_default();

@@ -74,7 +74,7 @@ impl Disks {
 }
 
 fn second_dir(broker: &Node) -> DescribeLogDirsResult {
-    let request = DescribeLogDirsRequest { topics: None };
+    let request = DescribeLogDirsRequest::default();
     broker.connect().call(5, &request).results.remove(1)
 }
 

@@ -127,23 +127,26 @@ impl Keeper {
     /// acted on the failure: a log that is opened anew never leads in an epoch in which it has written (M11).
     fn take_out(&mut self, dir: &Arc<HostedDir>, failed_at: Instant) -> Option<()> {
         dir.log_dir().release();
-        let failed = dir.clone();
-        let members = self.on_loader(move |node| node.replicas().forget(&failed))?;
-        let keys: Vec<Key> = members.iter().map(|member| key_of(member)).collect();
-        let timeout = self.node.config.disks.failure_timeout;
+        let mut members = self.forget(dir)?;
+        let keys_of =
+            |all: &[Arc<HostedPartition>]| -> Vec<Key> { all.iter().map(|it| key_of(it)).collect() };
+        let (keys, timeout) = (keys_of(&members), self.node.config.disks.failure_timeout);
         while !self.is_known(dir.id(), &keys) && failed_at.elapsed() < timeout {
             self.pause(SOON)?;
         }
         self.halt_if_leading(&keys)?;
         dir.end_threads();
+        while !dir.log_dir().release() {
+            self.pause(SOON)?;
+        }
+        // One may have moved in while the directory failed.
+        members.extend(self.forget(dir)?);
+        let keys = keys_of(&members);
         let counted = members
             .iter()
             .filter_map(|member| Some((key_of(member), close(member)?)));
         self.counted = counted.collect();
         dir.forget_members();
-        while !dir.log_dir().release() {
-            self.pause(SOON)?;
-        }
         while !self.is_known(dir.id(), &keys) {
             self.slot.tell(
                 "the controller has not acted on its failure yet; below metadata.version 3.7-IV2 it never does, and only a \
@@ -154,6 +157,11 @@ impl Keeper {
         }
         self.replicas().note_last_use(&self.node.metadata.image(), &keys);
         Some(())
+    }
+
+    fn forget(&self, dir: &Arc<HostedDir>) -> Option<Vec<Arc<HostedPartition>>> {
+        let dir = dir.clone();
+        self.on_loader(move |node| node.replicas().forget(&dir))
     }
 
     /// Whether the metadata counts neither on a directory nor on the replicas that were in it.

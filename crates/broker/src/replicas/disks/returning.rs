@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use metadata::Image;
 use model::{Offset, TopicPartition, Uuid};
-use storage::MetaProperties;
+use storage::{DirLives, FolderKind, LastShutdown, MetaProperties, Shutdown};
 
 use super::doubts::partition_in;
 use super::keeper::{Keeper, SOON};
@@ -36,6 +36,19 @@ struct Recovered {
 
 fn words(error: impl std::fmt::Display) -> String {
     error.to_string()
+}
+
+/// A directory that works, for who looks which folders it has.
+fn as_opened(dir: &HostedDir) -> Option<OpenedDir> {
+    (!dir.is_failed()).then(|| OpenedDir {
+        log_dir: dir.log_dir().clone(),
+        directory_id: dir.id(),
+        last_shutdown: LastShutdown {
+            shutdown: Shutdown::Unclean,
+            broker_epoch: None,
+        },
+        lives: DirLives::default(),
+    })
 }
 
 impl Keeper {
@@ -121,7 +134,7 @@ impl Keeper {
             opening: Arc::default(),
             config: self.node.running.config(),
             halt: self.node.halt.clone(),
-            dirs: Vec::new(),
+            dirs: replicas.dirs.iter().filter_map(|dir| as_opened(dir)).collect(),
             image: image.clone(),
             descriptors: Descriptors::of_process(),
             ask_controller: replicas.ask_controller.clone(),
@@ -158,16 +171,26 @@ impl Keeper {
     /// A replica whose folder is missing is made anew, empty, and may then be elected: not where nobody else has its records.
     fn check_only_copies(&self, opened: &OpenedDir, image: &Image) -> Result<(), String> {
         let id = opened.directory_id;
+        let folders = opened.log_dir.partition_folders().map_err(words)?;
+        let of_kind = |kind: FolderKind| -> BTreeSet<TopicPartition> {
+            let found = folders.iter().filter(|folder| folder.kind == kind);
+            found.map(|folder| folder.topic_partition.clone()).collect()
+        };
+        let (live, future) = (of_kind(FolderKind::Live), of_kind(FolderKind::Future));
         for (topic, index, partition) in image.topics.partitions() {
-            let had_records = self.counted_in(id, (topic.id, index)) > Some(Offset::ZERO);
+            let name = TopicPartition::new(topic.name.clone(), index);
             let is_assigned = partition.directory_of(self.node.config.node_id) == Some(id);
-            if !had_records || !is_assigned || partition.leader.is_some() {
+            let is_there = live.contains(&name) || self.replicas().partition_by_id(topic.id, index).is_some();
+            if !is_assigned || is_there || partition.leader.is_some() {
                 continue;
             }
-            let name = TopicPartition::new(topic.name.clone(), index);
-            let is_there = self.disk.exists(&opened.log_dir.partition_path(&name));
-            let may_be_empty = || topic_config(image, &self.node.config, &topic.name).unclean_election;
-            if !is_there.map_err(words)? && !may_be_empty() {
+            if future.contains(&name) {
+                return Err(format!(
+                    "{name} was moving here, and no other broker leads it: restart this broker, which completes the move"
+                ));
+            }
+            let had_records = self.counted_in(id, (topic.id, index)) > Some(Offset::ZERO);
+            if had_records && !topic_config(image, &self.node.config, &topic.name).unclean_election {
                 return Err(format!(
                     "the folder of {name} is missing, and no other broker leads it: restore the folder, or give its \
                      records up by `gracchus config set --topic {} unclean.leader.election.enable=true`",

@@ -95,7 +95,7 @@ impl Replicas {
             if catch_unwind(AssertUnwindSafe(|| scrubber.run())).is_err() {
                 tracing::error!(
                     "{} is not scrubbed until this broker starts anew: the scrubber panicked; this is a bug, \
-                         please report it",
+                     please report it",
                     scrubber.dir.log_dir().path().display()
                 );
             }
