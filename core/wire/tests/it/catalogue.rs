@@ -120,6 +120,7 @@ const OURS: &[&str] = &[
     "durable_end_offset",
     "kept_broker_epoch",
     "doubtful",
+    "trouble",
 ];
 
 /// A value in the vectors' form: bytes and ids in hexadecimal, without the fields that are ours.

@@ -5,6 +5,7 @@
 
 mod balancing;
 mod cluster;
+mod disks;
 mod groups;
 mod logins;
 mod otlp;
@@ -219,6 +220,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
             "Transactions that no coordinator would have ended, and that this broker aborted in a partition it leads.",
             node.metrics.hanging_transactions_aborted.load(Ordering::Relaxed),
         );
+        disks::write(&mut page, node.replicas());
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         balancing::write(&mut page, node);
         share_partitions::write(&mut page, node.share_partitions());

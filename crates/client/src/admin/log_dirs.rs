@@ -61,7 +61,7 @@ impl From<DescribeLogDirsResult> for LogDirDescription {
         replicas.sort();
         LogDirDescription {
             path: dir.log_dir.to_string(),
-            error: BrokerError::from_code(dir.error_code, None),
+            error: BrokerError::from_code(dir.error_code, Some(&*dir.trouble)),
             replicas,
             total_bytes: Some(dir.total_bytes).filter(|bytes| *bytes >= 0),
             usable_bytes: Some(dir.usable_bytes).filter(|bytes| *bytes >= 0),
