@@ -26,7 +26,7 @@ impl<'a> Directories<'a> {
         }
     }
 
-    fn choose(&mut self, broker: BrokerId) -> Uuid {
+    pub(crate) fn choose(&mut self, broker: BrokerId) -> Uuid {
         let Some(broker) = self.image.cluster.broker(broker) else {
             return DIRECTORY_UNASSIGNED;
         };

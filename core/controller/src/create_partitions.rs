@@ -79,7 +79,7 @@ fn new_partitions<'a>(
         .partitions
         .values()
         .next()
-        .map_or(1, |partition| partition.replicas.len());
+        .map_or(1, |partition| partition.target_replicas().count());
     let partitions: Result<Vec<Partition>, TopicError> = match &topic.assignments {
         Some(assignments) => {
             if assignments.len() != additional {

@@ -34,7 +34,7 @@ impl Context<'_> {
     /// Checks the partitions that the records of one decision touch: the leader is in sync; those in sync and those
     /// eligible are different replicas of the partition, each named once; replicas are eligible only while too few are in
     /// sync for a write to count; a new leader comes from one of the two sets, or is marked as one that recovers. Epochs
-    /// rise.
+    /// rise, the leader's too when a replica is removed.
     pub fn check_records(&self, records: &[MetadataRecord]) -> Result<(), BrokenInvariant> {
         let touches = |record: &MetadataRecord| match record {
             MetadataRecord::Config(setting) => &*setting.name == MIN_INSYNC_REPLICAS,
@@ -112,6 +112,10 @@ fn wrong_by_itself(partition: &Partition, minimum: usize) -> Option<&'static str
         Some("its leader is not in sync")
     } else if !is_set_of_replicas(isr) || !is_set_of_replicas(eligible) {
         Some("who is in sync or eligible must be a replica, and named once")
+    } else if !is_set_of_replicas(&partition.adding_replicas)
+        || !is_set_of_replicas(&partition.removing_replicas)
+    {
+        Some("who is added or removed must be a replica, and named once")
     } else if isr.iter().any(|member| eligible.contains(member)) {
         Some("a replica is both in sync and eligible")
     } else if !eligible.is_empty() && !isr.is_empty() && isr.len() >= minimum {
@@ -129,11 +133,16 @@ fn wrong_since(before: &Partition, after: &Partition) -> Option<&'static str> {
     }
     let could_lead =
         |leader: &BrokerId| before.isr.contains(leader) || before.eligible_leader_replicas.contains(leader);
+    let is_removed = |broker: &BrokerId| !after.replicas.contains(broker);
     let is_new = after.leader.is_some() && after.leader != before.leader;
     if after.partition_epoch <= before.partition_epoch || after.leader_epoch < before.leader_epoch {
         Some("its epochs do not rise")
     } else if is_new && after.leader_epoch == before.leader_epoch {
         Some("a new leader has the epoch of the one before")
+    } else if after.leader_epoch == before.leader_epoch && before.replicas.iter().any(is_removed) {
+        Some(
+            "a replica is removed within a leader's epoch: were it added again, it would count for what it had",
+        )
     } else if is_new
         && after.leader_recovery == LeaderRecovery::Recovered
         && !after.leader.as_ref().is_some_and(could_lead)

@@ -106,31 +106,22 @@ impl<'a> Change<'a> {
         self.target.isr.len() >= self.context.min_insync_replicas(&self.topic.name, &self.target)
     }
 
-    /// A reassignment ends when all that it adds are in sync, and enough would be without those that it removes.
+    /// A reassignment ends when all that it adds are in sync, enough would be without those that it removes, and one of
+    /// them is there to lead.
     fn complete_reassignment(&mut self) {
         let target = &self.target;
-        if target.adding_replicas.is_empty() && target.removing_replicas.is_empty() {
+        if !target.is_moving() {
             return;
         }
-        let stays = |broker: &BrokerId| !target.removing_replicas.contains(broker);
-        let (replicas, directories) = target
-            .replicas
-            .iter()
-            .copied()
-            .zip(target.directories.iter().copied())
-            .filter(|(broker, _)| stays(broker))
-            .unzip();
-        let completed = Partition {
-            replicas,
-            directories,
-            isr: target.isr.iter().copied().filter(stays).collect(),
-            adding_replicas: Vec::new(),
-            removing_replicas: Vec::new(),
-            ..target.clone()
-        };
+        let mut completed = target.clone();
+        completed.remove_replicas(&target.removing_replicas);
+        completed.adding_replicas.clear();
         let enough = self.context.min_insync_replicas(&self.topic.name, &completed);
-        let mut added = target.adding_replicas.iter();
-        if completed.isr.len() >= enough && added.all(|broker| completed.isr.contains(broker)) {
+        let (isr, mut added) = (&completed.isr, target.adding_replicas.iter());
+        if isr.len() >= enough
+            && added.all(|broker| isr.contains(broker))
+            && isr.iter().any(|member| self.is_there(*member))
+        {
             self.target = completed;
         }
     }
@@ -203,6 +194,7 @@ impl<'a> Change<'a> {
             // Without eligible replicas the in-sync set says who may lead again. While nobody leads nothing is committed: only
             // who may lack records leaves it, and it never becomes empty.
             target.isr.clone_from(&self.was.isr);
+            target.isr.retain(|member| target.replicas.contains(member));
             if target.isr.len() > 1 {
                 target.isr.retain(|member| Some(*member) != self.doubtful);
             }
@@ -232,7 +224,7 @@ impl<'a> Change<'a> {
 
     fn last_known(&self) -> Option<BrokerId> {
         let nobody = self.target.isr.is_empty() && self.target.eligible_leader_replicas.is_empty();
-        match self.was.last_known_elr.as_slice() {
+        match self.target.last_known_elr.as_slice() {
             [last] if self.elr_enabled() && nobody => self.is_there(*last).then_some(*last),
             _ => None,
         }
@@ -242,7 +234,11 @@ impl<'a> Change<'a> {
         if !self.elr_enabled() || self.target.leader.is_some() {
             self.target.last_known_elr.clear();
         } else if self.target.isr.is_empty() && !self.was.isr.is_empty() {
-            self.target.last_known_elr = self.was.leader.into_iter().collect();
+            let held = self
+                .was
+                .leader
+                .filter(|leader| self.target.replicas.contains(leader));
+            self.target.last_known_elr = held.into_iter().collect();
         }
     }
 

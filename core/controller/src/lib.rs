@@ -24,6 +24,7 @@ mod log_dirs;
 mod min_insync_replicas;
 mod placement;
 mod producer_ids;
+mod reassignments;
 mod registration;
 mod scram_credentials;
 mod sessions;
@@ -63,6 +64,9 @@ pub use log_dirs::{
 };
 pub use min_insync_replicas::MinInsyncError;
 pub use producer_ids::{PRODUCER_ID_BLOCK, ProducerIdBlock, ProducerIdError, allocate_producer_ids};
+pub use reassignments::{
+    Reassignment, ReassignmentError, ReassignmentResults, ReplicationFactorChange, alter_reassignments,
+};
 pub use registration::{
     BrokerRegistration, ControllerRegistration, KeptLogs, register_broker, register_controller,
 };

@@ -12,6 +12,7 @@ use model::BrokerId;
 use wire::internal::metadata_log::{ConfigRecord, PartitionChangeRecord};
 
 use crate::Context;
+use crate::leadership::{Change, Presence};
 
 /// The key.
 pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
@@ -78,6 +79,13 @@ impl Context<'_> {
         let after = Context { image, ..*self };
         let partitions = image.topics.partitions();
         let changes = partitions.filter_map(|(topic, index, partition)| {
+            if partition.is_moving() {
+                // It may have waited for more to be in sync than have to be now.
+                let change = Change::new(&after, Presence::default(), (&**topic, index, &**partition));
+                if let Some(ended) = change.decide().filter(|record| record.replicas.is_some()) {
+                    return Some(ended);
+                }
+            }
             let minimum = after.min_insync_replicas(&topic.name, partition);
             let rises = minimum > self.min_insync_replicas(&topic.name, partition);
             let in_sync = partition.isr.len();

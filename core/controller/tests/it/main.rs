@@ -10,6 +10,7 @@ mod features;
 mod liveness;
 mod proposals;
 mod quotas;
+mod reassignments;
 mod stage;
 mod tokens;
 mod topics;

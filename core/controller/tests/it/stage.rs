@@ -22,9 +22,9 @@ use std::sync::Arc;
 use controller::{
     AlterConfigs, BrokerHeartbeat, BrokerRegistration, BrokerSessions, BrokerWish, ConfigChange, Context,
     CreateTopic, Decision, ElectionType, FeatureUpdate, HeartbeatReply, KeptLogs, Mode, PlacedReplica,
-    ProposedPartition, UpgradeType, alter_configs, alter_partition, assign_replicas_to_dirs, balance_leaders,
-    create_topics, elect_leaders, fence_expired_brokers, heartbeat, register_broker, unregister_broker,
-    update_features,
+    ProposedPartition, Reassignment, ReplicationFactorChange, UpgradeType, alter_configs, alter_partition,
+    alter_reassignments, assign_replicas_to_dirs, balance_leaders, create_topics, elect_leaders,
+    fence_expired_brokers, heartbeat, register_broker, unregister_broker, update_features,
 };
 use metadata::image::{Broker, ConfigKind, DIRECTORY_LOST, Image, LeaderRecovery, Partition};
 use metadata::{Delta, MetadataRecord};
@@ -89,6 +89,8 @@ impl Stage {
                 self.propose(number(leader), topic, members, how);
             }
             ["elect", kind, topics @ ..] => self.elect(kind, topics),
+            ["move", topic, replicas, how @ ..] => self.reassign(topic, replicas, how),
+            ["show", topic] => self.show(topic),
             ["balance", most] => {
                 let most = number(most).unsigned_abs() as usize;
                 let count = self.take(|context, _, _| balance_leaders(context, most));
@@ -346,6 +348,35 @@ impl Stage {
         self.output.splice(0..0, told.collect::<Vec<_>>());
     }
 
+    /// To some brokers, or `back`. How: `same-factor`.
+    fn reassign(&mut self, topic: &str, replicas: &str, how: &[&str]) {
+        let wanted = Reassignment {
+            topic: topic.into(),
+            partition: 0,
+            replicas: (replicas != "back").then(|| numbers(replicas).map(BrokerId).collect()),
+        };
+        let factor = match how {
+            ["same-factor"] => ReplicationFactorChange::Refused,
+            _ => ReplicationFactorChange::Allowed,
+        };
+        let mut results = self.take(|context, _, _| alter_reassignments(context, &[wanted], factor));
+        let taken = results.remove(0).map(|()| "taken".to_owned());
+        self.say(taken.map_err(|error| error.code()));
+    }
+
+    /// Where a topic lies; each replica has to be in the directory of its broker.
+    fn show(&mut self, topic: &str) {
+        let topics = &self.cluster.image().topics;
+        let partition = topics.by_name(topic).unwrap().partition(0).unwrap();
+        let own: Vec<Uuid> = partition.replicas.iter().map(|id| directory(id.0)).collect();
+        assert_eq!(partition.directories, own);
+        assert_eq!(topics.moving().count(), topics.moving_count());
+        let ids: Vec<String> = partition.replicas.iter().map(ToString::to_string).collect();
+        let (epoch, moving) = (partition.leader_epoch.0, topics.moving_count());
+        let shown = format!("on {}, leader epoch {epoch}, {moving} moving", ids.join(" "));
+        self.output.push(shown);
+    }
+
     fn alter(&mut self, kind: &str, name: &str, settings: &str) {
         let (kind, name) = match (kind, name) {
             ("topic", name) => (ConfigKind::TOPIC, name),
@@ -456,5 +487,7 @@ fn described(partition: &Partition) -> String {
     let in_sync = named("in sync", &partition.isr);
     let eligible = named("eligible", &partition.eligible_leader_replicas);
     let last = named("led last", &partition.last_known_elr);
-    format!("{leader}{recovering}{in_sync}{eligible}{last}")
+    let adding = named("adding", &partition.adding_replicas);
+    let removing = named("removing", &partition.removing_replicas);
+    format!("{leader}{recovering}{in_sync}{eligible}{last}{adding}{removing}")
 }

@@ -207,6 +207,34 @@ impl Partition {
         self.replicas.len().saturating_sub(self.adding_replicas.len())
     }
 
+    /// Whether a reassignment is under way.
+    pub fn is_moving(&self) -> bool {
+        !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
+    }
+
+    /// The replicas that it has once no reassignment is under way any more.
+    pub fn target_replicas(&self) -> impl Iterator<Item = BrokerId> {
+        let replicas = self.replicas.iter().copied();
+        replicas.filter(|broker| !self.removing_replicas.contains(broker))
+    }
+
+    /// Takes replicas out of every set, with their directories. Who leads is left to the caller.
+    pub fn remove_replicas(&mut self, gone: &[BrokerId]) {
+        let mut replicas = self.replicas.iter();
+        self.directories
+            .retain(|_| replicas.next().is_some_and(|broker| !gone.contains(broker)));
+        for set in [
+            &mut self.replicas,
+            &mut self.isr,
+            &mut self.adding_replicas,
+            &mut self.removing_replicas,
+            &mut self.eligible_leader_replicas,
+            &mut self.last_known_elr,
+        ] {
+            set.retain(|broker| !gone.contains(broker));
+        }
+    }
+
     /// The directory of one broker's replica.
     pub fn directory_of(&self, broker: BrokerId) -> Option<Uuid> {
         let place = self.replicas.iter().position(|replica| *replica == broker)?;

@@ -44,6 +44,8 @@ pub struct Topics {
     /// The names with a dot or an underscore, each behind what it becomes when dots become underscores.
     folded: SharedMap<(String, Arc<str>), ()>,
     partition_count: usize,
+    /// The partitions that a reassignment is under way for.
+    moving: SharedMap<(Uuid, i32), ()>,
 }
 
 /// A name as metrics would show it: names that fold to the same text collide.
@@ -109,6 +111,29 @@ impl Topics {
         })
     }
 
+    /// The partitions that a reassignment is under way for, those of a topic together. Costs nothing for the others.
+    pub fn moving(&self) -> impl Iterator<Item = (&Arc<Topic>, i32, &Arc<Partition>)> {
+        self.moving.iter().filter_map(|((id, index), ())| {
+            let topic = self.by_id.get(id)?;
+            Some((topic, *index, topic.partition(*index)?))
+        })
+    }
+
+    /// How many those are.
+    pub fn moving_count(&self) -> usize {
+        self.moving.len()
+    }
+
+    fn note_moving(&mut self, key: (Uuid, i32)) {
+        let partition = self.by_id.get(&key.0).and_then(|topic| topic.partition(key.1));
+        let is_moving = partition.is_some_and(|partition| partition.is_moving());
+        if is_moving {
+            self.moving.insert(key, ());
+        } else if self.moving.contains_key(&key) {
+            self.moving.remove(&key);
+        }
+    }
+
     pub(super) fn create(&mut self, record: &TopicRecord, delta: &mut Delta) -> Result<(), ApplyError> {
         let name: Arc<str> = Arc::from(&*record.name);
         if self.ids.contains_key(&name) || self.by_id.contains_key(&record.topic_id) {
@@ -143,6 +168,9 @@ impl Topics {
             self.folded.remove(&(folded, topic.name.clone()));
         }
         self.partition_count -= topic.partitions.len();
+        for index in topic.partitions.keys() {
+            self.note_moving((topic.id, *index));
+        }
         delta
             .topics
             .insert(topic.id, TopicChange::deleted(topic.name.clone()));
@@ -171,6 +199,7 @@ impl Topics {
         {
             self.partition_count += 1;
         }
+        self.note_moving((record.topic_id, record.partition_id));
         delta.partition_changed(record.topic_id, &name, record.partition_id);
         Ok(())
     }
@@ -191,6 +220,7 @@ impl Topics {
             .changed_by(record)
             .map_err(|error| ApplyError::partition(record.topic_id, record.partition_id, error))?;
         *partition = Arc::new(changed);
+        self.note_moving((record.topic_id, record.partition_id));
         delta.partition_changed(record.topic_id, &name, record.partition_id);
         Ok(())
     }
