@@ -9,7 +9,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use metadata::image::{Partition, Topic};
+use metadata::MetadataRecord;
+use metadata::image::{Broker, Cluster, Partition, Topic};
 use model::{BrokerId, ErrorCode};
 use wire::internal::metadata_log::PartitionChangeRecord;
 
@@ -114,16 +115,33 @@ pub fn alter_reassignments(
         let record = match &wanted.replicas {
             Some(replicas) => {
                 check_manual(&context.image.cluster, replicas, None)?;
+                check_room(&context.image.cluster, partition, replicas)?;
                 check_factor(partition, replicas, factor)?;
                 context.begin_move(place, replicas, &mut directories)
             }
             None => context.cancel_move(place)?,
         };
-        records.extend(record.map(Into::into));
+        records.extend(record.map(MetadataRecord::from));
         Ok(())
     };
     let reply = wanted.iter().map(&mut decide).collect();
     Decision { records, reply }
+}
+
+/// A broker that gets a replica has to have a directory for it (KIP-1066). One that has it already may keep it.
+fn check_room(cluster: &Cluster, partition: &Partition, replicas: &[BrokerId]) -> Result<(), TopicError> {
+    let is_closed = |broker: &&Broker| {
+        let (all, cordoned) = (&broker.log_dirs, &broker.cordoned_log_dirs);
+        !all.is_empty() && all.iter().all(|dir| cordoned.contains(dir))
+    };
+    let new = replicas.iter().filter(|id| !partition.replicas.contains(id));
+    match new.filter_map(|id| cluster.broker(*id)).find(is_closed) {
+        Some(broker) => Err(TopicError::Assignment(format!(
+            "The manual partition assignment includes broker {}, but all its log directories are cordoned.",
+            broker.id
+        ))),
+        None => Ok(()),
+    }
 }
 
 fn check_factor(
