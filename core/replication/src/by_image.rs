@@ -60,7 +60,8 @@ fn leadership(image: &Image, partition: &Partition, leader: BrokerId, min_in_syn
         leader_epoch: partition.leader_epoch,
         partition_epoch: partition.partition_epoch,
         members: partition.replicas.iter().map(member).collect(),
-        min_in_sync,
+        // As the controller reckons: what a reassignment adds does not raise it, or writes would stop until that is copied.
+        min_in_sync: min_in_sync.min(partition.replication_factor().max(1)),
         is_recovering: partition.leader_recovery == LeaderRecovery::Recovering,
     }
 }

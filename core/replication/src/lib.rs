@@ -11,6 +11,7 @@ mod fetcher;
 mod inbox;
 mod replica;
 mod session;
+mod throttle;
 mod waits;
 
 pub use by_image::RoleByImage;
@@ -30,4 +31,5 @@ pub use session::{
     CacheLimits, Newcomer, Opened, PartitionFetch, PartitionOutcome, Session, SessionCache, SessionError,
     SessionRequest, SlotId, TopicNaming,
 };
+pub use throttle::{Allowance, Throttle, ThrottleFigures, ThrottleLimits, Throttled};
 pub use waits::{Notice, ProduceOutcome, WatchId, Woken};

@@ -46,12 +46,14 @@ resource_keys! {
         "In pagecache durability, the partition is synced once this many records are unsynced.";
     "flush.ms" Long "9223372036854775807", at_least(0), FLUSH,
         "In pagecache durability, the partition is synced once its oldest unsynced record has this age.";
-    "follower.replication.throttled.replicas" List "", THROTTLED, ALONE, LATER;
+    "follower.replication.throttled.replicas" List "", THROTTLED, ALONE,
+        "The replicas that catch up at their broker's follower.replication.throttled.rate: `partition:broker,..`, or `*`.";
     "index.interval.bytes" Int "4096", at_least(0), same("log.index.interval.bytes"),
         "One index entry is written for about this many bytes of records.";
     "internal.segment.bytes" Int NONE, ANY, ALONE,
         "A size of segments below the least that segment.bytes takes, for tests.";
-    "leader.replication.throttled.replicas" List "", THROTTLED, ALONE, LATER;
+    "leader.replication.throttled.replicas" List "", THROTTLED, ALONE,
+        "The replicas that others catch up with at their broker's leader.replication.throttled.rate: `partition:broker,..`, or `*`.";
     "local.retention.bytes" Long "-2", at_least(-2), same("log.local.retention.bytes"), LATER;
     "local.retention.ms" Long "-2", at_least(-2), same("log.local.retention.ms"), LATER;
     "max.compaction.lag.ms" Long "9223372036854775807", at_least(1), same("log.cleaner.max.compaction.lag.ms"),

@@ -7,7 +7,8 @@ broker_keys! {
         "Whether a resource that no ACL is about is open to everybody; else only to `super.users`.";
     "controller.performance.always.log.threshold.ms" Long "2000", at_least(0), ReadOnly, LATER;
     "controller.performance.sample.period.ms" Long "60000", at_least(100), ReadOnly, LATER;
-    "follower.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide, LATER;
+    "follower.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide,
+        "The bytes a second that a broker fetches for the replicas in `follower.replication.throttled.replicas` that are not in sync.";
     "group.consumer.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
     "group.consumer.regex.refresh.interval.ms" Int "600000", at_least(10_000), ReadOnly, LATER;
     "group.share.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
@@ -29,7 +30,8 @@ broker_keys! {
     "internal.metadata.delete.delay.millis" Long "60000", ANY, ReadOnly, LATER;
     "internal.metadata.log.segment.bytes" Int NONE, ANY, ReadOnly, LATER;
     "internal.metadata.max.batch.size.in.bytes" Int "8388608", ANY, ReadOnly, LATER;
-    "leader.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide, LATER;
+    "leader.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide,
+        "The bytes a second that a broker sends from the replicas in `leader.replication.throttled.replicas` to followers that are not in sync.";
     "log.initial.task.delay.ms" Long "30000", at_least(0), ReadOnly,
         "How long after the start the first look for segments past their retention comes.";
     "producer.id.expiration.check.interval.ms" Int "600000", at_least(1), ReadOnly,

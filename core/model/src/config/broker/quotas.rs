@@ -24,8 +24,10 @@ broker_keys! {
         "What clients use is averaged over so many samples, less one, for their quotas.";
     "quota.window.size.seconds" Int "1", at_least(1), ReadOnly,
         "The length of such a sample.";
-    "replication.quota.window.num" Int "11", at_least(1), ReadOnly, LATER;
-    "replication.quota.window.size.seconds" Int "1", at_least(1), ReadOnly, LATER;
+    "replication.quota.window.num" Int "11", at_least(1), ReadOnly,
+        "A throttled replica gets one batch in so many samples, however large that is beside the rate.";
+    "replication.quota.window.size.seconds" Int "1", at_least(1), ReadOnly,
+        "The length of such a sample.";
     "telemetry.max.bytes" Int "1048576", at_least(1), ReadOnly,
         "The most bytes of metrics that a client may push at a time, as sent and decompressed.";
 }

@@ -8,6 +8,10 @@ broker_keys! {
     "min.insync.replicas" Int "1", at_least(1), ClusterWide, "The in-sync replicas that acks=all needs.";
     "num.replica.fetchers" Int "1", at_least(1), ClusterWide,
         "Threads of a broker that fetch from each leader.";
+    "reassignment.max.bytes.per.second" Long "9223372036854775807", at_least(1), ClusterWide,
+        "The most that a broker sends, and the most that it fetches, for replicas that reassignments add. Gracchus's own.";
+    "reassignment.min.bytes.per.second" Long "4194304", at_least(1), ClusterWide,
+        "What such replicas gain on their leaders at least, however much producers notice it. Gracchus's own.";
     "replica.fetch.backoff.ms" Int "1000", at_least(0), ReadOnly,
         "The pause after a follower's fetch that failed.";
     "replica.fetch.max.bytes" Int "1048576", at_least(0), ReadOnly,
