@@ -6,6 +6,7 @@ use model::BrokerId;
 
 use super::listeners::host_and_port;
 use super::reader::Reader;
+use super::throttles::ThrottlesConfig;
 
 /// What a node does for its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -231,6 +232,8 @@ pub struct ReplicationConfig {
     pub socket_receive_buffer_bytes: Option<usize>,
     /// Which replica a consumer is sent to.
     pub selector: ReplicaSelector,
+    /// How fast replicas that are not in sync may be copied.
+    pub throttles: ThrottlesConfig,
 }
 
 impl ReplicationConfig {
@@ -246,6 +249,7 @@ impl ReplicationConfig {
             socket_timeout_ms: reader.time("replica.socket.timeout.ms"),
             socket_receive_buffer_bytes: reader.size_if_given("replica.socket.receive.buffer.bytes"),
             selector: selector(reader),
+            throttles: ThrottlesConfig::read(reader),
         };
         for (name, most, why) in [
             (

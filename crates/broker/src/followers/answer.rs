@@ -36,13 +36,15 @@ pub(super) enum Next {
 }
 
 impl FetcherThread {
-    pub(super) async fn take_answer(&self, response: FetchResponse, link: &mut Link, leader: &Leader) {
+    /// Yields the partitions whose ends the leader does not have.
+    pub(super) fn take_answer(&self, response: FetchResponse) -> Vec<PartitionKey> {
         let code = ErrorCode::from_code(response.error_code).unwrap_or(ErrorCode::UnknownServerError);
         if code != ErrorCode::None {
             // The session was evicted, or lost count: another one is opened.
+            let leader = self.inbox.leader();
             tracing::debug!("{} refuses the fetch session: {}", leader.address, code.name());
             self.fetcher.borrow_mut().lost_session();
-            return;
+            return Vec::new();
         }
         self.fetcher.borrow_mut().answered(response.session_id);
         let (mut out_of_range, mut begins_later) = (Vec::new(), false);
@@ -58,7 +60,16 @@ impl FetcherThread {
         if begins_later {
             self.replicas.note_log_starts();
         }
-        for key in out_of_range {
+        out_of_range
+    }
+
+    pub(super) async fn come_all_into_range(
+        &self,
+        keys: Vec<PartitionKey>,
+        link: &mut Link,
+        leader: &Leader,
+    ) {
+        for key in keys {
             let next = self.come_into_range(key, link, leader).await;
             self.go_on(&key, next);
         }

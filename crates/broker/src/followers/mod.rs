@@ -6,6 +6,7 @@
 
 mod answer;
 mod assignment;
+mod catching_up;
 mod inbox;
 mod leader;
 mod request;
@@ -14,8 +15,8 @@ mod thread;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 
 use metadata::{Delta, Image, TopicFate};
@@ -23,9 +24,10 @@ use model::{BrokerId, Uuid};
 use parking_lot::Mutex;
 
 use crate::halt::Halt;
-use crate::replicas::{HostedPartition, Replicas};
+use crate::replicas::{HostedPartition, Replicas, configured_partitions};
 use crate::secured::Way;
 use assignment::FetcherId;
+use catching_up::CatchingUp;
 use inbox::{Change, Inbox};
 use leader::Leader;
 use thread::FetcherThread;
@@ -35,6 +37,7 @@ type PartitionKey = (Uuid, i32);
 
 /// The fetchers of this broker.
 pub(crate) struct Followers {
+    me: Weak<Followers>,
     replicas: Arc<Replicas>,
     node_id: BrokerId,
     way: Way,
@@ -49,6 +52,8 @@ struct State {
     /// Threads of fetchers that were too many, and have been told to end.
     ending: Vec<JoinHandle<()>>,
     assigned: BTreeMap<PartitionKey, FetcherId>,
+    /// Those that are throttled by the metadata, and have caught up since.
+    caught_up: BTreeSet<PartitionKey>,
     is_stopped: bool,
 }
 
@@ -70,9 +75,11 @@ impl Followers {
             fetchers: BTreeMap::new(),
             ending: Vec::new(),
             assigned: BTreeMap::new(),
+            caught_up: BTreeSet::new(),
             is_stopped: false,
         };
-        Arc::new(Followers {
+        Arc::new_cyclic(|me| Followers {
+            me: me.clone(),
             replicas,
             node_id,
             way,
@@ -106,6 +113,7 @@ impl Followers {
                 );
             }
         }
+        changed.extend(configured_partitions(image, delta).map(|(topic, index, _)| (topic.id, index)));
         if !delta.brokers.is_empty() {
             // A leader may be found elsewhere now, or for the first time.
             let moved = image.topics.partitions().filter(|(_, _, partition)| {
@@ -165,7 +173,7 @@ impl Followers {
             return;
         }
         for key in changed {
-            let fetcher = FetcherId::of(image, key, self.node_id, fetchers);
+            let fetcher = state.fetcher_of(key, FetcherId::of(image, key, self.node_id, fetchers));
             let hosted = self.replicas.partition_by_id(key.0, key.1);
             let wanted = fetcher.zip(hosted.clone());
             let before = state.assigned.get(&key).copied();
@@ -180,6 +188,13 @@ impl Followers {
             let Some((fetcher, partition)) = wanted else {
                 continue;
             };
+            if fetcher.throttled.is_any() && before != now {
+                let name = partition.topic_partition();
+                tracing::info!(
+                    "{name} is copied from broker {}, throttled until it has caught up",
+                    fetcher.leader
+                );
+            }
             match self.leader(image, fetcher.leader) {
                 Some(leader) => {
                     self.start_fetcher(&mut state, fetcher, leader);
@@ -193,6 +208,30 @@ impl Followers {
                 ),
             }
         }
+    }
+
+    /// A throttled replica has all that is committed: the fetcher of those in sync has it from now on.
+    fn has_caught_up(&self, from: FetcherId, partition: &Arc<HostedPartition>) {
+        let key = (partition.topic_id(), partition.topic_partition().partition);
+        let mut state = self.state.lock();
+        let hosted = self.replicas.partition_by_id(key.0, key.1);
+        let is_same = hosted.is_some_and(|hosted| Arc::ptr_eq(&hosted, partition));
+        if !is_same || state.assigned.get(&key) != Some(&from) {
+            return;
+        }
+        let Some(leader) = state.fetchers.get(&from).map(|running| running.inbox.leader()) else {
+            return;
+        };
+        state.tell(from, Change::Remove(key));
+        state.caught_up.insert(key);
+        self.start_fetcher(&mut state, from.unthrottled(), leader);
+        state.follow(key, from.unthrottled(), partition.clone());
+        drop(state);
+        tracing::info!(
+            "{} has caught up with broker {}",
+            partition.topic_partition(),
+            from.leader
+        );
     }
 
     fn leader(&self, image: &Image, id: BrokerId) -> Option<Leader> {
@@ -213,11 +252,15 @@ impl Followers {
             inbox.clone(),
         );
         let guard = self.halt.on_panic("fetcher");
+        let (name, catching_up) = match id.throttled.is_any() {
+            true => ("catch-up", Some(CatchingUp::new(id, self.me.clone()))),
+            false => ("fetcher", None),
+        };
         let started = std::thread::Builder::new()
-            .name(format!("fetcher-{}-{}", id.leader, id.index))
+            .name(format!("{name}-{}-{}", id.leader, id.index))
             .spawn(move || {
                 let _guard = guard;
-                thread.run();
+                thread.run(catching_up);
             });
         match started {
             Ok(thread) => drop(state.fetchers.insert(id, Running { inbox, thread })),
@@ -230,6 +273,17 @@ impl Followers {
 }
 
 impl State {
+    /// The fetcher of a partition, of which the metadata cannot know that it has caught up.
+    fn fetcher_of(&mut self, key: PartitionKey, by_image: Option<FetcherId>) -> Option<FetcherId> {
+        if !by_image.is_some_and(|id| id.throttled.is_any()) {
+            self.caught_up.remove(&key);
+        }
+        match self.caught_up.contains(&key) {
+            true => by_image.map(FetcherId::unthrottled),
+            false => by_image,
+        }
+    }
+
     /// Has a fetcher follow. Who hears of finished syncs is settled here, in the order of the metadata: the fetcher of the
     /// leader before may notice much later that it has lost the partition, since it waits for one that is dead.
     fn follow(&mut self, key: PartitionKey, id: FetcherId, partition: Arc<HostedPartition>) {

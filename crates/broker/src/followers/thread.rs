@@ -12,9 +12,11 @@ use model::BrokerId;
 use replication::{FetchRound, Fetcher};
 use transport::{OpenOptions, RequestConnection, RequestError};
 use wire::Request;
+use wire::messages::fetch::{FetchRequest, FetchResponse};
 
 use super::PartitionKey;
 use super::answer;
+use super::catching_up::CatchingUp;
 use super::inbox::{Change, Inbox};
 use super::leader::{Counts, Leader};
 use super::request::{self, Follower};
@@ -22,12 +24,16 @@ use crate::dispatch::steady_ms;
 use crate::replicas::{HostedPartition, Replicas, ReplicationSettings, sync_now};
 use crate::secured::Way;
 
+/// The longest that a fetch waits at the leader while partitions move. Each move brings partitions to fetchers, or begins an
+/// epoch; they are asked for with the next round only, and producers wait for that.
+pub(super) const BRISK_MS: i32 = 10;
+
 /// See the module.
 pub(super) struct FetcherThread {
     pub(super) replicas: Arc<Replicas>,
     node_id: BrokerId,
     way: Way,
-    inbox: Arc<Inbox>,
+    pub(super) inbox: Arc<Inbox>,
     pub(super) fetcher: RefCell<Fetcher<PartitionKey>>,
     pub(super) partitions: RefCell<BTreeMap<PartitionKey, Arc<HostedPartition>>>,
 }
@@ -57,12 +63,15 @@ impl FetcherThread {
         }
     }
 
-    /// Fetches until it is stopped.
-    pub(super) fn run(self) {
+    /// Fetches until it is stopped: for replicas that catch up, or for those in sync.
+    pub(super) fn run(self, catching_up: Option<CatchingUp>) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        match runtime {
-            Ok(runtime) => drop(runtime.block_on(async { tokio::join!(self.fetch_on(), self.report_on()) })),
-            Err(error) => panic!("the system gives a fetcher no timer or no socket: {error}"),
+        match (runtime, catching_up) {
+            (Ok(runtime), Some(lane)) => runtime.block_on(self.catch_up_on(lane)),
+            (Ok(runtime), None) => {
+                drop(runtime.block_on(async { tokio::join!(self.fetch_on(), self.report_on()) }))
+            }
+            (Err(error), _) => panic!("the system gives a fetcher no timer or no socket: {error}"),
         }
     }
 
@@ -78,40 +87,63 @@ impl FetcherThread {
     }
 
     async fn fetch_on(&self) {
-        let mut link = Link::default();
-        let mut failures = 0u32;
+        let (mut link, mut failures) = (Link::default(), 0);
         loop {
             self.take_changes();
             if self.inbox.is_stopped() {
                 return;
             }
-            if !self.fetcher.borrow_mut().has_work(steady_ms()) {
-                let due_ms = self.fetcher.borrow().next_due_ms();
-                self.wait(due_ms.map(|due_ms| due_ms.saturating_sub(steady_ms())))
-                    .await;
+            if self.idles().await {
                 continue;
             }
             let leader = self.inbox.leader();
             let round = self.begin_round(&leader);
-            let request = request::fetch(self.follower(), &round, leader.counts, self.settings());
-            let Some(answer) = self.call(&mut link, &leader, &request).await else {
-                self.fetcher.borrow_mut().lost_session();
-                continue;
-            };
-            match answer {
-                Ok(response) => {
-                    failures = 0;
-                    self.take_answer(response, &mut link, &leader).await;
-                }
-                Err(error) => {
-                    self.fetcher.borrow_mut().lost_session();
-                    link = Link::default();
-                    self.tell_of_failure(&leader, &error, failures);
-                    self.wait(Some(self.backoff_ms(failures))).await;
-                    failures = failures.saturating_add(1);
-                }
+            let mut request = request::fetch(self.follower(), &round, leader.counts, self.settings());
+            if self.replicas.throttles().are_moves_near() {
+                request.max_wait_ms = request.max_wait_ms.min(BRISK_MS);
+            }
+            if let Some(response) = self.ask(&mut link, &leader, &request, &mut failures).await {
+                let out_of_range = self.take_answer(response);
+                self.come_all_into_range(out_of_range, &mut link, &leader).await;
             }
         }
+    }
+
+    /// Whether there is nothing to fetch; it has waited for something then.
+    pub(super) async fn idles(&self) -> bool {
+        if self.fetcher.borrow_mut().has_work(steady_ms()) {
+            return false;
+        }
+        let due_ms = self.fetcher.borrow().next_due_ms();
+        self.wait(due_ms.map(|due_ms| due_ms.saturating_sub(steady_ms())))
+            .await;
+        true
+    }
+
+    /// The answer to a round. Without one the session is lost; after a failure it has paused, the longer the more there were.
+    pub(super) async fn ask(
+        &self,
+        link: &mut Link,
+        leader: &Leader,
+        request: &FetchRequest,
+        failures: &mut u32,
+    ) -> Option<FetchResponse> {
+        let failure = match self.call(link, leader, request).await {
+            Some(Ok(response)) => {
+                *failures = 0;
+                return Some(response);
+            }
+            Some(Err(error)) => Some(error),
+            None => None,
+        };
+        self.fetcher.borrow_mut().lost_session();
+        if let Some(error) = failure {
+            *link = Link::default();
+            self.tell_of_failure(leader, &error, *failures);
+            self.wait(Some(self.backoff_ms(*failures))).await;
+            *failures = failures.saturating_add(1);
+        }
+        None
     }
 
     /// Tells the leader of finished syncs, one request at a time; what gathers meanwhile goes into the next. A leader that
@@ -178,7 +210,7 @@ impl FetcherThread {
     }
 
     /// Where the logs stand that have changed.
-    fn begin_round(&self, leader: &Leader) -> FetchRound<PartitionKey> {
+    pub(super) fn begin_round(&self, leader: &Leader) -> FetchRound<PartitionKey> {
         let partitions = self.partitions.borrow();
         if leader.counts == Counts::FetchOffset {
             // It takes the offset asked from for what is kept here: one sync a round.
@@ -256,7 +288,7 @@ impl FetcherThread {
     }
 
     /// Waits for news, or until the time is up.
-    async fn wait(&self, wait_ms: Option<i64>) {
+    pub(super) async fn wait(&self, wait_ms: Option<i64>) {
         match wait_ms {
             None => self.inbox.news().await,
             Some(wait_ms) => {

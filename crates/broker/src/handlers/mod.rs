@@ -18,6 +18,8 @@ pub mod users;
 use std::collections::BTreeSet;
 
 use crate::dispatch::{Api, api};
+use cluster::alter_partition_reassignments::AlterPartitionReassignments;
+use cluster::list_partition_reassignments::ListPartitionReassignments;
 use groups::consumer_group_describe::ConsumerGroupDescribe;
 use groups::consumer_group_heartbeat::ConsumerGroupHeartbeat;
 use groups::streams_group_describe::StreamsGroupDescribe;
@@ -87,6 +89,8 @@ pub static APIS: &[Api] = &[
     api::<groups::delete_groups::DeleteGroups>(),                         // 42
     api::<cluster::elect_leaders::ElectLeaders>(),                        // 43
     api::<configs::incremental_alter_configs::IncrementalAlterConfigs>(), // 44
+    api::<AlterPartitionReassignments>(),                                 // 45
+    api::<ListPartitionReassignments>(),                                  // 46
     api::<groups::offset_delete::OffsetDelete>(),                         // 47
     api::<configs::describe_client_quotas::DescribeClientQuotas>(),       // 48
     api::<configs::alter_client_quotas::AlterClientQuotas>(),             // 49

@@ -6,6 +6,7 @@
 mod cluster;
 mod groups;
 mod logins;
+mod moves;
 mod otlp;
 mod page;
 mod partitions;
@@ -28,7 +29,7 @@ pub(crate) use otlp::push;
 pub(crate) use page::CONTENT_TYPE;
 use page::{Kind, Page};
 use recent::Recent;
-pub(crate) use requests::Requests;
+pub(crate) use requests::{ProduceTimes, Requests};
 pub use scrubbing::Scrubbing;
 pub(crate) use traffic::{Traffic, TrafficThen};
 
@@ -217,6 +218,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
             node.metrics.hanging_transactions_aborted.load(Ordering::Relaxed),
         );
         scrubbing::write(&mut page, &node.metrics.scrubbing);
+        moves::write(&mut page, node);
         share_partitions::write(&mut page, node.share_partitions());
         let led = partitions::write(&mut page, node);
         groups::write(&mut page, node, led).await;

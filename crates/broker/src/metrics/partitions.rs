@@ -34,7 +34,7 @@ impl Seen {
     /// How many are in sync beyond those that must be.
     fn spare(&self) -> Option<i64> {
         let (known, figures) = (self.led()?, self.figures.as_ref()?);
-        let needed = figures.min_in_sync.min(known.replicas.len());
+        let needed = figures.min_in_sync.min(known.replication_factor());
         Some(known.isr.len() as i64 - needed as i64)
     }
 }
@@ -77,7 +77,10 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) -> Ends {
 
 fn write_counts(page: &mut Page, node: &Node, seen: &[Seen]) {
     let count = |counts: fn(&Seen) -> bool| seen.iter().filter(|seen| counts(seen)).count() as u64;
-    let lacks = |seen: &Seen| seen.led().is_some_and(|it| it.isr.len() < it.replicas.len());
+    let lacks = |seen: &Seen| {
+        seen.led()
+            .is_some_and(|it| it.isr.len() < it.replication_factor())
+    };
     for (name, help, value) in [
         (
             "kafka_server_replicamanager_partitioncount",
@@ -274,7 +277,7 @@ fn write_in_sync(page: &mut Page, seen: &[Seen]) {
             "1 where replicas are not in sync.",
             |seen| {
                 let known = seen.led()?;
-                Some(i64::from(known.isr.len() < known.replicas.len()))
+                Some(i64::from(known.isr.len() < known.replication_factor()))
             },
         ),
     ];

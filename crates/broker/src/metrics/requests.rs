@@ -102,6 +102,20 @@ impl TimesThen {
     }
 }
 
+/// The times of produces as somebody saw them last.
+#[derive(Debug, Default)]
+pub(crate) struct ProduceTimes(TimesThen);
+
+impl ProduceTimes {
+    /// The time that 99 in 100 of the produces since the last call were done in; `None` where there were none.
+    pub(crate) fn take_p99_us(&mut self, metrics: &Metrics) -> Option<u64> {
+        let now = metrics.requests.of(ApiKey::Produce)?.now();
+        let lately = now.since(&self.0);
+        self.0 = now;
+        lately.quantile_ms(0.99).map(|ms| (ms * 1000.0) as u64)
+    }
+}
+
 pub(super) fn write(page: &mut Page, metrics: &Metrics) {
     let answered = || {
         ApiKey::ALL.iter().filter_map(|api| {

@@ -47,6 +47,11 @@ impl Traffic {
         }
     }
 
+    /// All that was produced.
+    pub(crate) fn bytes_in(&self) -> u64 {
+        self.bytes_in.load(Ordering::Relaxed)
+    }
+
     /// The leader sent this.
     pub(crate) fn replicated(&self, appended: &Appended) {
         add(&self.replicated_bytes_in, appended.bytes as u64);

@@ -504,7 +504,7 @@ impl Round {
                     log_start_offset: asked.log_start_offset,
                     fetch,
                 };
-                let fetched = partition.follower_fetch(&told, ends);
+                let fetched = self.replicas.throttles.follower_fetch(partition, &told, ends);
                 self.replicas.propose_if_wanted(partition);
                 fetched
             }

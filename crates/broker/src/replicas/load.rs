@@ -3,6 +3,8 @@
 //! What an unclean stop left is repaired and made durable before anything is served, so that a client is never told of
 //! records that the next power cut would take (rules 93 to 106).
 
+mod moved;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -316,7 +318,10 @@ impl DirLoad<'_> {
             return Ok(Loaded::Stray);
         }
         let Some(topic_id) = self.expected(&folder.topic_partition) else {
-            return self.set_aside(folder);
+            return match self.has_moved_away(folder) {
+                true => self.give_up(folder),
+                false => self.set_aside(folder),
+            };
         };
         let disk = &**self.dir.log_dir().disk();
         let why = match PartitionMetadata::read(disk, &folder.path) {

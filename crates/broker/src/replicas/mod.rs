@@ -32,6 +32,7 @@ mod start_log;
 mod stop;
 mod syncer;
 mod table;
+mod throttles;
 mod timers;
 mod upkeep;
 mod waiting;
@@ -74,8 +75,9 @@ pub use repairs::Repairs;
 pub(crate) use settings::ReplicationSettings;
 pub(crate) use sharing::{OutlineAsked, Watching};
 pub(crate) use skipped::Sequence;
-pub(crate) use syncer::sync_now;
+pub(crate) use syncer::{sync_aside, sync_now};
 pub(crate) use table::{Hosted, HostedTopic, TopicKey, Topics};
+pub(crate) use throttles::configured_partitions;
 pub(crate) use waiting::ProduceToken;
 
 use crate::config::NodeConfig;
@@ -90,6 +92,7 @@ pub(crate) use deletion::NotedStarts;
 use dir::HostedDir;
 use fetch::{FetchSession, Lasting, Tells};
 use table::Table;
+use throttles::Throttles;
 use timers::Timers;
 
 /// How long a fetch session is safe from eviction: Kafka's constant.
@@ -156,6 +159,7 @@ pub(crate) struct Replicas {
     /// Others are about to lead: clients' records wait.
     holds_writes: watch::Sender<bool>,
     replication: ReplicationSettings,
+    throttles: Throttles,
     ask_controller: AskController,
     metrics: Arc<Metrics>,
     in_sync_changes: Mutex<in_sync::InSyncChanges>,
@@ -190,6 +194,7 @@ impl Reconfigured for Replicas {
         for dir in &self.dirs {
             dir.scrubber.reconfigure(now.scrubber);
         }
+        self.throttles.reconfigure(now);
         self.cleaners.reconfigure(&now.cleaner);
         let is_cordoned =
             |dir: &&Arc<HostedDir>| now.cordoned_log_dirs.iter().any(|it| it == dir.log_dir().path());
@@ -235,6 +240,7 @@ impl Replicas {
             stopping: AtomicBool::new(false),
             holds_writes: watch::Sender::new(false),
             replication: ReplicationSettings::of(&open.config),
+            throttles: Throttles::new(&open.config, &open.metrics),
             ask_controller: open.ask_controller.clone(),
             metrics: open.metrics.clone(),
             in_sync_changes: Mutex::default(),
@@ -311,6 +317,11 @@ impl Replicas {
     /// What the node was told about replication.
     pub(crate) fn replication(&self) -> &ReplicationSettings {
         &self.replication
+    }
+
+    /// How fast replicas that are not in sync are copied.
+    pub(crate) fn throttles(&self) -> &Throttles {
+        &self.throttles
     }
 
     /// `fetch.max.bytes`: the most bytes of one answer.

@@ -45,6 +45,7 @@ impl Replicas {
         if !self.is_acted_on(image) && !is_unregistered {
             return;
         }
+        self.throttles.apply(image, delta);
         let deleted = delta
             .topics
             .iter()
@@ -75,6 +76,7 @@ impl Replicas {
             .iter()
             .filter(|topic| image.topics.by_id(topic.id).is_none());
         self.delete_topics(gone.map(|topic| topic.id).collect());
+        self.throttles.apply(image, &Delta::of_whole(image));
         self.leave_hidden(image);
         self.racks.store(Arc::new(racks(image)));
         // The logs were opened by an older image.
@@ -183,12 +185,12 @@ impl Replicas {
 
     fn host(self: &Arc<Self>, image: &Image, partitions: Vec<(&Arc<Topic>, i32, &Arc<Partition>)>) {
         let mut configs: BTreeMap<Uuid, Arc<TopicConfig>> = BTreeMap::new();
-        let mut jobs = Vec::new();
+        let (mut jobs, mut gone) = (Vec::new(), Vec::new());
         for (topic, index, partition) in partitions {
             let hosted = self.hosted(topic.id, index);
             if !is_replica(partition, self.config.node_id) {
-                if hosted.is_some() {
-                    self.delete_partition(topic, index);
+                if self.gives_up(image, (&**topic, index, &**partition)) {
+                    gone.push((topic, index));
                 }
                 continue;
             }
@@ -224,6 +226,8 @@ impl Replicas {
                 }
             });
         }
+        // Last, for it waits for the disk: clients wait for the new leaders among the others.
+        self.delete_partitions(&gone);
     }
 
     fn role(&self, image: &Image, topic: &str, partition: &Partition, config: &TopicConfig) -> RoleByImage {
@@ -433,13 +437,37 @@ impl Replicas {
         }
     }
 
-    fn delete_partition(&self, topic: &Topic, index: i32) {
-        let mut removed = None;
-        self.table
-            .update(|topics| removed = topics.remove_partition(topic.id, index));
-        self.retire(&removed);
-        if let Some(hosted) = &removed {
-            self.set_unopened_aside(&topic.name, index, hosted);
+    /// Whether a replica here is one no longer. If it has led, who waits there hears at once who leads now.
+    fn gives_up(&self, image: &Image, (topic, index, partition): (&Topic, i32, &Partition)) -> bool {
+        let hosted = self.hosted(topic.id, index);
+        if let Some(Hosted::Online(hosted)) = &hosted {
+            let role = self.role(image, &topic.name, partition, &hosted.config());
+            hosted.apply_role(&role, partition.partition_epoch);
+        }
+        hosted.is_some()
+    }
+
+    /// Deletes replicas that have moved to other brokers, with one sync for all.
+    fn delete_partitions(&self, gone: &[(&Arc<Topic>, i32)]) {
+        if gone.is_empty() {
+            return;
+        }
+        let mut removed = Vec::new();
+        self.table.update(|topics| {
+            for (topic, index) in gone {
+                let hosted = topics.remove_partition(topic.id, *index);
+                removed.extend(hosted.map(|hosted| (*topic, *index, hosted)));
+            }
+        });
+        self.retire(removed.iter().map(|(_, _, hosted)| hosted));
+        for (topic, index, hosted) in &removed {
+            tracing::info!(
+                "{}-{index} lies on other brokers now: its replica here is given up",
+                topic.name
+            );
+            self.unhosted.lock().remove(&(topic.id, *index));
+            self.misplaced.lock().remove(&(topic.id, *index));
+            self.set_unopened_aside(&topic.name, *index, hosted);
         }
     }
 

@@ -101,6 +101,29 @@ pub(crate) fn sync_now(partitions: &[Arc<HostedPartition>]) {
     }
 }
 
+/// Lets `append` write to partitions that nobody waits for, and syncs them on this thread: the syncer's goes on with those that
+/// somebody does.
+pub(crate) fn sync_aside<'p, T>(
+    partitions: impl Iterator<Item = &'p Arc<HostedPartition>>,
+    append: impl FnOnce() -> T,
+) -> T {
+    // What seems to be queued is not queued again. What is queued indeed is left to the syncer.
+    let (none, waiting) = (SyncNeed::None as u8, SyncNeed::Waiting as u8);
+    let claimed = partitions.filter(|partition| {
+        let need = &partition.sync_need;
+        need.compare_exchange(none, waiting, Ordering::AcqRel, Ordering::Acquire)
+            .is_ok()
+    });
+    let claimed: Vec<&Arc<HostedPartition>> = claimed.collect();
+    let appended = append();
+    for partition in claimed {
+        partition.sync_need.store(none, Ordering::Release);
+        // One by one: many at once would have the whole file system synced.
+        sync_now(std::slice::from_ref(partition));
+    }
+    appended
+}
+
 impl HostedDir {
     /// Has a partition synced, unless that is known already.
     pub(super) fn queue_for_sync(&self, partition: &Arc<HostedPartition>, need: SyncNeed) {

@@ -13,6 +13,7 @@ mod data;
 mod deposed;
 mod groups;
 mod listeners;
+mod moves;
 mod quotas;
 mod reactor;
 mod readiness;

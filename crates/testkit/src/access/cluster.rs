@@ -87,6 +87,9 @@ pub(super) static CASES: &[Case] = cases! { s;
         topics: [{topic_name: LOG, partitions: [{partition_index: 0}]}]};
     elect_leaders::ElectLeadersRequest, [0], "", "t-here t-absent", "Alter:Cluster" => {
         topic_partitions: [{topic: (s.topic()), partitions: [0]}]};
+    alter_partition_reassignments::AlterPartitionReassignmentsRequest, [], "", "t-here t-absent", "Alter:Cluster" => {
+        topics: [{name: (s.topic()), partitions: [{partition_index: 0, replicas: null}]}]};
+    list_partition_reassignments::ListPartitionReassignmentsRequest, [], "", "", "Describe:Cluster" => {topics: null};
     update_features::UpdateFeaturesRequest, [1], "", "", "Alter:Cluster" => {validate_only: true,
         feature_updates: [{feature: "group.version", max_version_level: 1}]};
     unregister_broker::UnregisterBrokerRequest, [], "", "", "Alter:Cluster" => {broker_id: 99};

@@ -2,6 +2,7 @@
 
 pub mod allocate_producer_ids;
 pub mod alter_partition;
+pub mod alter_partition_reassignments;
 pub mod api_versions;
 pub mod assign_replicas_to_dirs;
 pub mod broker_heartbeat;
@@ -10,6 +11,7 @@ pub mod controller_registration;
 pub mod describe_cluster;
 pub mod elect_leaders;
 mod features;
+pub mod list_partition_reassignments;
 #[cfg(test)]
 mod tests;
 pub mod unregister_broker;

@@ -1,0 +1,96 @@
+//! `ListPartitionReassignments` (KIP-455): the partitions that move, of those that are named or of all, as the active
+//! controller has them. What is unknown, or does not move, is left out.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use controller::Decision;
+use metadata::image::Topics;
+use model::acl::Operation;
+use model::{BrokerId, ErrorCode};
+use tokio::sync::oneshot;
+use wire::messages::list_partition_reassignments::{
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, OngoingPartitionReassignment,
+    OngoingTopicReassignment,
+};
+
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::topics::{controller_code, deadline_ms};
+
+/// The handler.
+pub struct ListPartitionReassignments;
+
+impl Handler for ListPartitionReassignments {
+    type Request = ListPartitionReassignmentsRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<ListPartitionReassignmentsRequest>(Place::Inline).by_controller();
+    const ACCESS: Access = Access::Cluster(Operation::Describe);
+
+    fn refusal(_: ListPartitionReassignmentsRequest) -> Option<ListPartitionReassignmentsResponse> {
+        Some(refuse(ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED))
+    }
+
+    fn handle(
+        node: &Arc<Node>,
+        _: &RequestContext,
+        request: ListPartitionReassignmentsRequest,
+    ) -> Reply<ListPartitionReassignmentsResponse> {
+        let (sender, receiver) = oneshot::channel();
+        node.controller.submit(
+            deadline_ms(request.timeout_ms),
+            |context, _| Decision::without_records(context.image.topics.clone()),
+            // A connection that is gone waits for nothing.
+            move |reply| drop(sender.send(reply)),
+        );
+        Reply::after(receiver, Keeps::Request, move |reply| match reply {
+            // They may be many.
+            Ok(topics) => Reply::blocking(move || respond(&request, &topics)),
+            Err(error) => Reply::Now(refuse(controller_code(error), &error.to_string())),
+        })
+    }
+}
+
+fn refuse(code: ErrorCode, why: &str) -> ListPartitionReassignmentsResponse {
+    ListPartitionReassignmentsResponse {
+        error_code: code.code(),
+        error_message: Some(why.into()),
+        ..ListPartitionReassignmentsResponse::default()
+    }
+}
+
+fn respond(
+    request: &ListPartitionReassignmentsRequest,
+    known: &Topics,
+) -> ListPartitionReassignmentsResponse {
+    let mut named = BTreeSet::new();
+    for topic in request.topics.iter().flatten() {
+        if let Some(found) = known.by_name(&topic.name) {
+            named.extend(topic.partition_indexes.iter().map(|index| (found.id, *index)));
+        }
+    }
+    let ids = |brokers: &[BrokerId]| -> Vec<i32> { brokers.iter().map(|broker| broker.0).collect() };
+    let mut topics: Vec<OngoingTopicReassignment> = Vec::new();
+    for (topic, index, partition) in known.moving() {
+        if request.topics.is_some() && !named.contains(&(topic.id, index)) {
+            continue;
+        }
+        let ongoing = OngoingPartitionReassignment {
+            partition_index: index,
+            replicas: ids(&partition.replicas),
+            adding_replicas: ids(&partition.adding_replicas),
+            removing_replicas: ids(&partition.removing_replicas),
+        };
+        match topics.last_mut() {
+            Some(last) if *last.name == *topic.name => last.partitions.push(ongoing),
+            _ => topics.push(OngoingTopicReassignment {
+                name: (&*topic.name).into(),
+                partitions: vec![ongoing],
+            }),
+        }
+    }
+    ListPartitionReassignmentsResponse {
+        error_message: None,
+        topics,
+        ..ListPartitionReassignmentsResponse::default()
+    }
+}

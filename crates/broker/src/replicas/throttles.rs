@@ -1,0 +1,224 @@
+//! The throttles of this broker, for what it sends to replicas that catch up and for what it fetches for its own (ADR 0053).
+//!
+//! The rules are `replication`'s. While no follower of this broker is throttled, a fetch pays one look at a flag.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+
+use metadata::image::{ConfigKind, Partition, Topic};
+use metadata::{Delta, Image, TopicFate};
+use model::{BrokerId, Uuid};
+use parking_lot::{Mutex, RwLock};
+use replication::{
+    Allowance, FetchRefused, Fetched, FollowerFetch, Throttle, ThrottleFigures, ThrottleLimits, Throttled,
+    ToldEnd, WatchId,
+};
+use storage::FirstBatch;
+
+use super::partition::HostedPartition;
+use crate::config::NodeConfig;
+use crate::dispatch::steady_ms;
+use crate::metrics::{Metrics, ProduceTimes};
+
+/// So long after the last move its new epochs may still be on their way to somebody, or the next move begins.
+const AFTER_MOVES_MS: i64 = 2_000;
+
+/// See the module.
+pub(crate) struct Throttles {
+    /// What is fetched for replicas here.
+    pub(crate) incoming: Direction,
+    /// What is sent to followers.
+    pub(crate) outgoing: Direction,
+    node_id: BrokerId,
+    /// The throttled followers of what is led here.
+    behind: RwLock<BTreeMap<(Uuid, i32), Vec<Behind>>>,
+    is_any_behind: AtomicBool,
+    /// Until when, by the steady clock, partitions of the cluster count as moving; 0 before the first does.
+    moves_until_ms: AtomicI64,
+}
+
+struct Behind {
+    follower: BrokerId,
+    throttled: Throttled,
+    /// How much had been written to the partition when it was sent something last; the most before that.
+    written: AtomicU64,
+}
+
+/// One throttle, and what producers have seen since it looked last.
+pub(crate) struct Direction {
+    /// `in` or `out`.
+    pub(crate) name: &'static str,
+    metrics: Arc<Metrics>,
+    state: Mutex<(Throttle, ProduceTimes)>,
+    has_told_outrun: AtomicBool,
+}
+
+impl Direction {
+    fn new(name: &'static str, limits: ThrottleLimits, metrics: &Arc<Metrics>) -> Direction {
+        Direction {
+            name,
+            metrics: metrics.clone(),
+            state: Mutex::new((Throttle::new(limits), ProduceTimes::default())),
+            has_told_outrun: AtomicBool::new(false),
+        }
+    }
+
+    /// What a replica may copy now.
+    pub(crate) fn allowance(&self, replica: Throttled) -> Allowance {
+        let (allowance, figures) = {
+            let mut state = self.state.lock();
+            let (throttle, produces) = &mut *state;
+            let now_ms = steady_ms();
+            let allowance = throttle.allowance(now_ms, replica, || produces.take_p99_us(&self.metrics));
+            (allowance, throttle.figures(now_ms))
+        };
+        if !self.has_told_outrun.swap(figures.is_outrun, Ordering::Relaxed) && figures.is_outrun {
+            tracing::warn!(
+                "partitions that move {} are written faster than they may be copied, and do not arrive while that \
+                 lasts: raise reassignment.max.bytes.per.second, or cancel some moves",
+                self.name
+            );
+        }
+        allowance
+    }
+
+    /// See [`Throttle::copied`].
+    pub(crate) fn copied(&self, replica: Throttled, bytes: u64, grown: u64) {
+        self.state.lock().0.copied(replica, bytes, grown);
+    }
+
+    /// What metrics tell of it.
+    pub(crate) fn figures(&self) -> ThrottleFigures {
+        self.state.lock().0.figures(steady_ms())
+    }
+}
+
+impl Throttles {
+    pub(super) fn new(config: &NodeConfig, metrics: &Arc<Metrics>) -> Throttles {
+        let limits = config.replication.throttles;
+        Throttles {
+            incoming: Direction::new("in", limits.incoming, metrics),
+            outgoing: Direction::new("out", limits.outgoing, metrics),
+            node_id: config.node_id,
+            behind: RwLock::default(),
+            is_any_behind: AtomicBool::new(false),
+            moves_until_ms: AtomicI64::new(0),
+        }
+    }
+
+    pub(super) fn reconfigure(&self, now: &NodeConfig) {
+        let limits = now.replication.throttles;
+        self.incoming.state.lock().0.set_limits(limits.incoming);
+        self.outgoing.state.lock().0.set_limits(limits.outgoing);
+    }
+
+    /// Whether partitions of the cluster move, or did a moment ago.
+    pub(crate) fn are_moves_near(&self) -> bool {
+        let until_ms = self.moves_until_ms.load(Ordering::Relaxed);
+        until_ms > 0 && steady_ms() < until_ms
+    }
+
+    /// Acts on a change of the metadata, before the replicas do: a follower is throttled from its first fetch on.
+    pub(super) fn apply(&self, image: &Image, delta: &Delta) {
+        if image.topics.moving_count() > 0 {
+            self.moves_until_ms.store(i64::MAX, Ordering::Relaxed);
+        } else {
+            let until_ms = steady_ms().saturating_add(AFTER_MOVES_MS);
+            self.moves_until_ms.fetch_min(until_ms, Ordering::Relaxed);
+        }
+        let changed = delta.topics.iter().flat_map(|(id, change)| {
+            let (topic, indexes) = (image.topics.by_id(*id), change.partitions.iter());
+            indexes.filter_map(move |index| Some((&**topic?, *index, &**topic?.partition(*index)?)))
+        });
+        let configured = configured_partitions(image, delta);
+        let found: Vec<((Uuid, i32), Vec<Behind>)> = changed
+            .chain(configured)
+            .map(|place| ((place.0.id, place.1), self.followers_behind(image, place)))
+            .collect();
+        let mut behind = self.behind.write();
+        for (key, followers) in found {
+            match followers.is_empty() {
+                true => behind.remove(&key),
+                false => behind.insert(key, followers),
+            };
+        }
+        if delta.topics.values().any(|it| it.fate == TopicFate::Deleted) {
+            behind.retain(|(id, _), _| image.topics.by_id(*id).is_some());
+        }
+        self.is_any_behind.store(!behind.is_empty(), Ordering::Release);
+    }
+
+    fn followers_behind(&self, image: &Image, place: (&Topic, i32, &Partition)) -> Vec<Behind> {
+        let is_led = place.2.leader == Some(self.node_id);
+        let followers = place.2.replicas.iter().filter(|_| is_led).map(|follower| Behind {
+            follower: *follower,
+            throttled: Throttled::at_leader(image, place, *follower),
+            written: AtomicU64::new(u64::MAX),
+        });
+        followers.filter(|it| it.throttled.is_any()).collect()
+    }
+
+    /// Reads for a follower what its throttles allow. One that has to wait is answered as if there were nothing new: that
+    /// neither ends the wait of its fetch, nor holds up the other partitions in it.
+    pub(super) fn follower_fetch(
+        &self,
+        partition: &HostedPartition,
+        asked: &FollowerFetch,
+        ends: Option<WatchId>,
+    ) -> Result<Fetched, FetchRefused> {
+        let throttled = match self.is_any_behind.load(Ordering::Acquire) {
+            true => self.holding(partition, asked),
+            false => None,
+        };
+        let Some((throttled, grown)) = throttled else {
+            return partition.follower_fetch(asked, ends);
+        };
+        let allowance = self.outgoing.allowance(throttled);
+        let mut asked = *asked;
+        let fetch = &mut asked.fetch;
+        match allowance {
+            Allowance::Unlimited => {}
+            Allowance::Bytes(bytes) => {
+                fetch.max_bytes = fetch.max_bytes.min(usize::try_from(bytes).unwrap_or(usize::MAX));
+            }
+            Allowance::Wait(_) => (fetch.max_bytes, fetch.first_batch) = (0, FirstBatch::Limited),
+        }
+        let mut fetched = partition.follower_fetch(&asked, ends)?;
+        fetched.is_final &= !matches!(allowance, Allowance::Wait(_));
+        let bytes = u64::try_from(fetched.records.len()).unwrap_or(u64::MAX);
+        self.outgoing.copied(throttled, bytes, grown);
+        Ok(fetched)
+    }
+
+    /// The throttles of a fetch, if it has any, and what its partition has grown by since the one before.
+    fn holding(&self, partition: &HostedPartition, asked: &FollowerFetch) -> Option<(Throttled, u64)> {
+        if asked.end == ToldEnd::Durable {
+            return None;
+        }
+        let key = (partition.topic_id(), partition.topic_partition().partition);
+        let found = {
+            let all = self.behind.read();
+            let behind = all.get(&key)?.iter().find(|it| it.follower == asked.follower)?;
+            let written = partition.traffic.bytes_in();
+            let before = behind.written.swap(written, Ordering::Relaxed);
+            (behind.throttled, written.saturating_sub(before))
+        };
+        let may = partition.with(|replica, _| replica.may_hold_back(asked.follower, asked.fetch.offset))?;
+        may.then_some(found)
+    }
+}
+
+/// The partitions with replicas out of sync, of the topics whose settings have changed: their lists may have.
+pub(crate) fn configured_partitions<'a>(
+    image: &'a Image,
+    delta: &'a Delta,
+) -> impl Iterator<Item = (&'a Topic, i32, &'a Partition)> {
+    let changed = delta.configs.iter().filter(|it| it.kind == ConfigKind::TOPIC);
+    let topics = changed.filter_map(|it| image.topics.by_name(&it.name));
+    let partitions = topics.flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        partitions.map(move |(index, partition)| (&**topic, *index, &**partition))
+    });
+    partitions.filter(|(_, _, partition)| partition.isr.len() < partition.replicas.len())
+}
