@@ -1,5 +1,13 @@
 //! Partitions that move: how a move begins, ends, is replaced and cancelled, and what happens to it meanwhile.
 
+use controller::{
+    CreatePartitions, CreateTopic, Mode, Reassignment, ReassignmentError, ReplicationFactorChange,
+    alter_reassignments, create_partitions, create_topics,
+};
+use model::BrokerId;
+use wire::internal::metadata_log::RemoveTopicRecord;
+
+use super::Cluster;
 use super::stage::check;
 
 #[test]
@@ -199,4 +207,40 @@ move t back
     t: nobody leads, in sync 1
 ",
     );
+}
+
+#[test]
+fn a_topic_that_moves_grows_by_what_it_is_to_have_and_its_moves_go_with_it() {
+    let mut cluster = Cluster::of(4);
+    let topic = CreateTopic {
+        name: "t".into(),
+        num_partitions: -1,
+        replication_factor: -1,
+        assignments: vec![(0, vec![BrokerId(1), BrokerId(2)])],
+        configs: Vec::new(),
+    };
+    cluster.decide(|context, entropy| create_topics(context, &[topic], Mode::Commit, entropy));
+    let wanted = Reassignment {
+        topic: "t".into(),
+        partition: 0,
+        replicas: Some(vec![BrokerId(3), BrokerId(4)]),
+    };
+    let (twice, factor) = ([wanted.clone(), wanted], ReplicationFactorChange::Refused);
+    let results = cluster.decide(|context, _| alter_reassignments(context, &twice, factor));
+    assert_eq!(results, [Ok(()), Err(ReassignmentError::Twice)]);
+    let more = CreatePartitions {
+        name: "t".into(),
+        count: 2,
+        assignments: None,
+    };
+    cluster.decide(|context, _| create_partitions(context, &[more], Mode::Commit));
+    let topics = &cluster.image().topics;
+    let topic = topics.by_name("t").unwrap();
+    assert_eq!(
+        (topic.partition(1).unwrap().replicas.len(), topics.moving_count()),
+        (2, 1)
+    );
+    let topic_id = topic.id;
+    cluster.write(vec![RemoveTopicRecord { topic_id }.into()]);
+    assert_eq!(cluster.image().topics.moving_count(), 0);
 }

@@ -691,3 +691,23 @@ fn uncommitted_records_of_an_earlier_epoch_that_end_where_the_leader_begins_are_
     ));
     assert_eq!(follower.high_watermark(), Offset(0));
 }
+
+#[test]
+fn only_a_follower_that_the_watermark_does_not_wait_for_may_be_throttled() {
+    let mut stage = Stage::new();
+    stage.least = 1;
+    stage.elect(0, 1, &[0, 1]);
+    let commit = |stage: &mut Stage| {
+        stage.append(0).unwrap();
+        stage.sync(0);
+        stage.catch_up(1);
+    };
+    let may = |stage: &Stage, id, offset| stage.nodes[0].replica.may_hold_back(broker(id), Offset(offset));
+    commit(&mut stage);
+    assert!(!may(&stage, 1, 0), "it is in sync");
+    assert!(may(&stage, 2, 0));
+    stage.fetch(2);
+    commit(&mut stage);
+    assert_eq!(stage.watermark(0), 2);
+    assert!(!may(&stage, 2, 1), "with this fetch it begins to be waited for");
+}
