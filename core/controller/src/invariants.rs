@@ -131,8 +131,15 @@ fn wrong_since(before: &Partition, after: &Partition) -> Option<&'static str> {
     if before == after {
         return None;
     }
-    let could_lead =
-        |leader: &BrokerId| before.isr.contains(leader) || before.eligible_leader_replicas.contains(leader);
+    // The proposal that ends a move may bring into the in-sync set who leads in place of the one that has made it.
+    let hands_over = !after.is_moving()
+        && before
+            .removing_replicas
+            .iter()
+            .any(|it| Some(*it) == before.leader);
+    let could_lead = |leader: &BrokerId| {
+        hands_over || before.isr.contains(leader) || before.eligible_leader_replicas.contains(leader)
+    };
     let is_removed = |broker: &BrokerId| !after.replicas.contains(broker);
     let is_new = after.leader.is_some() && after.leader != before.leader;
     if after.partition_epoch <= before.partition_epoch || after.leader_epoch < before.leader_epoch {
