@@ -8,6 +8,7 @@ mod cluster;
 mod disks;
 mod groups;
 mod logins;
+mod moves;
 mod otlp;
 mod page;
 mod partitions;
@@ -30,7 +31,7 @@ pub(crate) use otlp::push;
 pub(crate) use page::CONTENT_TYPE;
 use page::{Kind, Page};
 use recent::Recent;
-pub(crate) use requests::Requests;
+pub(crate) use requests::{ProduceTimes, Requests};
 pub use scrubbing::Scrubbing;
 pub(crate) use traffic::{Traffic, TrafficThen};
 
@@ -223,6 +224,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
         disks::write(&mut page, node.replicas());
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         balancing::write(&mut page, node);
+        moves::write(&mut page, node);
         share_partitions::write(&mut page, node.share_partitions());
         let led = partitions::write(&mut page, node);
         groups::write(&mut page, node, led).await;

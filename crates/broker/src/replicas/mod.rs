@@ -35,6 +35,7 @@ mod sync_times;
 mod superseded;
 mod syncer;
 mod table;
+mod throttles;
 mod timers;
 mod upkeep;
 mod waiting;
@@ -77,8 +78,9 @@ pub use repairs::Repairs;
 pub(crate) use settings::ReplicationSettings;
 pub(crate) use sharing::{OutlineAsked, Watching};
 pub(crate) use skipped::Sequence;
-pub(crate) use syncer::sync_now;
+pub(crate) use syncer::{sync_aside, sync_now};
 pub(crate) use table::{Hosted, HostedTopic, TopicKey, Topics};
+pub(crate) use throttles::configured_partitions;
 pub(crate) use waiting::ProduceToken;
 
 use crate::config::NodeConfig;
@@ -94,6 +96,7 @@ use dir::HostedDir;
 use disks::{Dirs, Keepers};
 use fetch::{FetchSession, Lasting, Tells};
 use table::Table;
+use throttles::Throttles;
 use timers::Timers;
 
 /// How long a fetch session is safe from eviction: Kafka's constant.
@@ -161,6 +164,7 @@ pub(crate) struct Replicas {
     /// Others are about to lead: clients' records wait.
     holds_writes: watch::Sender<bool>,
     replication: ReplicationSettings,
+    throttles: Throttles,
     ask_controller: AskController,
     metrics: Arc<Metrics>,
     in_sync_changes: Mutex<in_sync::InSyncChanges>,
@@ -195,6 +199,7 @@ impl Reconfigured for Replicas {
         for dir in self.dirs.iter() {
             dir.scrubber.reconfigure(now.scrubber);
         }
+        self.throttles.reconfigure(now);
         self.cleaners.reconfigure(&now.cleaner);
         let is_cordoned =
             |dir: &&Arc<HostedDir>| now.cordoned_log_dirs.iter().any(|it| it == dir.log_dir().path());
@@ -240,6 +245,7 @@ impl Replicas {
             stopping: AtomicBool::new(false),
             holds_writes: watch::Sender::new(false),
             replication: ReplicationSettings::of(&open.config),
+            throttles: Throttles::new(&open.config, &open.metrics),
             ask_controller: open.ask_controller.clone(),
             metrics: open.metrics.clone(),
             in_sync_changes: Mutex::default(),
@@ -314,6 +320,11 @@ impl Replicas {
     /// What the node was told about replication.
     pub(crate) fn replication(&self) -> &ReplicationSettings {
         &self.replication
+    }
+
+    /// How fast replicas that are not in sync are copied.
+    pub(crate) fn throttles(&self) -> &Throttles {
+        &self.throttles
     }
 
     /// `fetch.max.bytes`: the most bytes of one answer.
