@@ -81,7 +81,12 @@ impl LeaderEpochs {
             })
     }
 
-    fn render(&self) -> String {
+    /// Their file is another one from now on.
+    pub(crate) fn move_to(&mut self, path: PathBuf) {
+        self.path = path;
+    }
+
+    pub(crate) fn render(&self) -> String {
         render_lines(
             self.entries
                 .iter()

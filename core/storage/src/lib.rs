@@ -21,15 +21,17 @@ pub use journal::{
     JournalRows, Replayed, Round, Takes, has_journal, is_journal,
 };
 pub use log::{
-    AbortedTransaction, ActiveProducer, AnnouncedCut, AppendError, Appended, BatchOutline, CleanupPolicy,
-    ClosingLog, CompressedCheck, CutTicket, DeletedSegments, EpochEnd, FirstBatch, JudgedBatches, Known, Log,
-    LogCheckpoint, LogConfig, LogOutline, LogPlace, LogReader, LogToClean, OpenError, OpenTransaction,
-    Origin, Piece, PlantedBugs, Read, ReadError, RecordFault, RecoveryReport, Shutdown, StagedResumePoint,
-    Tail, TimestampOffset, Unsynced, full_disk_remedy,
+    AbortedTransaction, ActiveProducer, AnnouncedCut, AppendError, Appended, BatchOutline, COUNTED_EARLY,
+    CleanupPolicy, ClosingLog, CompressedCheck, CopyStep, CutTicket, DeletedSegments, EpochEnd, FirstBatch,
+    JudgedBatches, Known, Log, LogCheckpoint, LogConfig, LogCopy, LogOutline, LogPlace, LogReader,
+    LogToClean, LogToCopy, MoveError, OpenError, OpenTransaction, Origin, Piece, PlantedBugs, Read,
+    ReadError, RecordFault, RecoveryReport, Shutdown, StagedResumePoint, Tail, TimestampOffset, Unsynced,
+    WholeCopy, full_disk_remedy,
 };
 pub use log_dir::{
-    Checkpoints, DirLives, FolderKind, LastShutdown, LogDir, MetaProperties, MetaPropertiesError,
-    PartitionFolder, PartitionMetadata, is_left_in_order,
+    Arrival, Assigned, Checkpoints, DirLives, FolderKind, FoundFuture, FutureFate, LastShutdown, LogDir,
+    MetaProperties, MetaPropertiesError, PartitionFolder, PartitionMetadata, Switch, can_have_future,
+    is_left_in_order, settle_moves,
 };
 pub use offline::{
     SegmentFault, SegmentReader, StoredEntry, base_offset_of, decode_offset_index, decode_time_index,

@@ -192,6 +192,16 @@ impl Durability {
         }
     }
 
+    /// That of a copy which has everything up to the end, durably, with all snapshots. An epoch may have begun since.
+    pub(super) fn moved(&self, end: Offset, place: Place) -> Durability {
+        let mut moved = Durability::new(end, Some(place));
+        moved.generation = self.generation + 1;
+        let unwritten = self.snapshots.last().map(|(_, taken)| taken.at);
+        moved.found_snapshot(unwritten.or(self.snapshot.map(|(_, taken)| taken)));
+        moved.epochs_changed();
+        moved
+    }
+
     pub(super) fn synced_offset(&self) -> Offset {
         self.synced_offset
     }

@@ -7,6 +7,7 @@ mod compressed;
 mod cutting;
 mod damage;
 mod journaled;
+mod moving;
 mod preallocation;
 mod producers;
 mod reading;

@@ -30,6 +30,19 @@ pub struct Checkpoints {
     pub unreadable: Vec<String>,
 }
 
+/// What the checkpoints have to say of a log that moves here, from the moment that its folder has its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Arrival {
+    /// Everything below is durable in the copy.
+    pub recovery_point: Offset,
+    /// The first offset.
+    pub log_start_offset: Offset,
+    /// The high watermark.
+    pub high_watermark: Offset,
+    /// Up to where compaction has been; 0 when it has not.
+    pub compacted_upto: Offset,
+}
+
 /// One file. Its lock is held while it is written.
 #[derive(Debug)]
 pub(super) struct CheckpointFile {
@@ -239,13 +252,42 @@ impl LogDir {
     fn write_offsets(&self, file: &CheckpointFile, offsets: impl FnOnce() -> OffsetMap) -> io::Result<()> {
         file.write(&*self.disk, &self.path, |said| {
             let mut offsets = offsets();
-            for partition in self.unopened().keys() {
+            for partition in self.unopened().keys().chain(self.expected().iter()) {
                 if let Some(kept) = said.and_then(|said| said.get(partition)) {
                     offsets.entry(partition.clone()).or_insert(*kept);
                 }
             }
             offsets
         })
+    }
+
+    /// Has the checkpoints say this of a log that is not open here yet, until [`LogDir::forget_arrival`]. Only those are written
+    /// that say something else.
+    pub fn note_arrival(&self, partition: &TopicPartition, arrival: Arrival) -> io::Result<()> {
+        self.expected().insert(partition.clone());
+        let offsets = [
+            arrival.recovery_point,
+            arrival.log_start_offset,
+            arrival.high_watermark,
+            arrival.compacted_upto,
+        ];
+        for (file, offset) in self.checkpoint_files.all().into_iter().zip(offsets) {
+            if offset > Offset::ZERO || file.names(partition) {
+                file.write(&*self.disk, &self.path, |said| {
+                    let mut offsets = said.cloned().unwrap_or_default();
+                    offsets.insert(partition.clone(), offset);
+                    offsets
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The log is open here, or will not be.
+    pub fn forget_arrival(&self, partition: &TopicPartition) {
+        // Not under the hands of who has looked at the open logs before it was one of them.
+        let _files = self.checkpoint_files.all().map(CheckpointFile::said);
+        self.expected().remove(partition);
     }
 
     /// Whether a checkpoint names a partition. Before a partition is made none may: believed of the new one, what they say
@@ -281,8 +323,9 @@ impl LogDir {
         // Others may have been cut meanwhile, and their offsets lowered.
         file.write(&*self.disk, &self.path, |said| {
             let mut offsets = said.cloned().unwrap_or_default();
-            let unopened = self.unopened();
-            offsets.retain(|partition, _| !gone.contains(partition) || unopened.contains_key(partition));
+            let (unopened, expected) = (self.unopened(), self.expected());
+            let is_kept = |it: &TopicPartition| unopened.contains_key(it) || expected.contains(it);
+            offsets.retain(|partition, _| !gone.contains(partition) || is_kept(partition));
             offsets
         })
     }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use model::{TopicPartition, Uuid, validate_topic_name};
 
 /// The longest name of a folder.
-const NAME_MAX: usize = 255;
+pub(super) const NAME_MAX: usize = 255;
 
 /// What a folder is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub enum FolderKind {
     Deleted,
     /// Of a partition that the metadata does not know; kept for the operator (rule 105).
     Stray,
-    /// A replica on its way from another directory; not used here.
+    /// A replica on its way from another directory.
     Future,
 }
 
@@ -32,7 +32,7 @@ pub struct PartitionFolder {
 }
 
 impl FolderKind {
-    fn suffix(self) -> &'static str {
+    pub(super) fn suffix(self) -> &'static str {
         match self {
             FolderKind::Live => "",
             FolderKind::Deleted => "-delete",

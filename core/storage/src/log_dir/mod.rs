@@ -6,11 +6,12 @@
 
 mod checkpoints;
 mod folder;
+mod future;
 mod lives;
 mod meta_properties;
 mod partition_metadata;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -20,8 +21,9 @@ use model::{BrokerEpoch, TopicPartition, Uuid};
 use crate::disk::{DirLock, Disk};
 use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
-pub use checkpoints::Checkpoints;
+pub use checkpoints::{Arrival, Checkpoints};
 pub use folder::{FolderKind, PartitionFolder};
+pub use future::{Assigned, FoundFuture, FutureFate, Switch, can_have_future, settle_moves};
 pub use lives::DirLives;
 use meta_properties::META_PROPERTIES;
 pub use meta_properties::{MetaProperties, MetaPropertiesError};
@@ -39,6 +41,8 @@ pub struct LogDir {
     checkpoint_files: CheckpointFiles,
     /// Partitions whose folder is here and whose log is not open, with how that was left.
     unopened: Mutex<BTreeMap<TopicPartition, Shutdown>>,
+    /// Partitions that are about to move here: the checkpoints go on saying what they say of them.
+    expected: Mutex<BTreeSet<TopicPartition>>,
 }
 
 /// How a directory was left.
@@ -91,11 +95,16 @@ impl LogDir {
             lock,
             checkpoint_files: CheckpointFiles::new(),
             unopened: Mutex::default(),
+            expected: Mutex::default(),
         })
     }
 
     fn unopened(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Shutdown>> {
         self.unopened.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn expected(&self) -> MutexGuard<'_, BTreeSet<TopicPartition>> {
+        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The log of a partition could not be opened, and is as a shutdown has left it: the checkpoints go on saying what they

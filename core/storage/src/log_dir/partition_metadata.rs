@@ -49,6 +49,12 @@ impl PartitionMetadata {
         }
     }
 
+    /// Writes the file; a loss of power may leave anything of it.
+    pub(super) fn write_lazily(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+        disk.write(&dir.join(PARTITION_METADATA), self.render().as_bytes())
+            .map(drop)
+    }
+
     /// Writes the file, durably.
     pub(crate) fn write(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         disk.replace(&dir.join(PARTITION_METADATA), self.render().as_bytes())

@@ -138,7 +138,7 @@ pub(crate) fn decode_entries<E: IndexEntry>(content: &[u8]) -> Vec<E> {
 }
 
 /// The index of an active segment: the newest entries in memory, older ones only in the file.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ActiveIndex<E> {
     /// Entries that are only in the file.
     dropped: usize,

@@ -66,7 +66,7 @@ impl From<&Scanned> for Placed {
 }
 
 /// See the module.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Indexes {
     base_offset: Offset,
     pub(super) offsets: ActiveIndex<OffsetEntry>,

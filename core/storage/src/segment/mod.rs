@@ -7,6 +7,7 @@ mod files;
 mod index;
 mod indexes;
 mod lookup;
+mod moved;
 mod progress;
 mod scan;
 mod swap;
@@ -28,6 +29,7 @@ pub(crate) use index::{IndexEntry, absolute, can_hold, decode_entries};
 pub use index::{OffsetEntry, TimeEntry};
 pub(crate) use indexes::{IndexLimits, Indexes, Placed};
 pub(crate) use lookup::Located;
+pub(crate) use moved::Extent;
 pub(crate) use progress::{Progress, ProgressTaken, put_part, take_part};
 pub(crate) use scan::{CRC_START, LEGACY_MAX, Scanned, Scanner, Step, load, parse_entry, read_full, verify};
 pub(crate) use swap::{Swap, remove_unfinished};
@@ -69,7 +71,7 @@ pub(crate) struct Written {
     pub(crate) aborted: Vec<AbortedTransaction>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct State {
     /// The bytes of whole batches.
     size: u64,
@@ -79,9 +81,11 @@ struct State {
     modified: Option<(i64, u64)>,
     /// While active.
     active: Option<ActiveState>,
+    /// See [`Extent::activations`].
+    activations: u64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct ActiveState {
     indexes: Indexes,
     /// The offset after the last record.
@@ -130,6 +134,7 @@ impl Segment {
                 size: 0,
                 largest: Some(None),
                 modified: None,
+                activations: 0,
                 active: None,
             }),
             aborted: Mutex::new(Aborted::Known(Arc::default())),
@@ -176,6 +181,7 @@ impl Segment {
                 size,
                 largest,
                 modified: None,
+                activations: 0,
                 active: None,
             }),
             aborted: Mutex::new(aborted),
@@ -285,6 +291,7 @@ impl Segment {
         *self.handle.lock().unwrap_or_else(PoisonError::into_inner) = Handle::Kept(file);
         let mut state = self.write();
         state.largest = Some(indexes.largest());
+        state.activations += 1;
         state.active = Some(ActiveState {
             indexes,
             next_offset,
