@@ -288,7 +288,7 @@ mod tests {
         let of_node = (&it.sasl, &it.secured, &it.network, &it.replication);
         let of_logs = (&it.logs, &it.cleaner, &it.scrubber, &it.cordoned_log_dirs);
         let of_groups = (&it.consumer_groups, &it.share_groups, &it.streams_groups);
-        let of_others = (&it.transactions, &it.share_partitions);
+        let of_others = (&it.transactions, &it.share_partitions, &it.log_dir_moves);
         format!("{of_node:?} {of_logs:?} {of_groups:?} {of_others:?}")
     }
 

@@ -67,6 +67,10 @@ const REASONS: &[(&str, Effect)] = &[
         ),
     ),
     (
+        "alter.log.dirs.replication.quota.",
+        NoSuchPart("copies between log directories are paced step by step, not over samples"),
+    ),
+    (
         "early.start.listeners",
         NoSuchPart(
             "the listeners of controllers always start before the ACLs are known, those of brokers never",

@@ -45,6 +45,13 @@ impl<P, F: Clone> Replica<P, F> {
         self.advance(woken);
     }
 
+    /// The log goes on in a copy, in which all of it is durable; see [`storage::Log::move_to`].
+    pub fn move_to(&mut self, copy: storage::WholeCopy, woken: &mut Vec<Woken<P, F>>) {
+        self.log.move_to(copy);
+        self.recover();
+        self.advance(woken);
+    }
+
     /// A tail that was handed out by [`storage::Log::dirty`] is durable in a journal now.
     pub fn journaled(&mut self, tail: &Tail, woken: &mut Vec<Woken<P, F>>) {
         self.log.mark_journaled(tail);

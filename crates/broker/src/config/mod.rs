@@ -11,6 +11,7 @@ mod consumer_groups;
 mod given;
 mod layers;
 mod listeners;
+mod log_dir_moves;
 mod mend;
 mod node;
 mod of_listener;
@@ -38,6 +39,7 @@ pub use consumer_groups::ConsumerGroupsConfig;
 pub use given::{Given, Origin, Properties, ReadError, Repeated, read_file};
 pub use layers::{ConfigSource, Effective, Layers, Setting};
 pub use listeners::{Endpoint, Listener, ListenerUse, SecurityProtocol};
+pub use log_dir_moves::LogDirMovesConfig;
 pub use mend::{Changes, Mended, rewrite};
 pub use node::{
     Durability, FetchConfig, GroupsConfig, LogsConfig, MetadataLogConfig, NetworkConfig, NodeConfig,

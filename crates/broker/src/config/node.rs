@@ -7,6 +7,7 @@ use super::collector::CollectorConfig;
 use super::consumer_groups::{ConsumerGroupsConfig, consumer_groups};
 use super::given::Properties;
 use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
+use super::log_dir_moves::LogDirMovesConfig;
 use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::sasl::SaslConfig;
@@ -72,6 +73,8 @@ pub struct NodeConfig {
     pub cleaner: CleanerConfig,
     /// Scrubbing.
     pub scrubber: ScrubberConfig,
+    /// Moves between log directories.
+    pub log_dir_moves: LogDirMovesConfig,
     /// Idempotent producers.
     pub producers: ProducersConfig,
     /// Groups and their offsets.
@@ -330,6 +333,7 @@ impl NodeConfig {
             consumer_groups: consumer_groups(&reader),
             share_groups: ShareGroupsConfig::read(&reader),
             scrubber: ScrubberConfig::read(&reader),
+            log_dir_moves: LogDirMovesConfig::read(&reader),
             share_partitions: SharePartitionsConfig::read(&reader),
             streams_groups: StreamsGroupsConfig::read(&reader),
             cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
@@ -382,6 +386,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         logs: logs(reader),
         cleaner: CleanerConfig::read(reader),
         scrubber: ScrubberConfig::read(reader),
+        log_dir_moves: LogDirMovesConfig::read(reader),
         producers: ProducersConfig {
             id_expiration_check_interval_ms: reader.number("producer.id.expiration.check.interval.ms"),
         },

@@ -77,6 +77,7 @@ pub static APIS: &[Api] = &[
     api::<acls::delete_acls::DeleteAcls>(),                               // 31
     api::<configs::describe_configs::DescribeConfigs>(),                  // 32
     api::<configs::alter_configs::AlterConfigs>(),                        // 33
+    api::<topics::alter_replica_log_dirs::AlterReplicaLogDirs>(),         // 34
     api::<topics::describe_log_dirs::DescribeLogDirs>(),                  // 35
     api::<sasl::sasl_authenticate::SaslAuthenticate>(),                   // 36
     api::<topics::create_partitions::CreatePartitions>(),                 // 37
@@ -159,6 +160,7 @@ mod tests {
             "DescribeAcls",
             "DescribeConfigs",
             "AlterConfigs",
+            "AlterReplicaLogDirs",
             "DescribeLogDirs",
             "DescribeDelegationToken",
             "DeleteGroups",

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod groups;
+mod log_dir_moves;
 mod logins;
 mod otlp;
 mod page;
@@ -23,6 +24,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::dispatch::Node;
+pub use log_dir_moves::LogDirMoves;
 pub use logins::{LoginCounts, LoginEvent};
 pub(crate) use otlp::push;
 pub(crate) use page::CONTENT_TYPE;
@@ -44,6 +46,8 @@ pub struct Metrics {
     pub hanging_transactions_aborted: AtomicU64,
     /// What the scrubbers have done.
     pub scrubbing: Scrubbing,
+    /// Replicas that move between log directories.
+    pub log_dir_moves: LogDirMoves,
     /// What became of logins.
     pub logins: LoginCounts,
     /// Answered requests.
@@ -217,6 +221,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
             node.metrics.hanging_transactions_aborted.load(Ordering::Relaxed),
         );
         scrubbing::write(&mut page, &node.metrics.scrubbing);
+        log_dir_moves::write(&mut page, &node.metrics.log_dir_moves);
         share_partitions::write(&mut page, node.share_partitions());
         let led = partitions::write(&mut page, node);
         groups::write(&mut page, node, led).await;

@@ -370,6 +370,7 @@ fn look(partition: &HostedPartition) -> Result<Option<(LogToClean, Dirt)>, ReadE
 }
 
 fn look_once(partition: &HostedPartition) -> Result<Option<(LogToClean, Dirt)>, ReadError> {
+    let _stays = partition.home.stay();
     let Some(log) = partition.with(|replica, _| replica.to_clean()).flatten() else {
         return Ok(None);
     };

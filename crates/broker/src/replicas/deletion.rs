@@ -33,7 +33,7 @@ impl HostedPartition {
         upto: Option<Offset>,
         park: impl FnOnce() -> ProduceToken,
     ) -> Result<Deleted, DeletionRefused> {
-        let deleted = self.with(|replica, woken| {
+        let deleted = self.with_files(|replica, woken| {
             let deleted = replica.delete_records(upto, woken)?;
             if !deleted.is_everywhere() {
                 replica.park_deletion(deleted.required, park());
@@ -46,7 +46,7 @@ impl HostedPartition {
     /// Has the log begin at an offset, if this one leads, and waits for nobody: that a crash may bring back what lies below
     /// does no harm.
     pub(crate) fn prune(&self, upto: Offset) {
-        self.with(|replica, woken| replica.delete_records(Some(upto), woken).is_ok());
+        self.with_files(|replica, woken| replica.delete_records(Some(upto), woken).is_ok());
     }
 
     /// Where the log of the replica begins that begins first, if this one leads.

@@ -18,7 +18,7 @@ use super::partition::HostedPartition;
 use super::scrubber::ScrubberInbox;
 use super::start_log::in_units;
 use super::syncer::SyncQueue;
-use super::waiting::HostedReplica;
+use super::waiting::{HostedReplica, Wakes, wake};
 use crate::halt::Halt;
 use crate::network::LogLimit;
 
@@ -136,12 +136,19 @@ impl HostedDir {
     }
 
     pub(super) fn join(&self, partition: &Arc<HostedPartition>) {
+        let mut woken = Wakes::new();
+        self.join_quietly(partition, &mut woken);
+        wake(woken);
+    }
+
+    /// The same for a caller who wakes later.
+    pub(super) fn join_quietly(&self, partition: &Arc<HostedPartition>, woken: &mut Wakes) {
         self.members
             .lock()
             .insert(partition.topic_partition().clone(), partition.clone());
         // Whoever put the directory out of use while the partition was made has not seen it.
         if self.is_failed() {
-            partition.with(|replica, woken| replica.go_offline(woken));
+            partition.with_wakes(woken, |replica, woken| replica.go_offline(woken));
         }
     }
 

@@ -9,19 +9,16 @@ use std::sync::Arc;
 
 use model::Offset;
 use parking_lot::Mutex;
-use storage::{Disk, Log};
+use storage::{COUNTED_EARLY, Disk, Log};
 
 use super::waiting::HostedReplica;
 use crate::config::{Durability, TopicConfig};
 
-/// The mark: a file in the partition's folder. Apache Kafka leaves it alone.
-const MARK: &str = "gracchus-counted-early";
-
 /// Whether a log bears the mark.
 #[derive(Debug)]
 pub(super) struct EarlyMark {
-    disk: Arc<dyn Disk>,
-    path: PathBuf,
+    /// Its file, in the partition's folder.
+    file: Mutex<(Arc<dyn Disk>, PathBuf)>,
     state: Mutex<State>,
 }
 
@@ -40,17 +37,21 @@ enum State {
 impl EarlyMark {
     /// The mark of a log, if it has one.
     pub(super) fn of(log: &Log) -> EarlyMark {
-        let path = log.dir().join(MARK);
+        let path = log.dir().join(COUNTED_EARLY);
         // Where the disk does not say, the careful answer.
         let is_there = log.disk().exists(&path).unwrap_or(true);
         EarlyMark {
-            disk: Arc::clone(log.disk()),
-            path,
+            file: Mutex::new((Arc::clone(log.disk()), path)),
             state: Mutex::new(match is_there {
                 true => State::Until(None),
                 false => State::Bare,
             }),
         }
+    }
+
+    /// The log has moved, and the mark with it.
+    pub(super) fn move_with(&self, log: &Log) {
+        *self.file.lock() = (Arc::clone(log.disk()), log.dir().join(COUNTED_EARLY));
     }
 
     /// Whether after a crash the log may lack what was acknowledged.
@@ -68,13 +69,14 @@ impl EarlyMark {
             }
             return Arc::clone(config);
         }
+        let (disk, path) = self.file.lock().clone();
         if *state == State::Bare
-            && let Err(error) = self.disk.replace(&self.path, b"")
+            && let Err(error) = disk.replace(&path, b"")
         {
             tracing::warn!(
                 "{} cannot be written ({error}): until its topic is configured anew this partition acknowledges what is on \
                  stable storage",
-                self.path.display()
+                path.display()
             );
             return Arc::new(TopicConfig {
                 durability: Durability::Fsync,
@@ -104,7 +106,8 @@ impl EarlyMark {
     pub(super) fn settle(&self) -> std::io::Result<()> {
         let mut state = self.state.lock();
         if *state == State::Settled {
-            self.disk.remove_file_if_there(&self.path)?;
+            let (disk, path) = self.file.lock().clone();
+            disk.remove_file_if_there(&path)?;
             *state = State::Bare;
         }
         Ok(())

@@ -74,7 +74,7 @@ impl HostedPartition {
         marks: LeadersMarks,
     ) -> Result<(), FollowRefused> {
         let appended =
-            self.with(|replica, woken| replica.append_fetched(asked, records, marks, now_ms(), woken));
+            self.with_files(|replica, woken| replica.append_fetched(asked, records, marks, now_ms(), woken));
         let appended = appended.unwrap_or(Err(FollowRefused::Overtaken));
         match &appended {
             Ok(Some(appended)) => self.fetched(appended),
@@ -99,6 +99,7 @@ impl HostedPartition {
     /// Cuts the log if it is as it was when its leader was asked, and says so loudly where records go that were committed (rule
     /// 74). Waits for the disk.
     pub(crate) fn cut(&self, asked: (Following, Offset), cut: Cut) -> Result<(), CutRefused> {
+        let _stays = self.home.stay();
         let mut woken = Wakes::new();
         let done = self.dir().cut(self, asked, cut, &mut woken);
         wake(woken);

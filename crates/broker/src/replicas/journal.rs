@@ -134,10 +134,10 @@ impl HostedDir {
                 return Ok(Journaled::Not);
             };
             let was_due = journal.to_checkpoint().is_some();
-            let mut sorted = Sorted::of(dirty, if is_checkpointing { HUGE } else { LARGE });
+            let mut sorted = Sorted::of(self, dirty, if is_checkpointing { HUGE } else { LARGE });
             if is_checkpointing && journal.takes(&sorted.round) != Takes::Now {
                 // What is little goes at once, and does not wait with what is much.
-                sorted = Sorted::of(dirty, LARGE);
+                sorted = Sorted::of(self, dirty, LARGE);
             }
             match journal.takes(&sorted.round) {
                 Takes::Never => return Ok(Journaled::Not),
@@ -377,10 +377,10 @@ struct Sorted<'p> {
 }
 
 impl<'p> Sorted<'p> {
-    fn of(dirty: &'p [Arc<HostedPartition>], large: u64) -> Sorted<'p> {
+    fn of(dir: &HostedDir, dirty: &'p [Arc<HostedPartition>], large: u64) -> Sorted<'p> {
         let mut sorted = Sorted::default();
         for partition in dirty {
-            let Some(unsynced) = partition.take_unsynced() else {
+            let Some(unsynced) = dir.unsynced_of(partition) else {
                 continue;
             };
             match unsynced.tail() {

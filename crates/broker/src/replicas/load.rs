@@ -230,28 +230,14 @@ fn load_dir(
         files,
     };
     let live = folders.iter().filter(|folder| folder.kind == FolderKind::Live);
-    let live = live.map(|folder| folder.topic_partition.clone()).collect();
-    load.tell_of_lost(&live);
+    let elsewhere = super::moving::held_elsewhere(&open.dirs, log_dir);
+    let live = live.map(|folder| &folder.topic_partition).chain(&elsewhere);
+    load.tell_of_lost(&live.cloned().collect());
     load.tell_of_damaged_journal();
-    open.opening.found.fetch_add(folders.len(), Ordering::Relaxed);
-    let jobs = Mutex::new(folders.into_iter());
-    let threads = open.config.logs.recovery_threads_per_data_dir.max(LOADING);
-    let results = Mutex::new(Vec::new());
-    std::thread::scope(|scope| {
-        for _ in 0..threads {
-            scope.spawn(|| {
-                loop {
-                    let Some(folder) = jobs.lock().next() else { return };
-                    let loaded = load.folder(&folder);
-                    results.lock().push(loaded);
-                    open.opening.opened.fetch_add(1, Ordering::Relaxed);
-                }
-            });
-        }
-    });
-    let loaded: Vec<Loaded> = results.into_inner();
+    let loaded = load.folders(open, folders);
     load.tell_of_refused();
-    load.tell_of_lost_in_journal(&loaded.iter().filter_map(Loaded::topic_partition).collect());
+    let found = loaded.iter().filter_map(Loaded::topic_partition).chain(elsewhere);
+    load.tell_of_lost_in_journal(&found.collect());
     // Everything that was replayed is durable: only what belongs to logs that could not be opened is kept.
     let kept: BTreeSet<JournalKey> = loaded.iter().filter_map(Loaded::offline_key).collect();
     let mut repairs = load.repairs.into_inner();
@@ -281,6 +267,27 @@ fn load_dir(
 }
 
 impl DirLoad<'_> {
+    /// Opens all of them, several at a time.
+    fn folders(&self, open: &OpenReplicas, folders: Vec<PartitionFolder>) -> Vec<Loaded> {
+        open.opening.found.fetch_add(folders.len(), Ordering::Relaxed);
+        let jobs = Mutex::new(folders.into_iter());
+        let threads = open.config.logs.recovery_threads_per_data_dir.max(LOADING);
+        let results = Mutex::new(Vec::new());
+        std::thread::scope(|scope| {
+            for _ in 0..threads {
+                scope.spawn(|| {
+                    loop {
+                        let Some(folder) = jobs.lock().next() else { return };
+                        let loaded = self.folder(&folder);
+                        results.lock().push(loaded);
+                        open.opening.opened.fetch_add(1, Ordering::Relaxed);
+                    }
+                });
+            }
+        });
+        results.into_inner()
+    }
+
     /// Whatever is wrong with one folder, the others are served.
     fn folder(&self, folder: &PartitionFolder) -> Loaded {
         let partition = &folder.topic_partition;
@@ -306,7 +313,9 @@ impl DirLoad<'_> {
         match folder.kind {
             FolderKind::Live => {}
             FolderKind::Deleted => return self.remove(folder),
-            FolderKind::Stray | FolderKind::Future => {
+            // Seen to before.
+            FolderKind::Future => return Ok(Loaded::Stray),
+            FolderKind::Stray => {
                 tracing::warn!("{path} is not served; remove it when nobody needs it");
                 return Ok(Loaded::Stray);
             }

@@ -14,9 +14,11 @@ mod early;
 mod fetch;
 mod follow;
 mod handover;
+mod home;
 mod in_sync;
 mod journal;
 mod load;
+mod moving;
 mod open_transactions;
 mod partition;
 mod produce;
@@ -66,6 +68,7 @@ pub(crate) use follow::Cut;
 #[cfg(test)]
 pub(crate) use in_sync::AlterPartitionAnswered;
 pub(crate) use in_sync::AskController;
+pub(crate) use moving::{FutureContent, MoveRefused};
 pub(crate) use open_transactions::{Sighting, TransactionOrigin};
 pub(crate) use partition::{Figures, HostedPartition};
 pub(crate) use produce::{SlotEnd, Waits};
@@ -147,6 +150,7 @@ pub(crate) struct Replicas {
     sessions: Mutex<SessionCache<Arc<FetchSession>>>,
     upkeep: upkeep::Upkeep,
     cleaners: cleaner::Cleaners,
+    moves: moving::Moves,
     /// Partitions to be made once there is room.
     unhosted: Mutex<BTreeSet<(Uuid, i32)>>,
     /// Partitions that lie in another directory than the metadata log says, and in which.
@@ -191,6 +195,7 @@ impl Reconfigured for Replicas {
             dir.scrubber.reconfigure(now.scrubber);
         }
         self.cleaners.reconfigure(&now.cleaner);
+        self.moves.reconfigure(now.log_dir_moves);
         let is_cordoned =
             |dir: &&Arc<HostedDir>| now.cordoned_log_dirs.iter().any(|it| it == dir.log_dir().path());
         let cordoned: Vec<Uuid> = self.dirs.iter().filter(is_cordoned).map(|dir| dir.id()).collect();
@@ -208,6 +213,7 @@ impl Replicas {
     /// Opens every partition, repairing what a crash left, and starts the threads. Nothing is led or followed before
     /// [`Replicas::set_broker_epoch`] and [`Replicas::become_as`].
     pub(crate) fn open(open: OpenReplicas) -> Result<Arc<Replicas>, ReplicasError> {
+        let unfinished = moving::settle(&open);
         let load::Opened {
             dirs,
             topics,
@@ -229,6 +235,7 @@ impl Replicas {
             })),
             upkeep: upkeep::Upkeep::new(&open.config),
             cleaners: cleaner::Cleaners::new(&open.config.cleaner),
+            moves: moving::Moves::new(open.config.log_dir_moves),
             unhosted: Mutex::default(),
             misplaced: Mutex::default(),
             threads: Mutex::default(),
@@ -247,6 +254,7 @@ impl Replicas {
             dirs,
         });
         replicas.start_threads(&open.halt)?;
+        replicas.resume_moves(&open.image, unfinished);
         Ok(replicas)
     }
 

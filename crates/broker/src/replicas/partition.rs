@@ -24,6 +24,7 @@ use super::cleaner::CleanerMark;
 use super::dir::HostedDir;
 use super::early::EarlyMark;
 use super::follow::OnDurable;
+use super::home::Home;
 use super::scrubber::Rereads;
 use super::skipped::Skipped;
 use super::syncer::SyncNeed;
@@ -39,7 +40,7 @@ const WARM_BYTES: usize = 256 << 20;
 pub(crate) struct HostedPartition {
     topic_partition: TopicPartition,
     topic_id: Uuid,
-    dir: Arc<HostedDir>,
+    pub(super) home: Home,
     state: Mutex<State>,
     /// What the syncer knows of already, a [`SyncNeed`].
     pub(super) sync_need: AtomicU8,
@@ -53,7 +54,7 @@ pub(crate) struct HostedPartition {
     /// The places where damage has stopped a reader, by segment and byte.
     pub(super) damage_told: Mutex<BTreeSet<(Offset, u64)>>,
     /// Whether its records count before they are durable, or did.
-    early: EarlyMark,
+    pub(super) early: EarlyMark,
     pub(super) traffic: Traffic,
     pub(super) attempts: Attempts,
     pub(super) skipped: Skipped,
@@ -109,7 +110,7 @@ impl HostedPartition {
         HostedPartition {
             topic_partition,
             topic_id,
-            dir,
+            home: Home::new(dir),
             state: Mutex::new(State {
                 replica: Some(replica),
                 config,
@@ -172,7 +173,7 @@ impl HostedPartition {
     }
 
     pub(super) fn dir(&self) -> &Arc<HostedDir> {
-        &self.dir
+        self.home.dir()
     }
 
     /// Whether its sync was one that nobody waits for; it is due now.
@@ -185,6 +186,15 @@ impl HostedPartition {
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock()
+    }
+
+    /// The lock, once the log is not changing directories.
+    fn lock_to_write(&self) -> MutexGuard<'_, State> {
+        let mut state = self.lock();
+        while self.home.is_held() {
+            MutexGuard::unlocked(&mut state, || drop(self.home.stay()));
+        }
+        state
     }
 
     /// Runs `act` on the replica under the lock, then wakes whom it lets go on. `None` when the partition is gone.
@@ -201,11 +211,25 @@ impl HostedPartition {
         woken: &mut Wakes,
         act: impl FnOnce(&mut HostedReplica, &mut Wakes) -> T,
     ) -> Option<T> {
-        let (result, breach) = {
-            let mut state = self.lock();
-            let replica = state.replica.as_mut()?;
-            (act(replica, woken), replica.take_breach())
-        };
+        self.act_on(self.lock(), |replica| act(replica, woken))
+    }
+
+    /// As [`HostedPartition::with`], for who changes what is on the disk: waits while the log changes directories.
+    pub(super) fn with_files<T>(&self, act: impl FnOnce(&mut HostedReplica, &mut Wakes) -> T) -> Option<T> {
+        let mut woken = Wakes::new();
+        let result = self.act_on(self.lock_to_write(), |replica| act(replica, &mut woken));
+        wake(woken);
+        result
+    }
+
+    fn act_on<T>(
+        &self,
+        mut state: MutexGuard<'_, State>,
+        act: impl FnOnce(&mut HostedReplica) -> T,
+    ) -> Option<T> {
+        let replica = state.replica.as_mut()?;
+        let (result, breach) = (act(replica), replica.take_breach());
+        drop(state);
         self.tell_of_breach(breach);
         Some(result)
     }
@@ -213,7 +237,7 @@ impl HostedPartition {
     /// What must hold did not: the replica has put itself out of use.
     fn tell_of_breach(&self, breach: Option<Breach>) {
         if let Some(breach) = breach {
-            self.dir.breached(self, breach);
+            self.dir().breached(self, breach);
         }
     }
 
@@ -259,14 +283,14 @@ impl HostedPartition {
         let is_clients = judged
             .as_ref()
             .is_ok_and(|judged| judged.origin() == Origin::Client);
-        if is_clients && self.dir.is_full() {
+        if is_clients && self.dir().is_full() {
             return Err(AppendRefused::Log(AppendError::Disk(
                 std::io::ErrorKind::StorageFull.into(),
             )));
         }
         let mut woken = Wakes::new();
         let (result, sync_need, needs_upkeep, breach) = {
-            let mut state = self.lock();
+            let mut state = self.lock_to_write();
             let Some(replica) = state.replica.as_mut() else {
                 return Err(LeaderRefusal::NotLeader.into());
             };
@@ -290,16 +314,16 @@ impl HostedPartition {
         self.traffic
             .produced(result.as_ref().ok().map(|accepted| &accepted.appended));
         self.tell_of_breach(breach);
-        self.dir.queue_for_sync(self, sync_need);
+        self.dir().queue_for_sync(self, sync_need);
         if needs_upkeep {
             self.look_after();
         }
         wake(woken);
         if let Ok(accepted) = &result {
-            self.dir.used(accepted.appended.bytes);
+            self.dir().used(accepted.appended.bytes);
         }
         if let Err(AppendRefused::Log(AppendError::Disk(error))) = &result {
-            self.dir.write_failed(&self.topic_partition, error);
+            self.dir().write_failed(&self.topic_partition, error);
         }
         result
     }
@@ -378,7 +402,7 @@ impl HostedPartition {
     }
 
     /// Plans under the lock and reads without it. A read that the disk fails is planned once more: between the two a
-    /// deletion or the retention may have taken the files away, and that is no fault of the disk.
+    /// deletion, a move or the retention may have taken the files away, and that is no fault of the disk.
     pub(super) fn read_as_planned<P, T, E: From<LeaderRefusal>>(
         &self,
         plan: impl Fn(&mut HostedReplica, &mut Wakes) -> Result<P, E>,
@@ -395,10 +419,11 @@ impl HostedPartition {
         };
         let mut result = attempt();
         if failed(&result) {
+            let _stays = self.home.stay();
             result = attempt();
         }
         match result.as_ref().err().and_then(&read_error) {
-            Some(ReadError::Disk(error)) => self.dir.read_failed(&self.topic_partition, error),
+            Some(ReadError::Disk(error)) => self.dir().read_failed(&self.topic_partition, error),
             Some(ReadError::Corrupt {
                 segment,
                 position,
@@ -422,7 +447,7 @@ impl HostedPartition {
             let watch = state.replica.as_mut()?.watch(seen, isolation, wanted, token)?;
             (watch, state.need_of_watch())
         };
-        self.dir.queue_for_sync(self, sync_need);
+        self.dir().queue_for_sync(self, sync_need);
         Some(watch)
     }
 
@@ -525,7 +550,7 @@ impl HostedPartition {
         });
         if is_recovering == Some(true) {
             // Nobody is answered before.
-            self.dir.queue_for_sync(self, SyncNeed::Waiting);
+            self.dir().queue_for_sync(self, SyncNeed::Waiting);
         }
     }
 
@@ -556,11 +581,11 @@ impl HostedPartition {
             let sync_need = state.fetched(appended, &self.warm_from);
             (sync_need, sync_need == SyncNeed::None && state.waits_for_flush())
         };
-        self.dir.queue_for_sync(self, sync_need);
+        self.dir().queue_for_sync(self, sync_need);
         if needs_upkeep {
             self.look_after();
         }
-        self.dir.used(appended.bytes);
+        self.dir().used(appended.bytes);
     }
 
     /// Who is to hear that more is durable, as long as this broker follows.
@@ -584,7 +609,9 @@ impl HostedPartition {
 
     /// Another configuration of its topic.
     pub(super) fn set_config(self: &Arc<Self>, config: &Arc<TopicConfig>) {
+        let stays = self.home.stay();
         let config = &self.early.permit(config);
+        drop(stays);
         let mut woken = Wakes::new();
         let sync_need = {
             let mut state = self.lock();
@@ -596,7 +623,7 @@ impl HostedPartition {
             state.need_of_change()
         };
         wake(woken);
-        self.dir.queue_for_sync(self, sync_need);
+        self.dir().queue_for_sync(self, sync_need);
         // What kept its log from being compacted may be gone with it.
         let mut cleaner = self.cleaner.lock();
         if *cleaner == CleanerMark::GivenUp {
@@ -632,7 +659,7 @@ impl HostedPartition {
     /// Has the upkeep look at it from the next tick on, as long as there is something to look for.
     pub(super) fn look_after(self: &Arc<Self>) {
         if !self.looked_after.load(Ordering::Acquire) && !self.looked_after.swap(true, Ordering::AcqRel) {
-            self.dir.look_after(self.clone());
+            self.dir().look_after(self.clone());
         }
     }
 
@@ -641,10 +668,10 @@ impl HostedPartition {
         // Taken back before looking: what comes from here on asks for a look of its own.
         self.looked_after.store(false, Ordering::Release);
         if self.take_flush_due() {
-            self.dir.flush_soon([self.clone()]);
+            self.dir().flush_soon([self.clone()]);
         }
         if let Err(error) = self.remove_deleted(now_ms) {
-            self.dir.write_failed(&self.topic_partition, &error);
+            self.dir().write_failed(&self.topic_partition, &error);
         }
         let has_deleted = self.with(|replica, _| replica.log().has_deleted());
         if has_deleted == Some(true) || self.lock().waits_for_flush() {
@@ -660,9 +687,12 @@ impl HostedPartition {
         state.unsynced_since_ms.take_if(is_due).is_some()
     }
 
-    /// What is to be synced now; `flush.ms` counts anew for what is appended from here on.
-    pub(super) fn take_unsynced(&self) -> Option<Unsynced> {
+    /// What a directory is to sync now, if it lies there; `flush.ms` counts anew for what is appended from here on.
+    pub(super) fn take_unsynced(&self, dir: &HostedDir) -> Option<Unsynced> {
         let mut state = self.lock();
+        if self.home.is_held() || !std::ptr::eq(dir, Arc::as_ptr(self.dir())) {
+            return None;
+        }
         let unsynced = state.replica.as_ref()?.log().dirty()?;
         state.unsynced_since_ms = None;
         Some(unsynced)
@@ -676,6 +706,7 @@ impl HostedPartition {
 
     /// Retention: how old the segments are is read before, without the lock.
     pub(super) fn delete_old_segments(&self, now_ms: i64) -> Result<usize, ReadError> {
+        let _stays = self.home.stay();
         self.learn_ages(now_ms)?;
         self.with(|replica, _| self.early.look(replica));
         self.early.settle()?;
@@ -685,6 +716,7 @@ impl HostedPartition {
 
     /// Removes the files of segments that left the log `file.delete.delay.ms` ago.
     fn remove_deleted(&self, now_ms: i64) -> std::io::Result<()> {
+        let _stays = self.home.stay();
         let deleted = self.with(|replica, _| replica.take_deleted(now_ms));
         let Some(mut deleted) = deleted.flatten() else {
             return Ok(());
@@ -835,31 +867,4 @@ impl std::fmt::Debug for HostedPartition {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::fixture::Fixture;
-    use super::super::tests::append;
-    use super::*;
-
-    /// Who would wait for an append, and for a new watch.
-    fn needs(partition: &Arc<HostedPartition>, acks: Acks) -> (SyncNeed, SyncNeed) {
-        let accepted = append(partition, Acks::Leader).unwrap();
-        let mut state = partition.lock();
-        let need = state.appended(&accepted, acks, &partition.warm_from);
-        (need, state.need_of_watch())
-    }
-
-    #[test]
-    fn a_sync_is_urgent_where_somebody_waits() {
-        let mut fixture = Fixture::new();
-        fixture.topic("orders", 1, &[]);
-        fixture.topic("cached", 1, &[("durability", "pagecache")]);
-        let [orders, cached] = ["orders", "cached"].map(|it| fixture.replicas().partition(it, 0).unwrap());
-        orders.never_sync();
-        assert_eq!(needs(&orders, Acks::All), (SyncNeed::Waiting, SyncNeed::Waiting));
-        assert_eq!(
-            needs(&orders, Acks::Leader),
-            (SyncNeed::Patient, SyncNeed::Waiting)
-        );
-        assert_eq!(needs(&cached, Acks::All), (SyncNeed::None, SyncNeed::None));
-    }
-}
+mod tests;

@@ -263,6 +263,7 @@ impl Replicas {
     fn run_one(self: &Arc<Self>, job: &Job<'_>) -> Hosted {
         let hosted = match &job.hosted {
             Some(hosted) => hosted.clone(),
+            None if self.would_hide_move((job.topic.id, job.index), job.partition) => return Hosted::Offline,
             None => match self.create(job) {
                 Some(hosted) => hosted,
                 None => return Hosted::Offline,
@@ -270,7 +271,7 @@ impl Replicas {
         };
         self.take_role(&hosted, &job.role, job.partition.partition_epoch);
         self.unhosted.lock().remove(&(job.topic.id, job.index));
-        self.note_place(job, hosted.dir().id());
+        self.note_place(&hosted, job.partition.directory_of(self.config.node_id));
         Hosted::Online(hosted)
     }
 
@@ -301,6 +302,8 @@ impl Replicas {
     fn create(&self, job: &Job<'_>) -> Option<Arc<HostedPartition>> {
         let partition = TopicPartition::new(job.topic.name.clone(), job.index);
         let dir = self.dir_for(job)?;
+        let preferred = self.take_preferred_dir(&partition);
+        let dir = preferred.as_ref().unwrap_or(dir);
         if let Err(error) = dir.forget_offsets(&partition) {
             self.hosting_failed(job, dir, &error);
             return None;
@@ -369,21 +372,6 @@ impl Replicas {
         let all_work = self.dirs.iter().filter(works).count() == self.config.log_dirs.len();
         let assigned = assigned_dir(partition, self.config.node_id);
         all_work && assigned.is_some_and(|id| self.dirs.iter().all(|dir| dir.id() != id))
-    }
-
-    /// Remembers where a replica lies for the controller, if that believes something else.
-    fn note_place(&self, job: &Job<'_>, dir: Uuid) {
-        let key = (job.topic.id, job.index);
-        let told = job.partition.directory_of(self.config.node_id);
-        let is_known = told.is_none_or(|told| told == dir || told == DIRECTORY_MIGRATING);
-        let mut misplaced = self.misplaced.lock();
-        match is_known {
-            true => drop(misplaced.remove(&key)),
-            false => drop(misplaced.insert(key, dir)),
-        }
-        if !is_known && let Some(dir) = self.dirs.first() {
-            dir.tell_news();
-        }
     }
 
     /// Replicas that lie in another directory than the metadata log says, and in which.
@@ -471,6 +459,7 @@ impl Replicas {
         let mut renamed: Vec<(&Arc<HostedDir>, Vec<JournalKey>)> = Vec::new();
         for hosted in all {
             let Hosted::Online(hosted) = hosted else { continue };
+            self.end_moves_of(hosted);
             let dir = hosted.dir();
             if !self.rename(hosted) {
                 continue;

@@ -41,6 +41,7 @@ impl Replicas {
 
     fn join_threads(&self) {
         self.stopping.store(true, Ordering::Release);
+        self.moves.stop();
         self.upkeep.stop();
         self.cleaners.stop();
         self.dirs.iter().for_each(|dir| dir.stop_syncing());

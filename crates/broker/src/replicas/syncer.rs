@@ -181,7 +181,7 @@ impl HostedDir {
     /// Syncs one file after the other, and lets those go on who waited for it.
     fn sync_each(&self, dirty: &[Arc<HostedPartition>]) -> std::io::Result<()> {
         for partition in dirty {
-            let Some(unsynced) = partition.take_unsynced() else {
+            let Some(unsynced) = self.unsynced_of(partition) else {
                 continue;
             };
             match self.sync_one(partition, &unsynced) {
@@ -237,7 +237,7 @@ impl HostedDir {
     fn sync_together(&self, dirty: &[Arc<HostedPartition>]) -> std::io::Result<()> {
         let covered: Vec<_> = dirty
             .iter()
-            .filter_map(|partition| Some((partition, partition.take_unsynced()?)))
+            .filter_map(|partition| Some((partition, self.unsynced_of(partition)?)))
             .collect();
         for (partition, unsynced) in &covered {
             match unsynced.write() {

@@ -551,7 +551,7 @@ fn rule_111_a_sync_waits_for_a_descriptor_and_goes_on() {
         open_errors: 1_000_000,
         ..SimFaults::default()
     });
-    let files = orders.take_unsynced().unwrap().file_count() as u64;
+    let files = orders.take_unsynced(orders.dir()).unwrap().file_count() as u64;
     let before = disk.sync_count();
     let sync = {
         let orders = orders.clone();

@@ -245,6 +245,7 @@ impl HostedDir {
     /// Before a partition is made: checkpoints go by names, and may still have this one from a partition that is gone.
     /// Believed of the new one, they would cost it its records after a crash. One write leaves out all that are gone.
     pub(super) fn forget_offsets(&self, partition: &TopicPartition) -> std::io::Result<()> {
+        self.log_dir().forget_arrival(partition);
         if !self.log_dir().is_in_checkpoints(partition) {
             return Ok(());
         }

@@ -13,6 +13,7 @@ mod data;
 mod deposed;
 mod groups;
 mod listeners;
+mod log_dir_moves;
 mod quotas;
 mod reactor;
 mod readiness;

@@ -63,6 +63,8 @@ pub(super) static CASES: &[Case] = cases! { s;
         timeout_ms: 10_000, topics: [{topic_id: (id s.topic_id())}]} Clients;
     delete_topics::DeleteTopicsRequest, [5], "", "t-absent", "Delete:Topic Describe:Topic Delete:Cluster" => {
         timeout_ms: 10_000, topics: [{name: (s.topic())}], topic_names: [(s.topic())]} Controller;
+    alter_replica_log_dirs::AlterReplicaLogDirsRequest, [], "", "", "Alter:Cluster" => {
+        dirs: [{path: "/no/such/dir", topics: [{name: "other-topic", partitions: [0]}]}]};
     describe_log_dirs::DescribeLogDirsRequest, [2], "", "", "Describe:Cluster" => {topics: null};
 
     init_producer_id::InitProducerIdRequest, [], "", "x-unused", "Write:TransactionalId IdempotentWrite:Cluster" => {

@@ -38,7 +38,8 @@ broker_keys! {
     "remote.log.manager.task.retry.backoff.max.ms" Long "30000", at_least(1), ReadOnly, LATER;
     "remote.log.manager.task.retry.backoff.ms" Long "500", at_least(1), ReadOnly, LATER;
     "remote.log.manager.task.retry.jitter" Double "0.2", fraction(0.0, 0.5), ReadOnly, LATER;
-    "replica.alter.log.dirs.io.max.bytes.per.second" Long "9223372036854775807", at_least(0), ClusterWide, LATER;
+    "replica.alter.log.dirs.io.max.bytes.per.second" Long "9223372036854775807", at_least(0), ClusterWide,
+        "The bytes a second that a broker copies between its log directories, for all moves together.";
     "server.max.startup.time.ms" Long "9223372036854775807", at_least(0), ReadOnly, LATER;
     "share.coordinator.cold.partition.snapshot.interval.ms" Int "300000", at_least(1), ReadOnly,
         "After this the state of a share partition is written anew, if it keeps `__share_group_state` from being pruned.";

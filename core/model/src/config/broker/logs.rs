@@ -100,5 +100,6 @@ broker_keys! {
         "The partitions of a topic that is made without a number.";
     "num.recovery.threads.per.data.dir" Int "2", at_least(1), ClusterWide,
         "Threads per data directory that open logs at the start and close them at the stop.";
-    "num.replica.alter.log.dirs.threads" Int NONE, ANY, ReadOnly, LATER;
+    "num.replica.alter.log.dirs.threads" Int NONE, ANY, ReadOnly,
+        "How many replicas are copied between log directories at a time; unset, as many as there are directories.";
 }

@@ -388,6 +388,10 @@ impl Append {
         partition: &HostedPartition,
         records: &Bytes,
     ) -> Option<Result<JudgedBatches, AppendError>> {
+        if partition.is_held() && self.unpacked_max != usize::MAX {
+            // It changes directories: a request handler waits for that.
+            return None;
+        }
         let judged = partition.judge_within(records, self.now_ms, self.unpacked_max);
         // Of a batch that is refused nobody knows how far it was unpacked.
         let unpacked = match &judged {

@@ -2,9 +2,10 @@
 //!
 //! - v4 (KIP-827): the room of the file systems. v5 (KIP-1066): whether a directory is cordoned.
 //! - A directory that is out of use is listed with an error and without partitions.
+//! - A replica that moves is listed in both directories, in the new one as a future replica with its lag.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use model::ErrorCode;
@@ -15,7 +16,7 @@ use wire::messages::describe_log_dirs::{
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
-use crate::replicas::DirContent;
+use crate::replicas::{DirContent, FutureContent};
 
 /// The handler.
 pub struct DescribeLogDirs;
@@ -46,19 +47,58 @@ impl Handler for DescribeLogDirs {
             }
             asked_for
         });
-        let contents = node.replicas().contents(|topic, partition| match &asked_for {
+        let is_asked_for = |topic: &str, partition: i32| match &asked_for {
             Some(topics) => topics.get(topic).is_some_and(|all| all.contains(&partition)),
             None => true,
-        });
+        };
+        // First: a replica that changes over meanwhile is not shown where it was without its future.
+        let futures = node.replicas().futures(is_asked_for);
+        let contents = node.replicas().contents(is_asked_for);
         let config = node.running.config();
         let cordoned: &[PathBuf] = match node.metadata.image().features.has_cordons() {
             true => &config.cordoned_log_dirs,
             false => &[],
         };
+        let mut results: Vec<_> = contents.into_iter().map(|dir| result(dir, cordoned)).collect();
+        for future in &futures {
+            add_future(&mut results, future);
+        }
         Reply::Now(DescribeLogDirsResponse {
-            results: contents.into_iter().map(|dir| result(dir, cordoned)).collect(),
+            results,
             ..DescribeLogDirsResponse::default()
         })
+    }
+}
+
+fn add_future(results: &mut [DescribeLogDirsResult], future: &FutureContent) {
+    let mut working = results
+        .iter_mut()
+        .filter(|dir| dir.error_code == ErrorCode::None.code());
+    let Some(dir) = working.find(|dir| Path::new(&*dir.log_dir) == future.dir.as_path()) else {
+        return;
+    };
+    let (name, partition_index) = (&*future.partition.topic, future.partition.partition);
+    // Topics are in the order of their names.
+    let place = dir.topics.partition_point(|topic| *topic.name < *name);
+    if dir.topics.get(place).is_none_or(|topic| *topic.name != *name) {
+        let topic = DescribeLogDirsTopic {
+            name: name.into(),
+            partitions: Vec::new(),
+        };
+        dir.topics.insert(place, topic);
+    }
+    if let Some(topic) = dir.topics.get_mut(place)
+        && topic
+            .partitions
+            .iter()
+            .all(|it| it.partition_index != partition_index)
+    {
+        topic.partitions.push(DescribeLogDirsPartition {
+            partition_index,
+            partition_size: i64::try_from(future.bytes).unwrap_or(i64::MAX),
+            offset_lag: future.lag,
+            is_future_key: true,
+        });
     }
 }
 

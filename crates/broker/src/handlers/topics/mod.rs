@@ -1,5 +1,6 @@
 //! Topics: what there is, and what shall be.
 
+pub mod alter_replica_log_dirs;
 pub mod create_partitions;
 pub mod create_topics;
 pub mod delete_topics;

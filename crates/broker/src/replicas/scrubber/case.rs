@@ -136,7 +136,7 @@ impl Scrubber {
             partition.forget_damage(base);
             return ControlFlow::Break(());
         }
-        if let Some(Err(error)) = partition.with(|replica, _| replica.seal_suspect(base, now_ms())) {
+        if let Some(Err(error)) = partition.with_files(|replica, _| replica.seal_suspect(base, now_ms())) {
             let name = partition.topic_partition();
             tracing::warn!(
                 "the segment at {base} of {name} seems damaged, and cannot be sealed yet: {error}"
@@ -177,6 +177,8 @@ impl HostedPartition {
     }
 
     pub(super) fn still_has(&self, sealed: &SealedSegment) -> bool {
+        // A check may have missed files whose folder is getting another name.
+        let _stays = self.home.stay();
         self.with(|replica, _| replica.log().still_has(sealed)) == Some(true)
     }
 
