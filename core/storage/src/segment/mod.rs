@@ -8,6 +8,7 @@ mod index;
 mod indexes;
 mod inherited;
 mod lookup;
+mod moved;
 mod progress;
 mod scan;
 mod swap;
@@ -30,6 +31,7 @@ pub use index::{OffsetEntry, TimeEntry};
 pub(crate) use indexes::{IndexLimits, Indexes, Placed};
 use inherited::Inherited;
 pub(crate) use lookup::Located;
+pub(crate) use moved::Extent;
 pub(crate) use progress::{Progress, ProgressTaken, put_part, take_part};
 pub(crate) use scan::{CRC_START, LEGACY_MAX, Scanned, Scanner, Step, load, parse_entry, read_full, verify};
 pub(crate) use swap::{Swap, remove_unfinished};
@@ -72,7 +74,7 @@ pub(crate) struct Written {
     pub(crate) aborted: Vec<AbortedTransaction>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct State {
     /// The bytes of whole batches.
     size: u64,
@@ -82,9 +84,11 @@ struct State {
     modified: Option<(i64, u64)>,
     /// While active.
     active: Option<ActiveState>,
+    /// See [`Extent::activations`].
+    activations: u64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct ActiveState {
     indexes: Indexes,
     /// The offset after the last record.
@@ -133,6 +137,7 @@ impl Segment {
                 size: 0,
                 largest: Some(None),
                 modified: None,
+                activations: 0,
                 active: None,
             }),
             aborted: Mutex::new(Aborted::Known(Arc::default())),
@@ -183,6 +188,7 @@ impl Segment {
                 size,
                 largest,
                 modified: None,
+                activations: 0,
                 active: None,
             }),
             aborted: Mutex::new(aborted),
@@ -293,6 +299,7 @@ impl Segment {
         *self.handle.lock().unwrap_or_else(PoisonError::into_inner) = Handle::Kept(file);
         let mut state = self.write();
         state.largest = Some(indexes.largest());
+        state.activations += 1;
         state.active = Some(ActiveState {
             indexes,
             next_offset,

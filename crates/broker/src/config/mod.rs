@@ -12,6 +12,7 @@ mod disks;
 mod given;
 mod layers;
 mod listeners;
+mod log_dir_moves;
 mod mend;
 mod node;
 mod of_listener;
@@ -41,6 +42,7 @@ pub use disks::DisksConfig;
 pub use given::{Given, Origin, Properties, ReadError, Repeated, read_file};
 pub use layers::{ConfigSource, Effective, Layers, Setting};
 pub use listeners::{Endpoint, Listener, ListenerUse, SecurityProtocol};
+pub use log_dir_moves::LogDirMovesConfig;
 pub use mend::{Changes, Mended, rewrite};
 pub use node::{
     Durability, FetchConfig, GroupsConfig, LogsConfig, MetadataLogConfig, NetworkConfig, NodeConfig,

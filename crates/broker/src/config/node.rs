@@ -8,6 +8,7 @@ use super::consumer_groups::{ConsumerGroupsConfig, consumer_groups};
 use super::disks::DisksConfig;
 use super::given::Properties;
 use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
+use super::log_dir_moves::LogDirMovesConfig;
 use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::sasl::SaslConfig;
@@ -77,6 +78,8 @@ pub struct NodeConfig {
     pub scrubber: ScrubberConfig,
     /// Balancing and draining.
     pub balancer: balancer::Settings,
+    /// Moves between log directories.
+    pub log_dir_moves: LogDirMovesConfig,
     /// Idempotent producers.
     pub producers: ProducersConfig,
     /// Groups and their offsets.
@@ -336,6 +339,7 @@ impl NodeConfig {
             share_groups: ShareGroupsConfig::read(&reader),
             scrubber: ScrubberConfig::read(&reader),
             balancer: balancer::Settings::read(|name| reader.value(name)),
+            log_dir_moves: LogDirMovesConfig::read(&reader),
             share_partitions: SharePartitionsConfig::read(&reader),
             streams_groups: StreamsGroupsConfig::read(&reader),
             cordoned_log_dirs: cordoned_log_dirs(&reader, &self.log_dirs),
@@ -391,6 +395,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         cleaner: CleanerConfig::read(reader),
         scrubber: ScrubberConfig::read(reader),
         balancer: balancer::Settings::read(|name| reader.value(name)),
+        log_dir_moves: LogDirMovesConfig::read(reader),
         producers: ProducersConfig {
             id_expiration_check_interval_ms: reader.number("producer.id.expiration.check.interval.ms"),
         },

@@ -7,6 +7,7 @@ mod balancing;
 mod cluster;
 mod disks;
 mod groups;
+mod log_dir_moves;
 mod logins;
 mod moves;
 mod otlp;
@@ -26,6 +27,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::dispatch::Node;
+pub use log_dir_moves::LogDirMoves;
 pub use logins::{LoginCounts, LoginEvent};
 pub(crate) use otlp::push;
 pub(crate) use page::CONTENT_TYPE;
@@ -49,6 +51,8 @@ pub struct Metrics {
     pub scrubbing: Scrubbing,
     /// What the balancer does.
     pub(crate) balancing: balancing::Balancing,
+    /// Replicas that move between log directories.
+    pub log_dir_moves: LogDirMoves,
     /// What became of logins.
     pub logins: LoginCounts,
     /// Answered requests.
@@ -225,6 +229,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         balancing::write(&mut page, node);
         moves::write(&mut page, node);
+        log_dir_moves::write(&mut page, &node.metrics.log_dir_moves);
         share_partitions::write(&mut page, node.share_partitions());
         let led = partitions::write(&mut page, node);
         groups::write(&mut page, node, led).await;

@@ -15,6 +15,7 @@ mod disks;
 mod groups;
 mod listeners;
 mod moves;
+mod log_dir_moves;
 mod quotas;
 mod reactor;
 mod readiness;
