@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 
 use metadata::MetadataRecord;
 use metadata::image::{
-    ConfigKind, ELR_NEEDS, ELR_VERSION, FEATURES, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX,
-    METADATA_VERSIONS,
+    ConfigKind, ELR_NEEDS, ELR_VERSION, FEATURES, FORMAT, FORMAT_MAX, KRAFT_VERSION, METADATA_VERSION,
+    METADATA_VERSION_MAX, METADATA_VERSIONS,
 };
 use wire::internal::metadata_log::{
     BeginTransactionRecord, ConfigRecord, EndTransactionRecord, FeatureLevelRecord,
 };
+
+use crate::formats::FORMAT_NEEDS;
 
 /// The level of `metadata.version` from which on the log has transactions (KIP-868).
 const TRANSACTIONS: i16 = 13;
@@ -129,6 +131,9 @@ pub fn default_levels(
         }
         levels.insert(feature.name, level);
     }
+    if let Some(level) = chosen.get(FORMAT) {
+        levels.insert(FORMAT, checked_format(*level, metadata_version)?);
+    }
     match chosen.keys().find(|name| !levels.contains_key(name.as_str())) {
         Some(name) => {
             let known: Vec<_> = FEATURES.iter().map(|feature| feature.name).collect();
@@ -139,6 +144,23 @@ pub fn default_levels(
         }
         None => Ok(levels),
     }
+}
+
+/// The level of our own formats is 0 unless it is chosen: so far Apache Kafka can take a directory over.
+fn checked_format(level: i16, metadata_version: i16) -> Result<i16, FeatureError> {
+    let (name, min, max, needs) = (FORMAT, 0, FORMAT_MAX, FORMAT_NEEDS);
+    if !(min..=max).contains(&level) {
+        return Err(FeatureError::Level {
+            name,
+            level,
+            min,
+            max,
+        });
+    }
+    if level > 0 && metadata_version < needs {
+        return Err(FeatureError::Needs { name, level, needs });
+    }
+    Ok(level)
 }
 
 /// The records that a format leaves for the first start: the levels, `metadata.version` first. The level of

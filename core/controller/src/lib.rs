@@ -17,6 +17,7 @@ mod delegation_tokens;
 mod delete_topics;
 mod elect_leaders;
 mod error;
+mod formats;
 mod heartbeat;
 mod invariants;
 mod leadership;
@@ -25,6 +26,7 @@ mod min_insync_replicas;
 mod placement;
 mod producer_ids;
 mod registration;
+mod restart;
 mod scram_credentials;
 mod sessions;
 mod update_features;
@@ -55,6 +57,7 @@ pub use delegation_tokens::{
 pub use delete_topics::{DeletedTopic, TopicReference, delete_topics};
 pub use elect_leaders::{ElectionError, ElectionResults, ElectionType, balance_leaders, elect_leaders};
 pub use error::TopicError;
+pub use formats::features_of_node;
 pub use heartbeat::{BrokerHeartbeat, BrokerWish, HeartbeatReply, heartbeat};
 pub use invariants::BrokenInvariant;
 pub use leadership::unclean_elections;
@@ -66,6 +69,7 @@ pub use producer_ids::{PRODUCER_ID_BLOCK, ProducerIdBlock, ProducerIdError, allo
 pub use registration::{
     BrokerRegistration, ControllerRegistration, KeptLogs, register_broker, register_controller,
 };
+pub use restart::{Concerned, Fetcher, Reason, RestartAnswer, RestartQuestion, can_restart};
 pub use scram_credentials::{
     SCRAM_NEEDS, ScramChange, ScramError, ScramResults, ScramWish, alter_scram_credentials,
 };

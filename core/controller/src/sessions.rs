@@ -88,6 +88,13 @@ impl BrokerSessions {
         !broker.fenced && !session.is_some_and(|session| session.epoch == broker.epoch && session.has_spoken)
     }
 
+    /// Whether the process that registered a broker has said something at that time or later.
+    pub(crate) fn has_spoken_since(&self, broker: &Broker, since_ms: i64) -> bool {
+        self.by_broker.get(&broker.id).is_some_and(|session| {
+            session.epoch == broker.epoch && session.has_spoken && session.heard_ms >= Some(since_ms)
+        })
+    }
+
     /// The process of a broker is known to have ended: another one need not wait until its session has.
     pub fn end(&mut self, id: BrokerId, epoch: BrokerEpoch) {
         let ended = Session {

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use metadata::MetadataRecord;
 use metadata::image::{
-    ConfigKind, ELR_NEEDS, ELR_VERSION, KRAFT_VERSION, LeaderRecovery, LevelRange, METADATA_VERSION,
-    METADATA_VERSIONS, supported_features,
+    ConfigKind, ELR_NEEDS, ELR_VERSION, FORMAT, KRAFT_VERSION, LeaderRecovery, LevelRange, METADATA_VERSION,
 };
 use model::{BrokerId, ErrorCode};
 use wire::internal::metadata_log::{ConfigRecord, FeatureLevelRecord, PartitionChangeRecord};
 
+use crate::formats::{FORMAT_NEEDS, features_of_node};
 use crate::min_insync_replicas::MIN_INSYNC_REPLICAS;
 use crate::{Context, Decision, Mode};
 
@@ -43,7 +43,7 @@ pub struct FeatureUpdate {
 
 /// Why no feature of a request is changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("Invalid update version {level} for feature {feature}. {reason}")]
+#[error("{}", told(.feature, *.level, .reason))]
 pub struct UpdateFeaturesError {
     /// The first feature that cannot be changed so.
     pub feature: Arc<str>,
@@ -51,6 +51,16 @@ pub struct UpdateFeaturesError {
     pub level: i16,
     /// Why not.
     pub reason: String,
+}
+
+/// What a refusal of a lower `metadata.version` begins with. Programs compare refusals word for word.
+const NO_WAY_BACK: &str = "Unsupported metadata.version downgrade";
+
+fn told(feature: &str, level: i16, reason: &str) -> String {
+    match reason.starts_with(NO_WAY_BACK) {
+        true => reason.to_owned(),
+        false => format!("Invalid update version {level} for feature {feature}. {reason}"),
+    }
 }
 
 impl UpdateFeaturesError {
@@ -95,17 +105,20 @@ pub fn update_features(
     }
 }
 
-/// Replicas can be eligible only where the records of partitions have a field for them.
+/// Replicas can be eligible only where the records of partitions have a field for them, and our own formats be finalised
+/// only where controllers say which they read.
 fn missing_dependency(update: &FeatureUpdate, level_after: &dyn Fn(&str) -> i16) -> Option<String> {
-    let concerns = matches!(&*update.feature, ELR_VERSION | METADATA_VERSION);
-    let lacks = level_after(ELR_VERSION) > 0 && level_after(METADATA_VERSION) < ELR_NEEDS;
-    (concerns && lacks)
-        .then(|| format!("{ELR_VERSION} needs {METADATA_VERSION} at level {ELR_NEEDS} or higher."))
-}
-
-fn release(level: i16) -> String {
-    let known = METADATA_VERSIONS.iter().find(|(known, _)| *known == level);
-    known.map_or_else(|| level.to_string(), |(_, release)| (*release).to_owned())
+    let lacks = |(feature, needs): &(&str, i16)| {
+        [*feature, METADATA_VERSION].contains(&&*update.feature)
+            && level_after(feature) > 0
+            && level_after(METADATA_VERSION) < *needs
+    };
+    let (feature, needs) = [(ELR_VERSION, ELR_NEEDS), (FORMAT, FORMAT_NEEDS)]
+        .into_iter()
+        .find(lacks)?;
+    Some(format!(
+        "{feature} needs {METADATA_VERSION} at level {needs} or higher."
+    ))
 }
 
 impl Context<'_> {
@@ -121,19 +134,23 @@ impl Context<'_> {
         if update.level < 0 {
             return Some("A level cannot be less than 0.".to_owned());
         }
-        if let Some(reason) = self.unsupported_by(update) {
+        if let Some(reason) = self
+            .unsupported_by(update)
+            .or_else(|| self.refused_format(update))
+        {
             return Some(reason);
         }
         let is_upgrade = update.upgrade_type == UpgradeType::Upgrade;
         if update.level > now && !is_upgrade {
-            return Some("A downgrade cannot lead to a higher level.".to_owned());
+            return Some("Can't downgrade to a newer version.".to_owned());
         }
         if update.level >= now {
             return None;
         }
         if is_upgrade {
             return Some(
-                "A lower level needs an upgrade type that is a safe or an unsafe downgrade.".to_owned(),
+                "Can't downgrade the version of this feature without setting the upgrade type to either safe or \
+                 unsafe downgrade.".to_owned(),
             );
         }
         let crossed = |level: &&i16| **level > update.level && **level <= now;
@@ -141,10 +158,11 @@ impl Context<'_> {
             .iter()
             .find(crossed)
             .filter(|_| &*update.feature == METADATA_VERSION);
-        lost.map(|level| {
-            let (from, to, since) = (release(now), release(update.level), release(*level));
-            format!("From {from} there is no way back to {to}: records that came with {since} would be lost.")
-        })
+        let why = match update.upgrade_type {
+            UpgradeType::UnsafeDowngrade => "Unsafe metadata downgrade is not supported in this version.",
+            _ => "Refusing to perform the requested downgrade because it might delete metadata information.",
+        };
+        lost.map(|_| format!("{NO_WAY_BACK} from {now} to {}. {why}", update.level))
     }
 
     /// Which node cannot work with a level: this one, a broker, or another controller.
@@ -153,14 +171,14 @@ impl Context<'_> {
         let lacks = |node: String, range: Option<&LevelRange>| match range {
             Some(range) if (range.min..=range.max).contains(&level) => None,
             Some(range) => Some(format!(
-                "{node} only supports versions {}-{}.",
+                "{node} only supports versions {}-{}",
                 range.min, range.max
             )),
             // A feature that is off asks nothing of who does not know it.
             None if level == 0 => None,
             None => Some(format!("{node} does not support this feature.")),
         };
-        let own = supported_features();
+        let own = features_of_node(&self.settings.given);
         if !own.contains_key(&update.feature) {
             return Some("The controller does not support this feature.".to_owned());
         }
@@ -179,7 +197,8 @@ impl Context<'_> {
                 lacks(format!("Controller {}", controller.id), range)
             })
         };
-        lacks("The controller".to_owned(), own.get(&update.feature))
+        let id = self.settings.given.get("node.id").map_or("", |id| id.trim());
+        lacks(format!("Local controller {id}"), own.get(&update.feature))
             .or_else(of_brokers)
             .or_else(of_controllers)
     }

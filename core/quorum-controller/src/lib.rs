@@ -256,6 +256,11 @@ impl QuorumController {
         self.member.kraft_version()
     }
 
+    /// The end of this node's log, committed or not.
+    pub fn log_end(&self) -> Offset {
+        self.member.next_offset()
+    }
+
     /// Gives up the room that was kept for a start on a full disk; whether there was some.
     pub fn make_room(&self) -> bool {
         self.member.make_room()

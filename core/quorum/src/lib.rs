@@ -6,11 +6,13 @@
 
 mod error;
 mod format;
+mod generation;
 mod member;
 mod of_one;
 mod open;
 mod quorum_state;
 pub mod raft;
+pub mod recovery;
 mod reserve;
 mod segments;
 mod snapshots;
@@ -23,6 +25,7 @@ use storage::{CleanupPolicy, CompressedCheck, LogConfig};
 
 pub use error::{Fault, LogError, OpenError};
 pub use format::{Bootstrap, FirstVoters, first_snapshot, write_first_snapshot};
+pub use generation::{Generation, Marks, NoGeneration};
 pub use member::{Effect, Member};
 pub use of_one::QuorumOfOne;
 pub use open::{OpenMember, OpenQuorum, Opened, OpenedMember};

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use metadata::batch::{Contents as BatchContents, read_batch};
-use metadata::image::{FEATURES, METADATA_VERSION, METADATA_VERSION_MAX};
 use metadata::snapshot::SnapshotId;
 use metadata::{Image, RecordVersions, Replay};
 use model::{CLUSTER_METADATA, Offset, TopicPartition, Uuid};
@@ -446,23 +445,15 @@ impl Replayed<'_> {
 
 /// A level from a later time means records from a later time: they must not be met half-way.
 fn check_levels(dir: &Path, image: &Image) -> Result<(), OpenError> {
-    for (name, level) in image.features.iter() {
-        let feature = FEATURES.iter().find(|feature| feature.name == &**name);
-        let max = if &**name == METADATA_VERSION {
-            METADATA_VERSION_MAX
-        } else {
-            feature.map_or(0, |known| known.max)
-        };
-        if level > max {
-            return Err(OpenError::Level {
-                path: dir.to_owned(),
-                feature: name.to_string(),
-                level,
-                max,
-            });
-        }
+    match image.features.beyond_this_version() {
+        Some((feature, level, max)) => Err(OpenError::Level {
+            path: dir.to_owned(),
+            feature: feature.to_string(),
+            level,
+            max,
+        }),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// The bytes of a snapshot's file, for the limit on all of them.

@@ -10,6 +10,7 @@ mod features;
 mod liveness;
 mod proposals;
 mod quotas;
+mod restarts;
 mod stage;
 mod tokens;
 mod topics;

@@ -292,19 +292,19 @@ fn a_feature_goes_up_where_all_can_and_down_where_nothing_is_lost() {
         1,
         "\
 level group.version 0 up
-    A lower level needs an upgrade type that is a safe or an unsafe downgrade.
+    Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.
 level group.version 0 safely-down
     set
 level group.version 1 down
-    A downgrade cannot lead to a higher level.
+    Can't downgrade to a newer version.
 level group.version 1 up
     set
 level group.version 2 up
-    The controller only supports versions 0-1.
+    Local controller 3 only supports versions 0-1
 level gracchus.replication 1 up
     The controller does not support this feature.
 level metadata.version 32 safely-down
-    From 4.4-IV2 there is no way back to 4.4-IV1: records that came with 4.4-IV2 would be lost.
+    Unsupported metadata.version downgrade from 33 to 32. Refusing to perform the requested downgrade because it might delete metadata information.
 level metadata.version 33 up
     set
 level kraft.version 1 up

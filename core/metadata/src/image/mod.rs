@@ -8,6 +8,7 @@ mod acls;
 mod cluster;
 mod configs;
 mod features;
+mod formats;
 mod partition;
 mod topics;
 
@@ -25,6 +26,9 @@ pub use configs::{ConfigKind, Configs, Settings};
 pub use features::{
     ELR_NEEDS, ELR_VERSION, FEATURES, Feature, Features, KRAFT_VERSION, METADATA_VERSION,
     METADATA_VERSION_MAX, METADATA_VERSION_MIN, METADATA_VERSIONS, REPLICATION, supported_features,
+};
+pub use formats::{
+    FORMAT, FORMAT_MAX, Format, METADATA_VERSION_UNSTABLE, RECOVERED, known_features, runs, version_in,
 };
 pub use partition::{
     DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, LeaderRecovery, NO_LEADER_CHANGE, Partition,

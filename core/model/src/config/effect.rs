@@ -97,7 +97,6 @@ const REASONS: &[(&str, Effect)] = &[
         NoSuchPart("writes do not linger; what comes during one sync goes with the next"),
     ),
     (".buffer. .bytes", NoSuchPart("this size is not adjustable")),
-    ("unstable.", NoSuchPart("no feature has an unstable level")),
     (
         ".ms .millis",
         NoSuchPart("this timer does not exist, or is not adjustable"),

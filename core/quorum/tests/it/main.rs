@@ -9,6 +9,7 @@ mod damage;
 mod elections;
 mod kafka_files;
 mod lifecycle;
+mod recovery;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

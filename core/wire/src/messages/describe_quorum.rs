@@ -10,6 +10,15 @@ use crate::Str;
 #[wire(api = DescribeQuorum, versions = "0-2", flexible = "0+")]
 pub struct DescribeQuorumRequest {
     pub topics: Vec<DescribeQuorumRequestTopicData>,
+    /// Ours: the node of which it is asked whether it may be restarted.
+    #[wire(tag = 1000, default = -1)]
+    pub restart_of: i32,
+    /// Ours: how long ago that was asked first. Only nodes that were heard since then count.
+    #[wire(tag = 1001)]
+    pub restart_asked_ago_ms: i32,
+    /// Ours: whether it is asked what each node runs.
+    #[wire(tag = 1002)]
+    pub asks_for_releases: bool,
 }
 
 /// An element of [`DescribeQuorumRequest::topics`].
@@ -35,6 +44,46 @@ pub struct DescribeQuorumResponse {
     pub topics: Vec<DescribeQuorumResponseTopicData>,
     #[wire(versions = "2+")]
     pub nodes: Vec<Node>,
+    /// Ours: until how long after the question silent nodes may still be heard; -1 where nothing was judged.
+    #[wire(tag = 1000, default = -1)]
+    pub restart_patience_ms: i32,
+    /// Ours: what is in the way of the restart.
+    #[wire(tag = 1001)]
+    pub restart_obstacles: Vec<RestartObstacle>,
+    /// Ours: the registered nodes.
+    #[wire(tag = 1002)]
+    pub node_releases: Vec<NodeRelease>,
+    /// Ours: the levels in force, each as a range of one.
+    #[wire(tag = 1003)]
+    pub levels_in_force: Vec<FeatureLevels>,
+}
+
+/// An element of [`DescribeQuorumResponse::restart_obstacles`].
+#[derive(Fields, Clone, Debug, PartialEq)]
+pub struct RestartObstacle {
+    pub reason: Str,
+    pub meaning: Str,
+    pub is_unavoidable: bool,
+    pub count: i32,
+    pub names: Vec<Str>,
+}
+
+/// An element of [`DescribeQuorumResponse::node_releases`].
+#[derive(Fields, Clone, Debug, PartialEq)]
+pub struct NodeRelease {
+    pub node_id: i32,
+    pub is_controller: bool,
+    pub is_fenced: bool,
+    pub version: Str,
+    pub features: Vec<FeatureLevels>,
+}
+
+/// An element of [`NodeRelease::features`] and the like.
+#[derive(Fields, Clone, Debug, PartialEq)]
+pub struct FeatureLevels {
+    pub name: Str,
+    pub min_level: i16,
+    pub max_level: i16,
 }
 
 /// An element of [`DescribeQuorumResponse::topics`].

@@ -93,6 +93,9 @@ pub struct FetchResponse {
     pub responses: Vec<FetchableTopicResponse>,
     #[wire(versions = "16+", tag = 0)]
     pub node_endpoints: Vec<NodeEndpoint>,
+    /// Ours: the generation of a recovered quorum, for a node that it refuses.
+    #[wire(versions = "12+", tag = 1000)]
+    pub quorum_generation: Str,
 }
 
 /// An element of [`FetchResponse::responses`].

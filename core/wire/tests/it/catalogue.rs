@@ -105,7 +105,15 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
 }
 
 /// Fields that Kafka's schema does not have, with tags from 1000 on, which only our own nodes send.
-const OURS: [&str; 10] = [
+const OURS: [&str; 18] = [
+    "quorum_generation",
+    "restart_of",
+    "restart_asked_ago_ms",
+    "asks_for_releases",
+    "restart_patience_ms",
+    "restart_obstacles",
+    "node_releases",
+    "levels_in_force",
     "group_log_end",
     "asks_for_origins",
     "origin_host",

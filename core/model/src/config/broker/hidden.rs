@@ -50,5 +50,6 @@ broker_keys! {
         "How often partitions without a leader are looked for that a replica out of sync may lead.";
     "unstable.api.versions.enable" Boolean "false", ANY, ReadOnly,
         "Whether versions of APIs that may still change are advertised and served, for tests: InitProducerId 6. Two-phase commit, which that can ask for, stays refused.";
-    "unstable.feature.versions.enable" Boolean "false", ANY, ReadOnly, LATER;
+    "unstable.feature.versions.enable" Boolean "false", ANY, ReadOnly,
+        "Whether metadata.version 4.5-IV0, which changes no record, is supported, for tests. It takes unstable.api.versions.enable too.";
 }

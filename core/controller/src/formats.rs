@@ -1,0 +1,48 @@
+//! The levels that a node says it works with, and when the level of our own formats may change (ADR 0059).
+
+use std::collections::BTreeMap;
+
+use metadata::image::{FORMAT, Format, METADATA_VERSION, METADATA_VERSION_UNSTABLE, RECOVERED};
+use metadata::image::{SupportedFeatures, known_features};
+
+use crate::Context;
+use crate::update_features::FeatureUpdate;
+
+/// The level of `metadata.version` from which on controllers register: below it nobody knows what they can read.
+pub(crate) const FORMAT_NEEDS: i16 = 15;
+
+/// The levels of a node that was told `given`: Apache Kafka's features and ours.
+pub fn features_of_node(given: &BTreeMap<String, String>) -> SupportedFeatures {
+    let is_on = |key: &str| {
+        given
+            .get(key)
+            .is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
+    };
+    // Apache Kafka's brokers go by the first, and its controllers by the second.
+    let is_tested = is_on("unstable.feature.versions.enable") && is_on("unstable.api.versions.enable");
+    let mut features = known_features();
+    if let Some(levels) = features.get_mut(METADATA_VERSION).filter(|_| is_tested) {
+        levels.max = METADATA_VERSION_UNSTABLE;
+    }
+    features
+}
+
+impl Context<'_> {
+    /// Why one of our own features cannot have a level that all nodes work with.
+    pub(crate) fn refused_format(&self, update: &FeatureUpdate) -> Option<String> {
+        if &*update.feature == RECOVERED {
+            return Some("It says whether the quorum was ever recovered, and cannot be changed.".to_owned());
+        }
+        let is_lost =
+            |format: &Format| format.level() > update.level && self.image.features.has_written(*format);
+        let lost = Format::ALL
+            .into_iter()
+            .find(is_lost)
+            .filter(|_| &*update.feature == FORMAT)?;
+        Some(format!(
+            "There is no way back from level {} once {}.",
+            lost.level(),
+            lost.is_final_after()
+        ))
+    }
+}
