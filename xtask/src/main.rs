@@ -33,6 +33,8 @@ const HELP: &str = "cargo xtask CHORE
   crowds [ARGS..]         groups of every kind with 10,000 members and 5,000 topics; ARGS go to its `crowds`
   differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
   rolling [ARGS..]        nodes are restarted one after the other under foreign clients; ARGS go to its `rolling`
+  upgrade --previous BINARY
+                          three nodes go from that version to this one and back under load, and are finalised
   exactly-once [--minutes N] [--only LIST]
                           Apache Kafka's transactional copier and Kafka Streams while nodes and instances are killed
   security [--only PREFIX]
@@ -48,7 +50,7 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, scrub, crowds, differ, rolling, exactly-once, security, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+Campaigns (crash, chaos, scrub, crowds, differ, rolling, upgrade, exactly-once, security, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";
@@ -94,6 +96,7 @@ fn chore() -> Result<()> {
         ("crowds", rest) => campaign::conformance("crowds", rest),
         ("differ", rest) => campaign::conformance("differ", rest),
         ("rolling", rest) => campaign::conformance("rolling", rest),
+        ("upgrade", rest) => campaign::conformance("upgrade", rest),
         ("exactly-once", rest) => campaign::conformance("exactly-once", rest),
         ("security", rest) => campaign::conformance("security", rest),
         ("interop", rest) => campaign::conformance("interop", rest),

@@ -29,7 +29,16 @@ pub fn features_of_node(given: &BTreeMap<String, String>) -> SupportedFeatures {
 
 impl Context<'_> {
     /// Why one of our own features cannot have a level that all nodes work with.
-    pub(crate) fn refused_format(&self, update: &FeatureUpdate) -> Option<String> {
+    pub(crate) fn refused_format(
+        &self,
+        update: &FeatureUpdate,
+        level_after: &dyn Fn(&str) -> i16,
+    ) -> Option<String> {
+        if level_after(FORMAT) > 0 && level_after(METADATA_VERSION) < FORMAT_NEEDS {
+            return Some(format!(
+                "{FORMAT} needs {METADATA_VERSION} at level {FORMAT_NEEDS} or higher."
+            ));
+        }
         if &*update.feature == RECOVERED {
             return Some("It says whether the quorum was ever recovered, and cannot be changed.".to_owned());
         }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use metadata::MetadataRecord;
 use metadata::image::{
-    ConfigKind, ELR_NEEDS, ELR_VERSION, FORMAT, KRAFT_VERSION, LeaderRecovery, LevelRange, METADATA_VERSION,
+    ConfigKind, ELR_NEEDS, ELR_VERSION, KRAFT_VERSION, LeaderRecovery, LevelRange, METADATA_VERSION,
 };
 use model::{BrokerId, ErrorCode};
 use wire::internal::metadata_log::{ConfigRecord, FeatureLevelRecord, PartitionChangeRecord};
 
-use crate::formats::{FORMAT_NEEDS, features_of_node};
+use crate::formats::features_of_node;
 use crate::min_insync_replicas::MIN_INSYNC_REPLICAS;
 use crate::{Context, Decision, Mode};
 
@@ -87,7 +87,7 @@ pub fn update_features(
         let refused = context
             .refused_level(update)
             .or_else(|| missing_dependency(update, &level_after));
-        if let Some(reason) = refused {
+        if let Some(reason) = refused.or_else(|| context.refused_format(update, &level_after)) {
             return Decision::without_records(Err(UpdateFeaturesError {
                 feature: update.feature.clone(),
                 level: update.level,
@@ -105,20 +105,12 @@ pub fn update_features(
     }
 }
 
-/// Replicas can be eligible only where the records of partitions have a field for them, and our own formats be finalised
-/// only where controllers say which they read.
+/// Replicas can be eligible only where the records of partitions have a field for them.
 fn missing_dependency(update: &FeatureUpdate, level_after: &dyn Fn(&str) -> i16) -> Option<String> {
-    let lacks = |(feature, needs): &(&str, i16)| {
-        [*feature, METADATA_VERSION].contains(&&*update.feature)
-            && level_after(feature) > 0
-            && level_after(METADATA_VERSION) < *needs
-    };
-    let (feature, needs) = [(ELR_VERSION, ELR_NEEDS), (FORMAT, FORMAT_NEEDS)]
-        .into_iter()
-        .find(lacks)?;
-    Some(format!(
-        "{feature} needs {METADATA_VERSION} at level {needs} or higher."
-    ))
+    let concerns = matches!(&*update.feature, ELR_VERSION | METADATA_VERSION);
+    let lacks = level_after(ELR_VERSION) > 0 && level_after(METADATA_VERSION) < ELR_NEEDS;
+    (concerns && lacks)
+        .then(|| format!("{ELR_VERSION} needs {METADATA_VERSION} at level {ELR_NEEDS} or higher."))
 }
 
 impl Context<'_> {
@@ -134,10 +126,7 @@ impl Context<'_> {
         if update.level < 0 {
             return Some("A level cannot be less than 0.".to_owned());
         }
-        if let Some(reason) = self
-            .unsupported_by(update)
-            .or_else(|| self.refused_format(update))
-        {
+        if let Some(reason) = self.unsupported_by(update) {
             return Some(reason);
         }
         let is_upgrade = update.upgrade_type == UpgradeType::Upgrade;

@@ -15,6 +15,7 @@ use rustix::io::Errno;
 use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 
+use crate::after_recovery;
 use crate::audit::Audit;
 use crate::cluster::{
     CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, load_in_time, register, register_controller,
@@ -394,6 +395,7 @@ impl Opened {
         // Only the loader sets what runs: from here an older image could overwrite a newer one.
         self.parts.controller.loader.settle();
         node.secured.settle();
+        after_recovery::keep_unknown(&node, &image, &self.dirs)?;
         self.progress.reached(Step::Opens);
         let begun = Instant::now();
         let replicas = Replicas::open(OpenReplicas {
@@ -455,6 +457,8 @@ impl Opened {
         // What is damaged lacks records, however the directory was left.
         let repairs = replicas.repairs().iter();
         kept.doubtful.extend(repairs.flat_map(|repairs| &repairs.lacking));
+        kept.doubtful
+            .extend(after_recovery::lacking(&node, image, replicas));
         let request = registration::broker(
             &node.config,
             &node.cluster_id,

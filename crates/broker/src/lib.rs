@@ -1,5 +1,6 @@
 //! The node: listeners, dispatch, handlers, replicas, coordinators, controller.
 
+mod after_recovery;
 mod audit;
 pub mod bounds;
 mod broker;
@@ -16,6 +17,7 @@ pub mod handlers;
 mod in_process;
 mod log_levels;
 mod logins;
+pub mod lost_majority;
 mod metadata;
 pub mod metrics;
 mod network;

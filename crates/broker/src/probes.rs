@@ -1,7 +1,7 @@
 //! What probes ask over HTTP: whether this node lives, and whether clients may be sent to it.
 //!
 //! `/livez` is well as long as the process runs, also through a recovery of hours: ending that would only begin it anew.
-//! `/readyz` tells the truth of every step of a start, in a line for people.
+//! `/readyz` tells the truth of every step of a start, in a line for people. `/can-restart` says whether a node may go.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -25,6 +25,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
+use crate::cluster::RestartQuery;
 use crate::config::CollectorConfig;
 use crate::dispatch::Node;
 use crate::metrics;
@@ -35,6 +36,9 @@ const CONNECTIONS: usize = 64;
 const PATIENCE: Duration = Duration::from_secs(10);
 /// For how long another controller may take to accept a connection before it counts as missing.
 const REACHABLE: Duration = Duration::from_millis(300);
+
+/// The pause before it is asked anew whether a node may be restarted.
+const ASK_AGAIN: Duration = Duration::from_secs(1);
 
 /// How many of the logs that a start found are open.
 #[derive(Debug, Default)]
@@ -118,6 +122,15 @@ impl Progress {
             (Step::Serves, Some(node)) => quorum(&node).await,
             (Step::Stops, _) => Some("stopping".to_owned()),
             (Step::Begins, _) | (_, None) => Some("starting".to_owned()),
+        }
+    }
+
+    /// The text of a yes, or of a no. That this node is starting it knows best itself.
+    async fn can_restart(&self, asked: &RestartQuery) -> Result<String, String> {
+        let (step, _) = *self.step.lock();
+        match self.node.get().and_then(Weak::upgrade) {
+            Some(node) if step == Step::Serves || asked.is_about_another(&node) => asked.ask(&node).await,
+            _ => Err(format!("no: {}", self.waits_for().await.unwrap_or_default())),
         }
     }
 
@@ -286,11 +299,13 @@ async fn serve(
             oldest.abort();
         }
         open.push_back(tokio::spawn(async move {
-            let answers = service_fn(|request| answer(&progress, &pages, request));
+            let is_asking = AtomicBool::new(false);
+            let answers = service_fn(|request| answer(&progress, &pages, &is_asking, request));
             let mut http = http1::Builder::new();
             http.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
             // Who asks wrongly or leaves is nobody's concern.
-            let _ = timeout(PATIENCE, http.serve_connection(TokioIo::new(connection), answers)).await;
+            let mut served = std::pin::pin!(http.serve_connection(TokioIo::new(connection), answers));
+            while timeout(PATIENCE, &mut served).await.is_err() && is_asking.load(Ordering::Relaxed) {}
         }));
     }
 }
@@ -320,21 +335,44 @@ async fn push_metrics(collector: CollectorConfig, progress: Arc<Progress>) {
 async fn answer(
     progress: &Progress,
     pages: &Handle,
+    is_asking: &AtomicBool,
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
+    let asked = RestartQuery::parse(request.uri().query().unwrap_or_default());
     let (status, text) = match request.uri().path() {
         "/livez" => (StatusCode::OK, "alive".to_owned()),
         "/readyz" => match progress.waits_for().await {
             None => (StatusCode::OK, "ready".to_owned()),
             Some(waits) => (StatusCode::SERVICE_UNAVAILABLE, waits),
         },
+        "/can-restart" => {
+            is_asking.store(true, Ordering::Relaxed);
+            let answer = can_restart(progress, asked).await;
+            is_asking.store(false, Ordering::Relaxed);
+            answer
+        }
         "/metrics" => return Ok(metrics(progress, pages).await),
         _ => (
             StatusCode::NOT_FOUND,
-            "there are /livez, /readyz and /metrics".to_owned(),
+            "there are /livez, /readyz, /can-restart and /metrics".to_owned(),
         ),
     };
     Ok(response(status, "text/plain; charset=utf-8", text + "\n"))
+}
+
+async fn can_restart(progress: &Progress, asked: Option<RestartQuery>) -> (StatusCode, String) {
+    let Some(asked) = asked else {
+        let usage = "it takes node=ID, wait=SECONDS and allow-unavoidable";
+        return (StatusCode::BAD_REQUEST, usage.to_owned());
+    };
+    let begun = Instant::now();
+    loop {
+        match progress.can_restart(&asked).await {
+            Ok(yes) => return (StatusCode::OK, yes),
+            Err(no) if begun.elapsed() >= asked.wait => return (StatusCode::SERVICE_UNAVAILABLE, no),
+            Err(_) => tokio::time::sleep(ASK_AGAIN).await,
+        }
+    }
 }
 
 async fn metrics(progress: &Progress, pages: &Handle) -> Response<Full<Bytes>> {
@@ -418,6 +456,13 @@ mod tests {
         let broker = Broker::start(config).unwrap();
         assert_eq!(ask(address, "/readyz"), Some((200, "ready".to_owned())));
         assert_eq!(ask(address, "/livez"), Some((200, "alive".to_owned())));
+        let (status, text) = ask(address, "/can-restart").unwrap();
+        assert!(status == 503 && text.contains("too-few-voters"), "{text}");
+        assert_eq!(
+            ask(address, "/can-restart?allow-unavoidable&wait=15").unwrap().0,
+            200
+        );
+        assert_eq!(ask(address, "/can-restart?nod=1").unwrap().0, 400);
         let silent = Vec::from_iter((0..CONNECTIONS).map(|_| std::net::TcpStream::connect(address).unwrap()));
         assert_eq!(ask(address, "/").unwrap().0, 404);
         // Not by waiting for their time to be up.
@@ -443,6 +488,11 @@ mod tests {
         progress.opening.opened.store(2, Ordering::Relaxed);
         let (status, text) = ask(address, "/readyz").unwrap();
         assert!(status == 503 && text.starts_with("recovering: 2 of 5 "), "{text}");
+        let (status, text) = ask(address, "/can-restart").unwrap();
+        assert!(
+            status == 503 && text.starts_with("no: recovering: 2 of 5 "),
+            "{text}"
+        );
         assert_eq!(ask(address, "/livez").unwrap().0, 200);
     }
 

@@ -13,7 +13,7 @@ use tracing_subscriber::EnvFilter;
 use crate::commands::cluster::servers_here;
 use crate::commands::{
     acl, cluster, config, consume, dev, group, log, partition, perf, produce, quorum, records, server,
-    storage, token, top, topic, transaction, user,
+    storage, token, top, topic, transaction, upgrade, user,
 };
 use crate::{exit, failure, reference};
 
@@ -43,6 +43,9 @@ enum Command {
     /// Show the controllers
     #[command(subcommand)]
     Quorum(quorum::QuorumCommand),
+    /// Show what the nodes run, and finalise an upgrade
+    #[command(subcommand)]
+    Upgrade(upgrade::UpgradeCommand),
     /// Create, list, describe, alter and delete topics
     #[command(subcommand)]
     Topic(topic::TopicCommand),
@@ -222,6 +225,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Storage(command) => storage::run(command),
         Command::Cluster(command) => cluster::run(command),
         Command::Quorum(command) => with_runtime(quorum::run(command)),
+        Command::Upgrade(command) => with_runtime(upgrade::run(command)),
         Command::Topic(command) => with_runtime(topic::run(command)),
         Command::Partition(command) => with_runtime(partition::run(command)),
         Command::Records(command) => with_runtime(records::run(command)),

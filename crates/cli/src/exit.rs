@@ -30,7 +30,7 @@ Exit codes:
   0    done; also a server or a consumer that a signal ended in order
   1    it could not be done: refused, not there, not reachable, not readable
   2    a flag, a setting or a configuration is wrong: nothing was done
-  3    done, and something is left to see to: `storage recover` and `cluster health` name it
+  3    done, and something is left to see to: `storage recover`, `cluster health` and `can-restart` name it
   130  ended by Ctrl-C before it was done; 143 by SIGTERM";
 
 /// A command that was called the wrong way, in a manner that the parser cannot see.

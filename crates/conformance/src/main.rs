@@ -64,6 +64,8 @@ enum Command {
     Dashboard,
     /// Restart the nodes of a cluster in order under other people's clients, and check that none of them notices.
     Rolling(rolling::Options),
+    /// Roll a cluster from the previous version to this one and back under load, before and after it is finalised.
+    Upgrade(rolling::upgrade::Options),
     /// Kill nodes and instances under transactional applications of Apache Kafka, and check that output equals input.
     ExactlyOnce(exactly_once::Options),
     /// Connect other people's clients to secured nodes by every mechanism, try what TLS refuses, and flood a listener.
@@ -87,6 +89,7 @@ fn main() -> ExitCode {
         Command::Dashboard => dashboard::run(&arguments.binary, &arguments.work),
         Command::Differ(options) => differ::run(&arguments.binary, &arguments.work, options),
         Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),
+        Command::Upgrade(options) => rolling::upgrade::run(&arguments.binary, &arguments.work, options),
         Command::ExactlyOnce(options) => exactly_once::run(&arguments.binary, &arguments.work, options),
         Command::Security(options) => security::run(&arguments.binary, &arguments.work, options),
         Command::Interop(options) => interop::run(&arguments.binary, &arguments.work, options),

@@ -3,12 +3,14 @@
 
 mod ask;
 mod auto_create;
+mod can_restart;
 mod creations;
 mod forward;
 mod lifecycle;
 
 pub(crate) use ask::{ask_broker, ask_controller};
 pub(crate) use auto_create::{auto_create, create, may_be_asked_for, refusal};
+pub(crate) use can_restart::RestartQuery;
 pub(crate) use creations::{Attempt, Creations};
 pub(crate) use forward::{forward, forward_rest};
 pub use lifecycle::CannotJoin;

@@ -2,6 +2,7 @@
 //! leads; what it says to the others, and how it starts.
 
 mod clock;
+mod generation;
 mod host;
 pub(crate) mod messages;
 mod open;
@@ -9,6 +10,7 @@ mod outside;
 mod settings;
 mod standing;
 
+pub(crate) use clock::quorum_ms;
 pub(crate) use host::{Answer, Controller, ControllerError};
 pub(crate) use open::{ControllerThread, OpenController, OpenControllerError, QuorumMember};
 

@@ -7,12 +7,13 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use model::{CLUSTER_METADATA, TopicPartition};
-use quorum::OpenMember;
 use quorum::raft::ReplicaKey;
+use quorum::{Marks, OpenMember};
 use quorum_controller::QuorumController;
 use storage::{Disk, FolderKind, PartitionFolder, Random};
 
 use super::clock::quorum_ms;
+use super::generation::{Fence, Generations, superseded};
 use super::host::{Controller, Parts, Running};
 use super::messages::Member;
 use super::outside::Outside;
@@ -60,6 +61,9 @@ pub enum OpenControllerError {
         /// A directory with partitions.
         dir: PathBuf,
     },
+    /// The quorum was recovered without this node.
+    #[error("{0}")]
+    Superseded(String),
     /// A directory cannot be read.
     #[error("{}: {error}{}", path.display(), storage::full_disk_remedy(error))]
     Disk {
@@ -98,6 +102,25 @@ pub(crate) struct ControllerThread {
 impl OpenController<'_> {
     /// Opens the metadata log and starts the thread, which looks for a leader or becomes one.
     pub(crate) fn start(self) -> Result<ControllerThread, OpenControllerError> {
+        let (disk, log_dir) = (self.disk.clone(), self.config.metadata_log_dir.clone());
+        quorum::recovery::finish(&*disk, &log_dir).map_err(quorum::OpenError::Write)?;
+        let marks = Marks::read(&*disk, &log_dir)?;
+        if let Some(later) = &marks.superseded_by {
+            return Err(OpenControllerError::Superseded(superseded(later)));
+        }
+        let (peers, halt) = (self.peers.clone(), self.halt.clone());
+        let started = self.start_in(Generations::new(marks.generation))?;
+        let fence = Fence {
+            me: started.member.me.clone(),
+            disk,
+            log_dir,
+            halt,
+        };
+        fence.start(started.controller.clone(), &peers, marks.lost_voters);
+        Ok(started)
+    }
+
+    fn start_in(self, generations: Arc<Generations>) -> Result<ControllerThread, OpenControllerError> {
         self.check_log_is_there()?;
         let OpenedDir {
             log_dir,
@@ -119,14 +142,14 @@ impl OpenController<'_> {
         for warning in &opened.warnings {
             tracing::warn!("{warning}");
         }
-        let key = ReplicaKey {
-            id: config.node_id,
-            directory_id: *directory_id,
-        };
         let member = QuorumMember {
             me: Member {
                 cluster_id: self.dirs.cluster_id.clone(),
-                key,
+                key: ReplicaKey {
+                    id: config.node_id,
+                    directory_id: *directory_id,
+                },
+                generations,
             },
             listener: config.controller_listeners.first().cloned().unwrap_or_default(),
         };

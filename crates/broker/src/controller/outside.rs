@@ -54,7 +54,9 @@ impl Outside {
                 epochs::end_answered,
             ),
             Request::Fetch(asked) => {
-                self.ask(flight, to, move |_| fetch::request(&me, &asked), fetch::answered)
+                let asker = me.clone();
+                let read = move |response| fetch::answered_to(&asker, response);
+                self.ask(flight, to, move |_| fetch::request(&me, &asked), read)
             }
             Request::FetchSnapshot {
                 epoch,
@@ -89,6 +91,7 @@ impl Outside {
             port: endpoint.port,
         };
         let (controller, under_way) = (self.controller.clone(), self.under_way.clone());
+        let (generations, asked_in) = (self.me.generations.clone(), self.me.generations.id());
         under_way.fetch_add(1, Ordering::AcqRel);
         self.peers.ask(
             &address,
@@ -97,7 +100,10 @@ impl Outside {
             build,
             move |answer| {
                 under_way.fetch_sub(1, Ordering::AcqRel);
-                controller.answered(flight, answer.ok().and_then(|(_, response)| read(response)));
+                let response = answer.ok().and_then(|(_, response)| read(response));
+                generations.pass(asked_in, response, |response| {
+                    controller.answered(flight, response)
+                });
             },
         );
     }

@@ -78,6 +78,7 @@ impl Loader {
                 let _guard = halt.on_panic("metadata-loader");
                 let mut running = Running {
                     cache,
+                    halt: halt.clone(),
                     watcher: None,
                     listeners: None,
                 };
@@ -142,6 +143,7 @@ impl fmt::Debug for Loader {
 
 struct Running {
     cache: Arc<MetadataCache>,
+    halt: Arc<Halt>,
     watcher: Option<Listener>,
     listeners: Option<Listeners>,
 }
@@ -182,6 +184,14 @@ impl Running {
 
     /// When this returns, everybody has acted on the image.
     fn publish(&mut self, image: Image, delta: &Delta) {
+        // A start refuses such a level; a node that was away when it came meets it here.
+        if !delta.features.is_empty()
+            && let Some((feature, level, max)) = image.features.beyond_this_version()
+        {
+            return self.halt.call(format!(
+                "the cluster uses {feature} at level {level}, this version knows levels up to {max}: start a newer version"
+            ));
+        }
         let image = Arc::new(image);
         let cache = self.cache.clone();
         if self.listeners.is_some() {

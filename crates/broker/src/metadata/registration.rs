@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use metadata::Image;
-use metadata::image::{ConfigKind, LevelRange, REPLICATION, supported_features};
+use metadata::image::{ConfigKind, LevelRange, REPLICATION, SupportedFeatures, runs};
 use model::{BrokerEpoch, BrokerId, Uuid};
 use quorum::{Voter, VoterEndpoint};
 use wire::messages::assign_replicas_to_dirs::{
@@ -41,7 +41,7 @@ pub(crate) fn broker(
     let since = kept.since.map_or(-1, |epoch| epoch.0);
     // Others read from it that this broker tells how much of a log is durable.
     let replication = (Arc::from(REPLICATION), LevelRange { min: 0, max: 1 });
-    let features = supported_features().into_iter().chain([replication]);
+    let features = features(config).into_iter().chain([replication]);
     BrokerRegistrationRequest {
         broker_id: config.node_id.0,
         cluster_id: cluster_id.into(),
@@ -70,6 +70,13 @@ pub(crate) fn broker(
         doubtful: doubtful(&kept.doubtful),
         ..BrokerRegistrationRequest::default()
     }
+}
+
+/// The levels that this node works with, and its version.
+fn features(config: &NodeConfig) -> SupportedFeatures {
+    let mut features = controller::features_of_node(&config.properties);
+    features.extend([runs(env!("CARGO_PKG_VERSION"))]);
+    features
 }
 
 /// The logs of this node that may lack something after an end that was not in order: all that counted was on stable
@@ -160,7 +167,7 @@ pub(crate) fn controller(
                 security_protocol: protocol(config, endpoint),
             })
             .collect(),
-        features: supported_features()
+        features: features(config)
             .into_iter()
             .map(|(name, levels)| ControllerFeature {
                 name: (&*name).into(),

@@ -14,6 +14,11 @@ use crate::output;
 pub(crate) enum QuorumCommand {
     /// Show the leader, and how far each controller and broker is in the metadata log
     Describe(DescribeArgs),
+    /// Go on without a majority of controllers that is lost for good; on the directories of stopped nodes
+    ///
+    /// Shows what each metadata log holds and what would be lost, and changes nothing without --execute. The steps are in
+    /// docs/operations/lost-majority.md.
+    Recover(super::recover::RecoverArgs),
 }
 
 #[derive(Debug, Args)]
@@ -23,7 +28,10 @@ pub(crate) struct DescribeArgs {
 }
 
 pub(crate) async fn run(command: QuorumCommand) -> anyhow::Result<()> {
-    let QuorumCommand::Describe(args) = command;
+    let args = match command {
+        QuorumCommand::Describe(args) => args,
+        QuorumCommand::Recover(args) => return super::recover::run(&args),
+    };
     let client = args.cluster.connect.client().await?;
     let quorum = client.describe_quorum().await?;
     match args.cluster.output {

@@ -13,6 +13,7 @@ mod manuals;
 mod memory;
 mod perf;
 mod records;
+mod restarts;
 mod scripts;
 mod secure;
 mod settings;

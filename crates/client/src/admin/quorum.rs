@@ -65,6 +65,7 @@ impl Client {
                 topic_name: CLUSTER_METADATA.into(),
                 partitions: vec![DescribeQuorumRequestPartitionData { partition_index: 0 }],
             }],
+            ..DescribeQuorumRequest::default()
         };
         self.retry(WHAT, || async {
             let connection = self.to_controller().await?;

@@ -5,6 +5,7 @@
 //! likewise for reading, less what a client waits of its own accord. At the end a node is killed without a word, which has to show: else the measure proves nothing.
 
 mod client;
+pub(crate) mod upgrade;
 
 use std::path::Path;
 use std::process::{Command, Stdio};

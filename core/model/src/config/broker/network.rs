@@ -18,7 +18,7 @@ broker_keys! {
         "The most bytes a fetch is answered with, whatever the client asks for.";
     "fetch.purgatory.purge.interval.requests" Int "1000", ANY, ReadOnly, LATER;
     "http.listener" String "", ANY, ReadOnly,
-        "Where HTTP is answered, as host:port: /livez says whether the node lives, /readyz whether clients may be sent to it, or what it waits for, /metrics is for Prometheus. Nowhere when empty. Gracchus's own.";
+        "Where HTTP is answered, as host:port: /livez says whether the node lives, /readyz whether clients may be sent to it, or what it waits for, /can-restart whether it may be restarted, /metrics is for Prometheus. Nowhere when empty. Gracchus's own.";
     "inter.broker.listener.name" String NONE, ANY, ReadOnly,
         "The listener that brokers use among themselves; the one of security.inter.broker.protocol when unset.";
     "listener.security.protocol.map" String "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", ANY, PerBroker,

@@ -44,7 +44,7 @@ pub(crate) fn begin_request(
 }
 
 pub(crate) fn begin_asked(me: &Member, request: BeginQuorumEpochRequest) -> Result<Request, ErrorCode> {
-    me.is_of(request.cluster_id.as_ref())?;
+    me.is_of_quorum(request.cluster_id.as_ref())?;
     let (voter_id, endpoints) = (request.voter_id, request.leader_endpoints);
     let partition = only(request.topics, |topic| (topic.topic_name, topic.partitions))?;
     me.is_meant(voter_id, partition.voter_directory_id)?;
@@ -128,7 +128,7 @@ pub(crate) fn end_request(
 }
 
 pub(crate) fn end_asked(me: &Member, request: EndQuorumEpochRequest) -> Result<Request, ErrorCode> {
-    me.is_of(request.cluster_id.as_ref())?;
+    me.is_of_quorum(request.cluster_id.as_ref())?;
     let partition = only(request.topics, |topic| (topic.topic_name, topic.partitions))?;
     let by_id = partition.preferred_successors.into_iter();
     let by_key = partition

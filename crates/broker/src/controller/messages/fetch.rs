@@ -42,7 +42,7 @@ pub(crate) fn request(me: &Member, fetch: &Fetch) -> FetchRequest {
 }
 
 pub(crate) fn asked(me: &Member, version: i16, request: FetchRequest) -> Result<Request, ErrorCode> {
-    me.is_of(request.cluster_id.as_ref())?;
+    me.is_of_quorum(request.cluster_id.as_ref())?;
     let mut topics = request.topics.into_iter();
     let (Some(topic), None) = (topics.next(), topics.next()) else {
         return Err(ErrorCode::InvalidRequest);
@@ -81,6 +81,24 @@ pub(crate) fn refused(error: ErrorCode) -> FetchResponse {
         error_code: error.code(),
         ..FetchResponse::default()
     }
+}
+
+/// The same with the generation of this node, where it has one: every node that looks for a leader fetches, and learns so why
+/// it is refused.
+pub(crate) fn refused_by(me: &Member, error: ErrorCode) -> FetchResponse {
+    let generation = me.generations.own().map(|own| own.to_string());
+    FetchResponse {
+        quorum_generation: generation.unwrap_or_default().into(),
+        ..refused(error)
+    }
+}
+
+/// What another node has answered to this one.
+pub(crate) fn answered_to(me: &Member, response: FetchResponse) -> Option<Response> {
+    if !response.quorum_generation.is_empty() {
+        me.generations.told(&response.quorum_generation);
+    }
+    answered(response)
 }
 
 pub(crate) fn response(response: Response, listener: &str) -> FetchResponse {
@@ -136,7 +154,7 @@ pub(crate) fn response(response: Response, listener: &str) -> FetchResponse {
     }
 }
 
-pub(crate) fn answered(response: FetchResponse) -> Option<Response> {
+fn answered(response: FetchResponse) -> Option<Response> {
     let endpoints = response.node_endpoints;
     let partition = response
         .responses

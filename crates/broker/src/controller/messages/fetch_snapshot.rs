@@ -42,7 +42,7 @@ pub(crate) fn request(
 
 /// What is asked for; also which snapshot, for the answer.
 pub(crate) fn asked(me: &Member, request: FetchSnapshotRequest) -> Result<(Request, LogPoint), ErrorCode> {
-    me.is_of(request.cluster_id.as_ref())?;
+    me.is_of_quorum(request.cluster_id.as_ref())?;
     let partition = only(request.topics, |topic| (topic.name, topic.partitions))?;
     let snapshot = LogPoint {
         epoch: LeaderEpoch(partition.snapshot_id.epoch),

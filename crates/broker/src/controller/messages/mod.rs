@@ -15,6 +15,7 @@ use quorum::VoterEndpoint;
 use quorum::raft::{Body, Node, Refusal, ReplicaKey, Response, Standing};
 use wire::Str;
 
+use super::generation::{BETWEEN, Generations};
 use crate::network::LogLimit;
 
 /// Who asks, or is asked.
@@ -24,17 +25,19 @@ pub(crate) struct Member {
     pub(crate) cluster_id: Arc<str>,
     /// The node and its directory.
     pub(crate) key: ReplicaKey,
+    /// Which quorum of the cluster it is of, once one was recovered.
+    pub(crate) generations: Arc<Generations>,
 }
 
 impl Member {
     fn cluster(&self) -> Option<Str> {
-        Some((&*self.cluster_id).into())
+        Some(self.generations.name(&self.cluster_id))
     }
 
     /// A request that names no cluster is for any.
     fn is_of(&self, cluster_id: Option<&Str>) -> Result<(), ErrorCode> {
         match cluster_id {
-            Some(other) if **other != *self.cluster_id => {
+            Some(other) if !self.is_named_by(other) => {
                 static STRANGERS: LogLimit = LogLimit::new();
                 if let Some(left_out) = STRANGERS.permit() {
                     // Anybody may send any text.
@@ -50,6 +53,22 @@ impl Member {
             }
             _ => Ok(()),
         }
+    }
+
+    /// What the nodes of a quorum ask one another is also of its generation.
+    fn is_of_quorum(&self, cluster_id: Option<&Str>) -> Result<(), ErrorCode> {
+        self.is_of(cluster_id)?;
+        let named = cluster_id.map_or(&*self.cluster_id, |named| &**named);
+        match self.generations.admits(&self.cluster_id, named) {
+            Some(true) => Ok(()),
+            Some(false) | None => Err(ErrorCode::InconsistentClusterId),
+        }
+    }
+
+    /// Whether a request names this cluster, of whichever generation.
+    pub(crate) fn is_named_by(&self, named: &str) -> bool {
+        let rest = named.strip_prefix(&*self.cluster_id);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(BETWEEN))
     }
 
     /// Whether a request is meant for this voter, where it says for whom it is.

@@ -30,7 +30,7 @@ pub(crate) fn request(me: &Member, to: &Node, candidacy: &Candidacy) -> VoteRequ
 }
 
 pub(crate) fn asked(me: &Member, request: VoteRequest) -> Result<Request, ErrorCode> {
-    me.is_of(request.cluster_id.as_ref())?;
+    me.is_of_quorum(request.cluster_id.as_ref())?;
     let voter_id = request.voter_id;
     let partition = only(request.topics, |topic| (topic.topic_name, topic.partitions))?;
     me.is_meant(voter_id, partition.voter_directory_id)?;

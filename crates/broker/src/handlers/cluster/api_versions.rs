@@ -63,7 +63,7 @@ impl Handler for ApiVersions {
             api_keys: served
                 .map(|api| advertised(&api.spec, node.config.network.versions))
                 .collect(),
-            supported_features: features::supported(context.api_version),
+            supported_features: features::supported(context.api_version, &node.config),
             finalized_features_epoch: image.position.offset.0,
             finalized_features: features::finalized(levels),
             ..ApiVersionsResponse::default()

@@ -4,11 +4,13 @@
 //! The metadata log may hold higher levels (ADR 0024).
 
 use metadata::image::{
-    ELR_VERSION, KRAFT_VERSION, LevelRange, METADATA_VERSION, SupportedFeatures, supported_features,
+    ELR_VERSION, KRAFT_VERSION, LevelRange, METADATA_VERSION, METADATA_VERSION_UNSTABLE, SupportedFeatures,
+    supported_features,
 };
 use wire::api::ApiKey;
 use wire::messages::api_versions::{FinalizedFeatureKey, SupportedFeatureKey};
 
+use crate::config::NodeConfig;
 use crate::handlers::APIS;
 
 /// The levels that are more than a form of records: a feature, its level, and the APIs without which it is a promise.
@@ -70,8 +72,10 @@ fn levels() -> SupportedFeatures {
 }
 
 /// What this node supports. Readers before version 4 break on a lowest level of 0, so they are not told of those.
-pub(super) fn supported(version: i16) -> Vec<SupportedFeatureKey> {
-    let told = levels()
+pub(super) fn supported(version: i16, config: &NodeConfig) -> Vec<SupportedFeatureKey> {
+    let mut levels = levels();
+    levels.extend(controller::features_of_node(&config.properties).remove_entry(METADATA_VERSION));
+    let told = levels
         .into_iter()
         .filter(|(_, levels)| version >= 4 || levels.min > 0);
     told.map(|(name, levels)| SupportedFeatureKey {
@@ -84,7 +88,10 @@ pub(super) fn supported(version: i16) -> Vec<SupportedFeatureKey> {
 
 /// What the cluster uses, of the levels in its log.
 pub(super) fn finalized<'a>(in_log: impl Iterator<Item = (&'a str, i16)>) -> Vec<FinalizedFeatureKey> {
-    let served = levels();
+    let mut served = levels();
+    if let Some(levels) = served.get_mut(METADATA_VERSION) {
+        levels.max = METADATA_VERSION_UNSTABLE;
+    }
     let used = in_log.map(|(name, level)| (name, level.min(served.get(name).map_or(0, |levels| levels.max))));
     used.filter(|(_, level)| *level > 0)
         .map(|(name, level)| FinalizedFeatureKey {

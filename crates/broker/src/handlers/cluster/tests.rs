@@ -230,6 +230,7 @@ fn a_quorum_is_described_as_it_was_configured() {
             topic_name: model::CLUSTER_METADATA.into(),
             partitions: vec![DescribeQuorumRequestPartitionData::default()],
         }],
+        ..DescribeQuorumRequest::default()
     };
     let names_its_directory = quorums.map(|(parts, _dir)| {
         let mut answer = ask::<DescribeQuorum>(&parts.node, request.clone());
@@ -260,7 +261,11 @@ fn a_great_many_partitions_without_a_quorum_get_one_error() {
         topic_name: model::CLUSTER_METADATA.into(),
         partitions: vec![DescribeQuorumRequestPartitionData::default(); 1_000],
     }];
-    let answer = ask::<DescribeQuorum>(&parts.node, DescribeQuorumRequest { topics });
+    let request = DescribeQuorumRequest {
+        topics,
+        ..DescribeQuorumRequest::default()
+    };
+    let answer = ask::<DescribeQuorum>(&parts.node, request);
     assert_eq!(
         (code(answer.error_code), answer.topics.len()),
         (ErrorCode::UnknownTopicOrPartition, 0)

@@ -13,6 +13,7 @@ use wire::messages::describe_quorum::{
     ReplicaState,
 };
 
+use super::operators;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::CLUSTER_REFUSED;
 
@@ -54,7 +55,14 @@ impl Handler for DescribeQuorum {
         if !is_known {
             return Reply::Now(unknown(&request));
         }
-        Reply::after(node.controller.look(describe), Keeps::Bytes(0), Reply::Now)
+        let node = node.clone();
+        Reply::after(node.controller.look(describe), Keeps::Request, move |response| {
+            if !operators::is_asked(&request) {
+                return Reply::Now(response);
+            }
+            let answered = async move { Reply::Now(operators::answer(node, request, response).await) };
+            Reply::of_future(answered, Keeps::Request)
+        })
     }
 }
 
@@ -122,6 +130,7 @@ fn describe(node: &QuorumController) -> DescribeQuorumResponse {
             partitions: vec![partition],
         }],
         nodes: nodes(raft.voters().latest()),
+        ..DescribeQuorumResponse::default()
     }
 }
 

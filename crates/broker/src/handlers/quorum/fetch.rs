@@ -23,8 +23,12 @@ impl Handler for FetchMetadata {
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: FetchRequest) -> Reply<FetchResponse> {
+        let named = request.cluster_id.as_deref();
+        let is_of_cluster = named.is_some_and(|named| node.member.me.is_named_by(named));
         match fetch::asked(&node.member.me, context.api_version, request) {
             Ok(asked) => ask(node, context, asked, fetch::response),
+            // A node of another cluster must not take our generation for one of its own.
+            Err(error) if is_of_cluster => Reply::Now(fetch::refused_by(&node.member.me, error)),
             Err(error) => Reply::Now(fetch::refused(error)),
         }
     }

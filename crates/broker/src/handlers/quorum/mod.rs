@@ -6,6 +6,7 @@ pub mod end_quorum_epoch;
 pub mod envelope;
 pub mod fetch;
 pub mod fetch_snapshot;
+mod operators;
 pub mod vote;
 
 use std::sync::Arc;

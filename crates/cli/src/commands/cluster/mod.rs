@@ -1,5 +1,6 @@
 //! `gracchus cluster`: what a cluster is, whether it is well, and one on this machine to try things out with.
 
+mod can_restart;
 mod folder;
 mod health;
 mod info;
@@ -23,6 +24,10 @@ pub(crate) enum ClusterCommand {
     ///
     /// Ends with 0 when all is well, with 3 when something is to be seen to.
     Health(health::HealthArgs),
+    /// Say whether a node can be restarted now, or name what is in the way
+    ///
+    /// Ends with 0 for yes, with 3 for no, with 1 when the controller cannot be asked.
+    CanRestart(can_restart::CanRestartArgs),
     /// Run a cluster of several nodes on this machine, until Ctrl-C
     ///
     /// The first call makes it, later ones go on with the same data. Another terminal can stop, kill and start its nodes.
@@ -63,6 +68,7 @@ pub(crate) fn run(command: ClusterCommand) -> anyhow::Result<()> {
     match command {
         ClusterCommand::Info(args) => with_runtime(info::run(args)),
         ClusterCommand::Health(args) => with_runtime(health::run(args)),
+        ClusterCommand::CanRestart(args) => with_runtime(can_restart::run(args)),
         ClusterCommand::Up(args) => up::run(&args),
         ClusterCommand::Start(args) => {
             let chosen = folder::chosen(&args.folder.data_dir, &args.ids)?;
