@@ -96,6 +96,7 @@ fn copies_that_catch_up_and_moves_are_waited_for() {
     assert_eq!(ask(&cluster, 1, &[1, 2, 3], &controller), "catching-up t-0");
     let moved = PartitionChangeRecord {
         topic_id: cluster.image().topics.by_name("t").unwrap().id,
+        partition_id: 0,
         adding_replicas: Some(vec![3]),
         ..PartitionChangeRecord::default()
     };

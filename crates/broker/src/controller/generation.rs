@@ -207,7 +207,7 @@ async fn knock(me: Member, peers: std::sync::Weak<Peers>, at: Address) {
         match peers.upgrade() {
             Some(peers) => peers.ask(
                 &at,
-                Lane::Clients,
+                Lane::Control,
                 4 * KNOCK_EVERY,
                 |_| request,
                 move |_| {
