@@ -18,6 +18,7 @@ mod delegation_tokens;
 mod delete_topics;
 mod elect_leaders;
 mod error;
+mod formats;
 mod heartbeat;
 mod invariants;
 mod leadership;
@@ -27,6 +28,7 @@ mod placement;
 mod producer_ids;
 mod reassignments;
 mod registration;
+mod restart;
 mod scram_credentials;
 mod sessions;
 mod unregister_controller;
@@ -58,6 +60,7 @@ pub use delegation_tokens::{
 pub use delete_topics::{DeletedTopic, TopicReference, delete_topics};
 pub use elect_leaders::{ElectionError, ElectionResults, ElectionType, balance_leaders, elect_leaders};
 pub use error::TopicError;
+pub use formats::features_of_node;
 pub use heartbeat::{BrokerHeartbeat, BrokerWish, HeartbeatReply, heartbeat};
 pub use invariants::BrokenInvariant;
 pub use leadership::unclean_elections;
@@ -72,6 +75,7 @@ pub use reassignments::{
 pub use registration::{
     BrokerRegistration, ControllerRegistration, KeptLogs, register_broker, register_controller,
 };
+pub use restart::{Concerned, Fetcher, Reason, RestartAnswer, RestartQuestion, can_restart};
 pub use scram_credentials::{
     SCRAM_NEEDS, ScramChange, ScramError, ScramResults, ScramWish, alter_scram_credentials,
 };

@@ -16,6 +16,7 @@ use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 use wire::messages::broker_registration::BrokerRegistrationRequest;
 
+use crate::after_recovery;
 use crate::audit::Audit;
 use crate::balancing::Balancing;
 use crate::cluster::{
@@ -401,6 +402,7 @@ impl Opened {
         // Only the loader sets what runs: from here an older image could overwrite a newer one.
         self.parts.controller.loader.settle();
         node.secured.settle();
+        after_recovery::keep_unknown(&node, &image, &self.dirs)?;
         self.progress.reached(Step::Opens);
         let begun = Instant::now();
         let replicas = Replicas::open(OpenReplicas {
@@ -480,6 +482,8 @@ impl Opened {
         let repairs = replicas.repairs().iter();
         kept.doubtful.extend(repairs.flat_map(|repairs| &repairs.lacking));
         kept.doubtful.extend(replicas.eligible_in_lost_dirs(image));
+        kept.doubtful
+            .extend(after_recovery::lacking(&node, image, replicas));
         let request = registration::broker(
             &node.config,
             &node.cluster_id,

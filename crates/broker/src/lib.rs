@@ -1,5 +1,6 @@
 //! The node: listeners, dispatch, handlers, replicas, coordinators, controller.
 
+mod after_recovery;
 mod audit;
 mod balancing;
 pub mod bounds;
@@ -17,6 +18,7 @@ pub mod handlers;
 mod in_process;
 mod log_levels;
 mod logins;
+pub mod lost_majority;
 mod metadata;
 pub mod metrics;
 mod network;

@@ -14,7 +14,7 @@ use crate::commands::balancing::brokers;
 use crate::commands::cluster::servers_here;
 use crate::commands::{
     acl, cluster, config, consume, dev, group, log, partition, perf, produce, quorum, records, server,
-    storage, token, top, topic, transaction, user,
+    storage, token, top, topic, transaction, upgrade, user,
 };
 use crate::{exit, failure, reference};
 
@@ -47,6 +47,9 @@ enum Command {
     /// Show, add and remove controllers
     #[command(subcommand)]
     Quorum(quorum::QuorumCommand),
+    /// Show what the nodes run, and finalise an upgrade
+    #[command(subcommand)]
+    Upgrade(upgrade::UpgradeCommand),
     /// Create, list, describe, alter and delete topics
     #[command(subcommand)]
     Topic(topic::TopicCommand),
@@ -227,6 +230,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Cluster(command) => cluster::run(command),
         Command::Broker(command) => with_runtime(brokers::run(command)),
         Command::Quorum(command) => with_runtime(quorum::run(command)),
+        Command::Upgrade(command) => with_runtime(upgrade::run(command)),
         Command::Topic(command) => with_runtime(topic::run(command)),
         Command::Partition(command) => with_runtime(partition::run(command)),
         Command::Records(command) => with_runtime(records::run(command)),

@@ -12,6 +12,7 @@ mod liveness;
 mod proposals;
 mod quotas;
 mod reassignments;
+mod restarts;
 mod stage;
 mod tokens;
 mod topics;

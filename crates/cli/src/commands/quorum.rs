@@ -20,6 +20,11 @@ pub(crate) enum QuorumCommand {
     Add(voters::AddArgs),
     /// Have a controller vote no more
     Remove(voters::RemoveArgs),
+    /// Go on without a majority of controllers that is lost for good; on the directories of stopped nodes
+    ///
+    /// Shows what each metadata log holds and what would be lost, and changes nothing without --execute. The steps are in
+    /// docs/operations/lost-majority.md.
+    Recover(super::recover::RecoverArgs),
 }
 
 #[derive(Debug, Args)]
@@ -33,6 +38,7 @@ pub(crate) async fn run(command: QuorumCommand) -> anyhow::Result<()> {
         QuorumCommand::Describe(args) => describe(args).await,
         QuorumCommand::Add(args) => voters::add(args).await,
         QuorumCommand::Remove(args) => voters::remove(args).await,
+        QuorumCommand::Recover(args) => super::recover::run(&args),
     }
 }
 

@@ -9,6 +9,7 @@ pub mod fetch;
 pub mod fetch_snapshot;
 pub mod remove_raft_voter;
 pub mod update_raft_voter;
+mod operators;
 pub mod vote;
 pub(super) mod voters;
 
