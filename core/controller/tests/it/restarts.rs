@@ -139,7 +139,7 @@ fn set(cluster: &mut Cluster, feature: &str, level: i16, upgrade_type: UpgradeTy
         level,
         upgrade_type,
     };
-    let decided = cluster.decide(|context, _| update_features(context, &[update], Mode::Commit));
+    let decided = cluster.decide(|context, _| update_features(context, &[update], 0, Mode::Commit));
     decided.map_err(|error| error.reason)
 }
 

@@ -33,6 +33,15 @@ impl Inherited {
         }
     }
 
+    /// A copy of the file is as sound as this one.
+    pub(super) fn of_copy(&self) -> Inherited {
+        Inherited {
+            bytes: AtomicU64::new(self.bytes.load(Relaxed)),
+            is_short: AtomicBool::new(self.is_short.load(Relaxed)),
+            sound: Mutex::new(self.sound().clone()),
+        }
+    }
+
     /// What is written from there on is this process's own.
     pub(super) fn cut(&self, position: u64) {
         self.bytes.fetch_min(position, Relaxed);

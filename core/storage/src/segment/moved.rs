@@ -65,6 +65,7 @@ impl Segment {
             handle: Mutex::new(kept.map_or(Handle::Loose(None), Handle::Kept)),
             state: RwLock::new(State::clone(&self.read())),
             aborted: Mutex::new(aborted),
+            inherited: self.inherited.of_copy(),
             removed: Mutex::new(false),
         }
     }

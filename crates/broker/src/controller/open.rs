@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use model::{CLUSTER_METADATA, TopicPartition};
 use quorum::raft::ReplicaKey;
-use quorum::{OpenMember, Seat};
-use quorum::{Marks, OpenMember};
+use quorum::{Marks, OpenMember, Seat};
 use quorum_controller::QuorumController;
 use storage::{Disk, FolderKind, PartitionFolder, Random};
 

@@ -98,7 +98,8 @@ impl Home {
 
     /// Waits for the end of a hold, and keeps the next one off: for who uses the log's files by their names without its lock.
     pub(super) fn stay(&self) -> RwLockReadGuard<'_, ()> {
-        self.switching.read_recursive()
+        // A thread may ask twice: a hold is only tried, so no writer waits in between.
+        self.switching.read()
     }
 
     /// `None` while somebody needs the log to stay. An append that has the partition's lock already still goes through.

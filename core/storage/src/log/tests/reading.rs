@@ -308,7 +308,7 @@ fn no_bit_that_flipped_while_the_log_was_closed_reaches_a_reader() {
     for byte in (0..size).filter(|byte| !LEADER_EPOCH.contains(byte)) {
         for (bit, max_bytes) in [(0, 1), (1, 1 << 20), (7, 200)] {
             disk.flip_bit(path, size + byte, bit).unwrap();
-            let (mut log, _) = reopen(&disk, small(), Shutdown::Clean, 60);
+            let (log, _) = reopen(&disk, small(), Shutdown::Clean, 60);
             // The second time, by what was found sound the first.
             for _ in 0..2 {
                 let (found, refusal) = read_until_refused(&log, max_bytes);
