@@ -132,7 +132,17 @@ const SUITES: &[Suite] = &[
     Suite::new("aiokafka-script", "python3"),
     Suite::new("kafkajs-script", "node"),
     Suite::new("platformatic", "node"),
-    Suite::new("java-tools", "java"),
+    Suite {
+        stages: &[
+            Stage {
+                prefix: "cluster.",
+                nodes: Nodes::Three,
+                ..ONE_NODE
+            },
+            ONE_NODE,
+        ],
+        ..Suite::new("java-tools", "java")
+    },
     Suite {
         selection: Selection::Pattern,
         ..Suite::new("go-franz", "go")
