@@ -6,10 +6,10 @@ use anyhow::{Context, Result, bail};
 use std::fs;
 use std::process::Command;
 
-/// Foreign clients (`suites`, `interop`, `rolling`, `security`) or faults (`crash`, `chaos`, `exactly-once`) for the build that the gate judges.
+/// Foreign clients (`suites`, `interop`, `rolling`, `security`) or faults (`crash`, `chaos`, `operations`, `exactly-once`) for the build that the gate judges.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     let mut command = judge()?;
-    if campaign == "rolling" {
+    if matches!(campaign, "rolling" | "operations") {
         // Ours is one of the clients.
         run(cargo(JUDGED).args(["--package", "gracchus-client", "--example", "rolling"]))?;
     }

@@ -29,6 +29,8 @@ const HELP: &str = "cargo xtask CHORE
   conformance [ARGS..]    foreign clients against the built binary; ARGS go to its `suites`
   crash [ARGS..]          kill -9 and power cuts under load; ARGS go to its `crash`
   chaos [ARGS..]          nodes, disks and links of a cluster fail under load; ARGS go to its `chaos`
+  operations [ARGS..]     a cluster grows, moves, drains, loses disks and restarts under five client libraries, and is
+                          killed meanwhile; ARGS go to its `operations`: [--only STEP] [--kills N] [--partitions N] [--jobs N]
   scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
   crowds [ARGS..]         groups of every kind with 10,000 members and 5,000 topics; ARGS go to its `crowds`
   differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
@@ -90,6 +92,7 @@ fn chore() -> Result<()> {
         ("conformance", rest) => campaign::conformance("suites", rest),
         ("crash", rest) => campaign::conformance("crash", rest),
         ("chaos", rest) => campaign::conformance("chaos", rest),
+        ("operations", rest) => campaign::conformance("operations", rest),
         ("scrub", rest) => campaign::conformance("scrub", rest),
         ("crowds", rest) => campaign::conformance("crowds", rest),
         ("differ", rest) => campaign::conformance("differ", rest),

@@ -89,13 +89,15 @@ impl Run {
                     partition: Some(partition),
                     ..ProducerRecord::new(self.topic.clone(), value.clone())
                 };
+                let began = Instant::now();
                 match producer.send(record).await {
                     Ok(sent) => drop(answers.spawn(async move {
                         match sent.await {
                             Ok(told) => {
                                 let offset =
                                     told.offset.map_or("None".to_owned(), |offset| offset.to_string());
-                                say("acked", &[&partition, &offset, &value]);
+                                let took_us = began.elapsed().as_micros();
+                                say("acked", &[&partition, &offset, &value, &took_us]);
                             }
                             Err(error) => say("failed", &[&partition, &value, &error]),
                         }

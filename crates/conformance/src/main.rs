@@ -13,7 +13,9 @@ mod dashboard;
 mod differ;
 mod exactly_once;
 mod interop;
+mod layout;
 mod node;
+mod operations;
 mod raw;
 mod rolling;
 mod script;
@@ -54,6 +56,8 @@ enum Command {
     Crash(crash::Options),
     /// The same for a cluster of three nodes, whose members and links fail under load.
     Chaos(chaos::Options),
+    /// Grow, move, drain, replace, lose a disk and restart under five client libraries; then kill each step in the middle.
+    Operations(operations::Options),
     /// Damage sealed segments of running nodes, and check that they are repaired from a peer, or reported.
     Scrub(scrub::Options),
     /// Fill groups of every kind with 10,000 members and 5,000 topics, and check that they settle or are refused by a bound.
@@ -82,6 +86,7 @@ fn main() -> ExitCode {
         Command::Suites(options) => suites::run(&arguments.binary, &arguments.work, options),
         Command::Crash(options) => crash::run(&arguments.binary, &arguments.work, options),
         Command::Chaos(options) => chaos::run(&arguments.binary, &arguments.work, options),
+        Command::Operations(options) => operations::run(&arguments.binary, &arguments.work, options),
         Command::Scrub(options) => scrub::run(&arguments.binary, &arguments.work, options),
         Command::Crowds(options) => crowds::run(&arguments.binary, &arguments.work, options),
         Command::Dashboard => dashboard::run(&arguments.binary, &arguments.work),

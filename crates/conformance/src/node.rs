@@ -26,6 +26,8 @@ pub(crate) struct Node {
     bootstrap: String,
     /// The words that the broker's command line stands behind, such as a profiler's.
     under: Vec<OsString>,
+    /// What follows the file on that command line.
+    flags: Vec<String>,
     child: Option<Child>,
     /// Where the log of the present process begins.
     log_start: u64,
@@ -72,6 +74,7 @@ impl Node {
             home: home.to_owned(),
             bootstrap: format!("127.0.0.1:{port}"),
             under: Vec::new(),
+            flags: Vec::new(),
             child: None,
             log_start: 0,
         })
@@ -80,6 +83,12 @@ impl Node {
     /// The same node, started behind the words of another program.
     pub(crate) fn under(mut self, words: Vec<OsString>) -> Node {
         self.under = words;
+        self
+    }
+
+    /// The same node, always started with these flags.
+    pub(crate) fn with_flags(mut self, flags: &[&str]) -> Node {
+        self.flags = flags.iter().map(|&flag| flag.to_owned()).collect();
         self
     }
 
@@ -146,6 +155,7 @@ impl Node {
             .args(words)
             .arg("server")
             .arg(self.properties())
+            .args(&self.flags)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
@@ -182,6 +192,11 @@ impl Node {
         }
     }
 
+    /// Whether it has said that it serves since it was launched.
+    pub(crate) fn serves(&self) -> Result<bool> {
+        Ok(String::from_utf8_lossy(&self.said()?).contains(READY))
+    }
+
     /// What it has logged since it was launched.
     fn said(&self) -> Result<Vec<u8>> {
         let mut log = fs::read(self.log())?;
@@ -212,8 +227,13 @@ impl Node {
     /// Asks the process to stop (SIGTERM) and waits for it.
     pub(crate) fn stop(&mut self) -> Result<ExitStatus> {
         self.signal(Signal::TERM)?;
+        self.wait_for_end(STOP_MAX)
+    }
+
+    /// Waits for a process that was asked to stop.
+    pub(crate) fn wait_for_end(&mut self, most: Duration) -> Result<ExitStatus> {
         let mut child = self.child.take().context("the broker is not running")?;
-        let deadline = Instant::now() + STOP_MAX;
+        let deadline = Instant::now() + most;
         while Instant::now() < deadline {
             if let Some(status) = child.try_wait()? {
                 return Ok(status);
@@ -223,7 +243,7 @@ impl Node {
         child.kill()?;
         child.wait()?;
         bail!(
-            "the broker did not stop within {STOP_MAX:?} of SIGTERM; see {}",
+            "the broker did not stop within {most:?} of SIGTERM; see {}",
             self.log().display()
         );
     }

@@ -32,6 +32,16 @@ impl Three {
 
     /// The same with a program for each node.
     pub(crate) fn start_each(binaries: [&Path; 3], home: &Path, settings: &[&str]) -> Result<Three> {
+        Three::start_under(&[], binaries, home, settings)
+    }
+
+    /// The same behind the words of another program.
+    pub(crate) fn start_under(
+        words: &[&str],
+        binaries: [&Path; 3],
+        home: &Path,
+        settings: &[&str],
+    ) -> Result<Three> {
         let port = free_ports()?;
         let controller = |id: u16| port + id - 1 + TO_CONTROLLER;
         let voters = (1..=NODES).map(|id| format!("{id}@127.0.0.1:{}", controller(id)));
@@ -48,7 +58,8 @@ impl Three {
             );
             let home = home.join(id.to_string());
             let all = [&[&*quorum, &*listeners], settings].concat();
-            let mut node = Node::with_id(id.into(), binary, &home, &home.join("data"), &all)?;
+            let node = Node::with_id(id.into(), binary, &home, &home.join("data"), &all)?;
+            let mut node = node.under(words.iter().map(|&word| word.into()).collect());
             node.format()?;
             node.launch()?;
             nodes.push(node);

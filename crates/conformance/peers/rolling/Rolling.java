@@ -33,8 +33,9 @@ public final class Rolling {
                 for (int partition = 0; partition < partitions; partition++) {
                     int place = partition;
                     String value = name + "." + number;
+                    long sent = System.nanoTime();
                     producer.send(new ProducerRecord<>(topic, partition, null, value), (told, error) -> {
-                        if (error == null) say("acked", told.partition(), told.offset(), value);
+                        if (error == null) say("acked", told.partition(), told.offset(), value, (System.nanoTime() - sent) / 1000);
                         else say("failed", place, value, error);
                     });
                 }

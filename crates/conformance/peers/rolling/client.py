@@ -14,13 +14,14 @@ class Run:
         self.partitions, self.pace = int(partitions), int(pace_ms) / 1000
         self.stopping, self.drained = threading.Event(), threading.Event()
         self.lock, self.last = threading.Lock(), time.monotonic()
+        self.sent = {}
 
     def say(self, what, *fields):
         with self.lock:
             print(what, time.time_ns() // 1_000_000, *fields, sep="\t", flush=True)
 
     def acked(self, partition, offset, value):
-        self.say("acked", partition, offset, value)
+        self.say("acked", partition, offset, value, (time.monotonic_ns() - self.sent.pop((partition, value))) // 1000)
 
     def failed(self, partition, value, error):
         self.say("failed", partition, value, clean(repr(error)))
@@ -35,15 +36,18 @@ class Run:
     def error(self, error):
         self.say("error", clean(repr(error)))
 
-    def records(self):
-        """Partition and value of one record after the other, when it is time for it."""
+    def records(self, wait=time.sleep):
+        """Partition and value of one record after the other, when it is time for it. `wait` passes up to so many seconds."""
         number, next_at = 0, time.monotonic()
         while not self.stopping.is_set():
             for partition in range(self.partitions):
-                yield partition, f"{os.getpid()}.{number}"
+                value = f"{os.getpid()}.{number}"
+                self.sent[partition, value] = time.monotonic_ns()
+                yield partition, value
             number += 1
             next_at += self.pace
-            time.sleep(max(0, next_at - time.monotonic()))
+            while (left := next_at - time.monotonic()) > 0:
+                wait(max(left, 0.001))
 
     def reads(self):
         return not self.drained.is_set()

@@ -49,11 +49,12 @@ func produce(stopping context.Context, topic string, partitions int, pace time.D
 		for partition := 0; partition < partitions; partition++ {
 			value := fmt.Sprintf("%d.%d", os.Getpid(), number)
 			record := &kgo.Record{Topic: topic, Partition: int32(partition), Value: []byte(value)}
+			sent := time.Now()
 			producer.Produce(context.Background(), record, func(told *kgo.Record, err error) {
 				if err != nil {
 					say("failed", told.Partition, value, err)
 				} else {
-					say("acked", told.Partition, told.Offset, value)
+					say("acked", told.Partition, told.Offset, value, time.Since(sent).Microseconds())
 				}
 			})
 		}

@@ -22,7 +22,7 @@ const BATCHES: &[&str] = &["acks=all", "linger.ms=5", "batch.size=65536"];
 const PARTITIONS: u32 = 4;
 const COMPACTION_MAX: Duration = Duration::from_secs(1800);
 /// As `peers/kafka` starts a broker that is measured.
-const JAVA: [&str; 3] = [
+pub(super) const JAVA: [&str; 3] = [
     "env",
     "KAFKA_TOOL_HEAP=2g",
     "JDK_JAVA_OPTIONS=-Xms2g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35",

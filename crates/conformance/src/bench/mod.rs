@@ -13,6 +13,7 @@ mod ledger;
 mod mixed;
 mod plot;
 pub(crate) mod process;
+mod replicas;
 mod report;
 mod results;
 mod rows;
@@ -61,7 +62,8 @@ pub(crate) struct Options {
     /// Where samples are kept.
     #[arg(long, default_value = "campaigns/bench.jsonl", value_name = "FILE")]
     ledger: PathBuf,
-    /// Neither read nor write the ledger, and measure nothing twice: a look at where things stand.
+    /// Neither read nor write the ledger, and measure nothing twice: a look at where things stand. The row
+    /// `replicas-30000` has a tenth of its size then.
     #[arg(long)]
     quick: bool,
     /// Where `load` and `ceiling` are.
@@ -89,6 +91,8 @@ struct Bench {
     /// How often a sample is taken at most when strangers disturb it.
     attempts_max: u32,
     gigabytes: f64,
+    /// Whether a look is enough.
+    is_quick: bool,
     stock: large::Stock,
 }
 
@@ -104,6 +108,7 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         home: work.canonicalize()?.join("bench"),
         attempts_max: if options.quick { 1 } else { ATTEMPTS_MAX },
         gigabytes: options.gigabytes,
+        is_quick: options.quick,
         stock: large::Stock::default(),
     };
     let binaries = [

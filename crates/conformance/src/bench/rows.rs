@@ -8,7 +8,7 @@ use super::java::{Throughput, Tool};
 use super::ledger::Figures;
 use super::session::Session;
 use super::subject::Subject;
-use super::{cluster, large, mixed, solo, tls};
+use super::{cluster, large, mixed, replicas, solo, tls};
 
 /// A workload.
 pub(super) struct Row {
@@ -430,6 +430,12 @@ pub(super) const ROWS: &[Row] = &[
         who: &[Subject::GracchusDurable],
     },
     Row {
+        name: "replicas-30000",
+        title: "three nodes with 10,000 partitions of three replicas, all led by one node: until they are made and each has a record; memory and CPU of the three together while idle; until the others serve all after that node is told to stop, and after it is killed, counted from the earliest moment at which its session can end, which is up to 500 ms too much; from the start of all three until all is in sync",
+        work: Work::Solo(replicas::many),
+        who: DURABLE_AND_KAFKA,
+    },
+    Row {
         name: "kill",
         title: "kill -9 while acks=all is produced flat out: what was acknowledged is there after the restart",
         work: Work::Solo(solo::kill),
@@ -450,7 +456,7 @@ impl Row {
     /// What takes minutes or cannot vary is done once.
     pub(super) fn repetitions_max(&self) -> u32 {
         match self.name {
-            "retention" | "compaction" | "start-10000" => 1,
+            "retention" | "compaction" | "start-10000" | "replicas-30000" => 1,
             "idle" | "kill" | "memory" => 3,
             _ => u32::MAX,
         }

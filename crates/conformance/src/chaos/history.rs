@@ -74,6 +74,8 @@ pub(crate) struct Told {
     acked: Vec<Record>,
     /// Key and value of what is acknowledged without a word of its offset.
     acked_somewhere: Vec<(usize, String)>,
+    /// When records were acknowledged and after how many microseconds, where their producer says that.
+    took_us: Vec<(u64, u64)>,
     polled: Vec<Record>,
     broken: Vec<Broken>,
 }
@@ -108,6 +110,7 @@ impl Told {
             keys: vec![KeyTold::default(); keys],
             acked: Vec::new(),
             acked_somewhere: Vec::new(),
+            took_us: Vec::new(),
             polled: Vec::new(),
             broken: Vec::new(),
         }
@@ -133,6 +136,10 @@ impl Told {
                         value,
                     }),
                 }
+            }
+            ["acked", ms, key, offset, value, took_us] => {
+                self.took_us.push((ms.parse()?, took_us.parse()?));
+                self.hear_fields(&["acked", ms, key, offset, value])?;
             }
             ["failed", _, key, value, error] => self.broken.push(Broken {
                 anomaly: Anomaly::Refused,
@@ -194,6 +201,17 @@ impl Told {
     /// How many records were acknowledged.
     pub(crate) fn acknowledged(&self) -> usize {
         self.acked.len() + self.acked_somewhere.len()
+    }
+
+    /// How many microseconds the records took that were acknowledged from that time on.
+    pub(crate) fn took_us_since(&self, ms: u64) -> Vec<u64> {
+        let since = self.took_us.iter().filter(|(at, _)| *at >= ms);
+        since.map(|(_, us)| *us).collect()
+    }
+
+    /// The broken promises that the clients have seen themselves; [`Told::judge`] begins with these.
+    pub(crate) fn broken(&self) -> &[Broken] {
+        &self.broken
     }
 
     /// The keys of which no record was acknowledged from that time on.
@@ -554,6 +572,13 @@ mod tests {
                 assert!(all(&lines, &held).contains(&anomaly), "seed {seed}: {anomaly:?}");
             }
         }
+    }
+
+    #[test]
+    fn an_acknowledgement_may_say_how_long_it_took() {
+        let told = told("acked 10 0 0 a.0 700\n acked 20 0 1 b.0 900\n acked 30 0 2 a.6");
+        assert_eq!(told.acknowledged(), 3);
+        assert_eq!(told.took_us_since(20), [900]);
     }
 
     #[test]

@@ -126,17 +126,22 @@ impl Round {
     }
 }
 
+/// What tells one build of a binary from another: its size and its time.
+pub(crate) fn build_of(binary: &Path) -> Result<String> {
+    let meta = binary
+        .metadata()
+        .with_context(|| format!("no binary at {}", binary.display()))?;
+    let built = meta.modified()?.duration_since(std::time::UNIX_EPOCH)?.as_secs();
+    Ok(format!("{}-{built}", meta.len()))
+}
+
 impl Ledger {
-    /// Reads what earlier runs of the same binary (by size and time of build) found, or forgets it.
+    /// Reads what earlier runs of the same binary found, or forgets it.
     pub(crate) fn open(path: &Path, binary: &Path, restart: bool) -> Result<Ledger> {
         if restart && path.exists() {
             std::fs::remove_file(path)?;
         }
-        let meta = binary
-            .metadata()
-            .with_context(|| format!("no binary at {}", binary.display()))?;
-        let built = meta.modified()?.duration_since(std::time::UNIX_EPOCH)?.as_secs();
-        let binary = format!("{}-{built}", meta.len());
+        let binary = build_of(binary)?;
         let text = std::fs::read_to_string(path).unwrap_or_default();
         let lines = text.lines().map(|line| line.split('\t').collect::<Vec<_>>());
         let rounds = lines.filter(|fields| fields.first() == Some(&&*binary));

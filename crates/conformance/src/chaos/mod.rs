@@ -30,6 +30,7 @@ use clocks::Clocks;
 use cluster::{Cluster, HEARTBEAT_MS, SESSION_MS};
 use faults::{Kind, Random};
 use history::{Anomaly, Broken};
+pub(crate) use ledger::build_of;
 use ledger::{Ledger, Round};
 use load::{Load, Producers};
 

@@ -41,7 +41,7 @@ pub(crate) fn compare(folders: &[PathBuf]) -> Result<Vec<Broken>> {
 }
 
 /// The content of all segments, one after the other: they may begin at other offsets elsewhere.
-fn records(folder: &Path) -> Result<Vec<u8>> {
+pub(crate) fn records(folder: &Path) -> Result<Vec<u8>> {
     let mut segments = Vec::new();
     if folder.exists() {
         for entry in fs::read_dir(folder)? {

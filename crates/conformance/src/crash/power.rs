@@ -43,6 +43,14 @@ impl Image {
         Ok(image)
     }
 
+    /// Unmounts the image under `dir`, if there is one.
+    pub(crate) fn release(dir: &Path) {
+        drop(Image {
+            file: dir.join("disk.img"),
+            mount_point: dir.join("mnt"),
+        });
+    }
+
     /// Where the file system is.
     pub(crate) fn mount_point(&self) -> &Path {
         &self.mount_point

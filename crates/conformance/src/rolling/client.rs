@@ -5,7 +5,7 @@
 //! named like the topic read them. What it is told it prints, MS being the time since 1970:
 //!
 //! ```text
-//! acked MS PARTITION OFFSET VALUE            a record is there
+//! acked MS PARTITION OFFSET VALUE MICROS     a record is there, so long after it was handed over
 //! failed MS PARTITION VALUE ERROR            the producer gave up
 //! assigned MS MEMBER PARTITION               a member begins with a partition
 //! polled MS MEMBER PARTITION OFFSET VALUE    a record was read
@@ -34,21 +34,32 @@ const BEGIN_MAX: Duration = Duration::from_secs(600);
 const END_MAX: Duration = Duration::from_secs(120);
 
 /// The libraries, by the programs that use them.
-pub(super) const NAMES: [&str; 5] = ["librdkafka", "java", "franz-go", "kafka-python", "gracchus"];
+pub(crate) const NAMES: [&str; 5] = ["librdkafka", "java", "franz-go", "kafka-python", "gracchus"];
 
 /// A client that runs.
-pub(super) struct Client {
-    pub(super) name: &'static str,
+pub(crate) struct Client {
+    pub(crate) name: &'static str,
     topic: String,
     child: Child,
     notes: Notes,
     log: PathBuf,
-    pub(super) told: Told,
+    pub(crate) told: Told,
 }
 
 impl Client {
     /// Starts a library's program, whose notes land in `dir`; ours lies beside the binary.
     pub(super) fn start(name: &'static str, binary: &Path, bootstrap: &str, dir: &Path) -> Result<Client> {
+        Client::start_paced(name, binary, bootstrap, dir, PACE_MS)
+    }
+
+    /// The same with another time between two records of a partition.
+    pub(crate) fn start_paced(
+        name: &'static str,
+        binary: &Path,
+        bootstrap: &str,
+        dir: &Path,
+        pace_ms: u64,
+    ) -> Result<Client> {
         let topic = format!("rolling-{name}");
         let program = match name {
             "gracchus" => binary.with_file_name("examples").join("rolling"),
@@ -59,7 +70,7 @@ impl Client {
         let (notes, log) = (dir.join(format!("{name}.tsv")), dir.join(format!("{name}.log")));
         let child = Command::new(&program)
             .args([bootstrap, &topic])
-            .args([PARTITIONS.to_string(), PACE_MS.to_string()])
+            .args([PARTITIONS.to_string(), pace_ms.to_string()])
             .stdin(Stdio::piped())
             .stdout(output_file(&notes)?)
             .stderr(output_file(&log)?)
@@ -83,7 +94,7 @@ impl Client {
     }
 
     /// Waits until every partition was written and read.
-    pub(super) fn wait_for_records(&mut self) -> Result<()> {
+    pub(crate) fn wait_for_records(&mut self) -> Result<()> {
         let deadline = Instant::now() + BEGIN_MAX;
         while !self.told.silent_since(1).is_empty() || self.told.read_pauses_since(1).len() < PARTITIONS {
             self.hear()?;
@@ -96,7 +107,7 @@ impl Client {
     }
 
     /// Hears what it was told since the last time.
-    pub(super) fn hear(&mut self) -> Result<()> {
+    pub(crate) fn hear(&mut self) -> Result<()> {
         if let Some(status) = self.child.try_wait()? {
             bail!(
                 "{} ended by itself ({status}); see {}",
@@ -108,7 +119,7 @@ impl Client {
     }
 
     /// Has it end, and holds what it was told against what the cluster has.
-    pub(super) fn judge(&mut self, bootstrap: &str) -> Result<Vec<Broken>> {
+    pub(crate) fn judge(&mut self, bootstrap: &str) -> Result<Vec<Broken>> {
         drop(self.child.stdin.take());
         let deadline = Instant::now() + END_MAX;
         let ended = loop {

@@ -17,7 +17,8 @@ use crate::chaos::history::Broken;
 use crate::chaos::now_ms;
 use crate::node::fresh_dir;
 use crate::three::Three;
-use client::{Client, NAMES, PACE_MS, PARTITIONS};
+pub(crate) use client::{Client, NAMES};
+use client::{PACE_MS, PARTITIONS};
 
 /// Which clients, and how often.
 #[derive(Args)]
@@ -190,7 +191,8 @@ fn report(all: &[Seen], passes: usize) {
     }
 }
 
-fn make_topic(binary: &Path, bootstrap: &str, name: &str) -> Result<()> {
+/// Makes the topic of a library, unless it is there.
+pub(crate) fn make_topic(binary: &Path, bootstrap: &str, name: &str) -> Result<()> {
     let status = Command::new(binary)
         .args(["topic", "create", &format!("rolling-{name}"), "--if-not-exists"])
         .args([

@@ -1,0 +1,160 @@
+//! Where the partitions of a cluster lie and who leads them, asked of one broker by raw requests.
+
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::raw::{Answer, Frame, receive};
+
+const ANSWER_MAX: Duration = Duration::from_secs(120);
+
+/// A partition, as a broker tells of it.
+#[derive(Clone, Debug)]
+pub(crate) struct Partition {
+    pub(crate) topic: String,
+    pub(crate) index: i32,
+    /// -1 for none.
+    pub(crate) leader: i32,
+    /// During a move, both those that come and those that go.
+    pub(crate) replicas: Vec<i32>,
+    pub(crate) in_sync: Vec<i32>,
+}
+
+impl Partition {
+    /// That of its folder.
+    pub(crate) fn name(&self) -> String {
+        format!("{}-{}", self.topic, self.index)
+    }
+
+    /// Whether it is led, and all its replicas are in sync.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.leader >= 0 && self.in_sync.len() == self.replicas.len()
+    }
+}
+
+/// Tries something after each pause until it succeeds; when the time is up, fails as it did last.
+pub(crate) fn patiently<T>(
+    most: Duration,
+    pause: Duration,
+    mut attempt: impl FnMut() -> Result<T>,
+) -> Result<T> {
+    let deadline = Instant::now() + most;
+    loop {
+        match attempt() {
+            Ok(done) => return Ok(done),
+            Err(why) if Instant::now() > deadline => return Err(why.context(format!("after {most:?}"))),
+            Err(_) => std::thread::sleep(pause),
+        }
+    }
+}
+
+/// One request on a connection of its own.
+pub(crate) fn call(address: &str, request: Frame) -> Result<Vec<u8>> {
+    let mut connection =
+        TcpStream::connect(address).with_context(|| format!("nobody listens at {address}"))?;
+    connection.set_read_timeout(Some(ANSWER_MAX))?;
+    connection.write_all(&request.finish())?;
+    receive(&mut connection)
+}
+
+/// The partitions of one topic, or of all, by Metadata 12.
+pub(crate) fn partitions(address: &str, topic: Option<&str>) -> Result<Vec<Partition>> {
+    let mut request = Frame::new(3, 12);
+    match topic {
+        Some(topic) => {
+            request.array(1);
+            request.i64(0);
+            request.i64(0);
+            request.bytes(topic.as_bytes());
+            request.end();
+        }
+        None => request.null(),
+    }
+    request.i8(0);
+    request.i8(0);
+    request.end();
+    let bytes = call(address, request)?;
+    let mut answer = Answer::new(&bytes);
+    let _throttle = answer.i32()?;
+    for _ in 0..count(&mut answer)? {
+        let _broker = (answer.i32()?, answer.bytes()?, answer.i32()?, answer.bytes()?);
+        skip_tags(&mut answer)?;
+    }
+    let _cluster_and_controller = (answer.bytes()?, answer.i32()?);
+    let mut all = Vec::new();
+    for _ in 0..count(&mut answer)? {
+        let (code, topic) = (answer.i16()?, answer.string()?);
+        ensure!(code == 0, "{address} answers error {code} for {topic}");
+        let _id_and_is_internal = answer.number::<17>()?;
+        for _ in 0..count(&mut answer)? {
+            let (_code, index, leader, _epoch) = (answer.i16()?, answer.i32()?, answer.i32()?, answer.i32()?);
+            let (replicas, in_sync, _offline) = (ids(&mut answer)?, ids(&mut answer)?, ids(&mut answer)?);
+            skip_tags(&mut answer)?;
+            all.push(Partition {
+                topic: topic.clone(),
+                index,
+                leader,
+                replicas,
+                in_sync,
+            });
+        }
+        let _operations = answer.i32()?;
+        skip_tags(&mut answer)?;
+    }
+    Ok(all)
+}
+
+/// Where partitions of a topic end, by ListOffsets 6; fails unless this broker leads and serves them all.
+pub(crate) fn ends(address: &str, topic: &str, indexes: &[i32]) -> Result<Vec<i64>> {
+    let mut request = Frame::new(2, 6);
+    request.i32(-1);
+    request.i8(0);
+    request.array(1);
+    request.bytes(topic.as_bytes());
+    request.array(indexes.len());
+    for index in indexes {
+        request.i32(*index);
+        request.i32(-1);
+        request.i64(-1);
+        request.end();
+    }
+    request.end();
+    request.end();
+    let bytes = call(address, request)?;
+    let mut answer = Answer::new(&bytes);
+    let _throttle_and_topic = (answer.i32()?, answer.length()?, answer.bytes()?);
+    let mut ends = Vec::new();
+    for _ in 0..count(&mut answer)? {
+        let (index, code, _timestamp) = (answer.i32()?, answer.i16()?, answer.number::<8>()?);
+        ensure!(code == 0, "{address} answers error {code} for {topic}-{index}");
+        ends.push(i64::from_be_bytes(answer.number()?));
+        let _epoch = answer.i32()?;
+        skip_tags(&mut answer)?;
+    }
+    ensure!(
+        ends.len() == indexes.len(),
+        "{address} leaves partitions of {topic} out"
+    );
+    Ok(ends)
+}
+
+fn count(answer: &mut Answer<'_>) -> Result<usize> {
+    Ok(answer.length()?.unwrap_or(0))
+}
+
+fn ids(answer: &mut Answer<'_>) -> Result<Vec<i32>> {
+    (0..count(answer)?).map(|_| answer.i32()).collect()
+}
+
+fn skip_tags(answer: &mut Answer<'_>) -> Result<()> {
+    let varint = |answer: &mut Answer<'_>| answer.length().map(|less| less.map_or(0, |less| less + 1));
+    for _ in 0..varint(answer)? {
+        let (_tag, size) = (varint(answer)?, varint(answer)?);
+        for _ in 0..size {
+            answer.number::<1>()?;
+        }
+    }
+    Ok(())
+}
