@@ -294,7 +294,12 @@ mod tests {
             &it.disks,
         );
         let of_groups = (&it.consumer_groups, &it.share_groups, &it.streams_groups);
-        let of_others = (&it.transactions, &it.share_partitions, &it.balancer, &it.log_dir_moves);
+        let of_others = (
+            &it.transactions,
+            &it.share_partitions,
+            &it.balancer,
+            &it.log_dir_moves,
+        );
         format!("{of_node:?} {of_logs:?} {of_groups:?} {of_others:?}")
     }
 

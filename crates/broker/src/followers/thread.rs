@@ -69,7 +69,7 @@ impl FetcherThread {
         match (runtime, catching_up) {
             (Ok(runtime), Some(lane)) => runtime.block_on(self.catch_up_on(lane)),
             (Ok(runtime), None) => {
-                drop(runtime.block_on(async { tokio::join!(self.fetch_on(), self.report_on()) }))
+                runtime.block_on(async { tokio::join!(self.fetch_on(), self.report_on()) });
             }
             (Err(error), _) => panic!("the system gives a fetcher no timer or no socket: {error}"),
         }

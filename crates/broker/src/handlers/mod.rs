@@ -18,9 +18,9 @@ pub mod users;
 use std::collections::BTreeSet;
 
 use crate::dispatch::{Api, api};
-use cluster::unregister_controller::UnregisterController;
 use cluster::alter_partition_reassignments::AlterPartitionReassignments;
 use cluster::list_partition_reassignments::ListPartitionReassignments;
+use cluster::unregister_controller::UnregisterController;
 use groups::consumer_group_describe::ConsumerGroupDescribe;
 use groups::consumer_group_heartbeat::ConsumerGroupHeartbeat;
 use groups::streams_group_describe::StreamsGroupDescribe;

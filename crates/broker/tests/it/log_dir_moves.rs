@@ -29,7 +29,13 @@ fn ask(client: &mut Client, topic: &str, dir: &str) -> Option<ErrorCode> {
 
 /// The directories that have `t-0`, by their place in `log.dirs`: whether as a future replica, and whether that lags.
 fn places(client: &mut Client) -> Vec<(usize, bool, bool)> {
-    let described = client.call(5, &DescribeLogDirsRequest { topics: None, ..Default::default() });
+    let described = client.call(
+        5,
+        &DescribeLogDirsRequest {
+            topics: None,
+            ..Default::default()
+        },
+    );
     let mut places = Vec::new();
     for (place, dir) in described.results.iter().enumerate() {
         let topics = dir.topics.iter().filter(|topic| &*topic.name == "t");

@@ -7,9 +7,9 @@ pub mod end_quorum_epoch;
 pub mod envelope;
 pub mod fetch;
 pub mod fetch_snapshot;
+mod operators;
 pub mod remove_raft_voter;
 pub mod update_raft_voter;
-mod operators;
 pub mod vote;
 pub(super) mod voters;
 
