@@ -93,9 +93,11 @@ def consume(member):
         for tp in partitions:
             note("assigned", member, KEY_OF[tp.topic, tp.partition])
 
-    consumer.subscribe(sorted({topic for topic, _ in KEYS}), on_assign=assigned)
+    topics = sorted({topic for topic, _ in KEYS})
+    consumer.subscribe(topics, on_assign=assigned)
     while not drained.is_set():
-        got = [m for m in consumer.consume(500, 0.1 if busy.is_set() else 0.4) if m.error() is None]
+        all_ = consumer.consume(500, 0.1 if busy.is_set() else 0.4)
+        got, errors = [m for m in all_ if m.error() is None], [m.error().str() for m in all_ if m.error()]
         for m in got:
             key = KEY_OF[m.topic(), m.partition()]
             note("polled", member, key, m.offset(), m.value().split(b" ")[0].decode())
@@ -107,6 +109,12 @@ def consume(member):
                         note("committed", KEY_OF[tp.topic, tp.partition], tp.offset)
             except KafkaException:
                 pass  # not acknowledged: nothing was promised
+        for error in set(errors):
+            print(f"{time.time():.3f} member {member}: {error}", file=sys.stderr, flush=True)
+        # Where the coordinator moves just after an assignment, librdkafka says so and never begins with those partitions.
+        if any("Failed to fetch committed offset" in error for error in errors):
+            consumer.unsubscribe()
+            consumer.subscribe(topics, on_assign=assigned)
     consumer.close()
 
 
