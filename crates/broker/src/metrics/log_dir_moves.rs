@@ -9,12 +9,21 @@ use super::page::{Kind, Page};
 pub struct LogDirMoves {
     /// Replicas that are being copied, or wait for it.
     pub pending: AtomicU64,
+    /// Those that change over just now: network threads leave all writes to request handlers meanwhile.
+    pub switching: AtomicU64,
     /// Bytes of segments that were copied.
     pub copied_bytes: AtomicU64,
     /// Replicas that have arrived.
     pub completed: AtomicU64,
     /// Moves that have ended otherwise, and were not cancelled.
     pub failed: AtomicU64,
+}
+
+impl LogDirMoves {
+    /// Whether an append may have to wait for a replica that changes directories.
+    pub(crate) fn is_switching(&self) -> bool {
+        self.switching.load(Ordering::Relaxed) > 0
+    }
 }
 
 pub(super) fn write(page: &mut Page, counts: &LogDirMoves) {

@@ -87,6 +87,7 @@ impl Shared {
     /// Whether writes are left to request handlers at present.
     pub(super) fn writes_are_slow(&self, now: Instant) -> bool {
         self.slow_until.get().is_some_and(|until| now < until)
+            || self.node.metrics.log_dir_moves.is_switching()
     }
 
     /// Notes how long a write inline took: past its measure the kernel throttles writers, and every connection of this

@@ -179,7 +179,9 @@ impl Replicas {
         let mut misplaced = self.misplaced.lock();
         let mut place = hosted.home.place.lock();
         change(&mut place);
-        if hosted.home.is_deleted() {
+        // A move may outlast the directory of its replica, which is another one once that is back.
+        let served = self.partition_by_id(hosted.topic_id(), hosted.topic_partition().partition);
+        if hosted.home.is_deleted() || served.is_some_and(|it| !std::ptr::eq(Arc::as_ptr(&it), hosted)) {
             return;
         }
         let dir = place.announced.unwrap_or_else(|| hosted.dir().id());
@@ -194,6 +196,7 @@ impl Replicas {
     pub(super) fn end_moves_of(&self, hosted: &HostedPartition) {
         let _turn = hosted.home.turn.lock();
         hosted.home.is_deleted.store(true, Ordering::Release);
+        self.moves.forget(hosted);
         self.misplaced.lock().remove(&hosted.key());
     }
 }

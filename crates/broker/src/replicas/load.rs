@@ -149,13 +149,8 @@ pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
         };
         let dir = HostedDir::new(opened.log_dir.clone(), opened.directory_id, holds, health.clone());
         let is_needed = holds == Holds::MetadataLog || open.dirs.len() == 1;
-        match load_dir(
-            open,
-            &dir,
-            opened.last_shutdown,
-            &files,
-            &superseded(open, opened),
-        ) {
+        let elsewhere = superseded(open, opened, BTreeSet::new());
+        match elsewhere.and_then(|it| load_dir(open, &dir, opened.last_shutdown, &files, &it)) {
             Err(error) if is_needed => return Err(error.into()),
             Err(error) => {
                 let mut failed = Repairs::new(dir.log_dir().path(), opened.last_shutdown.shutdown);
@@ -184,14 +179,14 @@ pub(super) fn load_again(
     open: &OpenReplicas,
     opened: &OpenedDir,
     dir: &Arc<HostedDir>,
-    mut elsewhere: BTreeSet<TopicPartition>,
+    elsewhere: BTreeSet<TopicPartition>,
 ) -> Result<(Topics, Repairs), ReplicasError> {
     let files = OpenFiles {
         descriptors: open.descriptors,
         asked: AtomicUsize::new(elsewhere.len()),
         refused: AtomicUsize::new(0),
     };
-    elsewhere.extend(superseded(open, opened));
+    let elsewhere = superseded(open, opened, elsewhere)?;
     let (loaded, repairs) = load_dir(open, dir, opened.last_shutdown, &files, &elsewhere)?;
     let (mut topics, mut seen) = (Topics::default(), BTreeMap::new());
     for loaded in loaded {

@@ -314,6 +314,7 @@ impl Replicas {
         let dir = self.dir_for(job)?;
         let preferred = self.take_preferred_dir(&partition);
         let dir = preferred.as_ref().unwrap_or(dir);
+        self.set_unopened_aside(&job.topic.name, job.index, &Hosted::Offline);
         if dir.identity.get().is_some() {
             dir.look_at_place();
         }
@@ -480,7 +481,7 @@ impl Replicas {
             let path = log_dir.partition_path(&partition);
             match log_dir.retire_folder(&path, FolderKind::Stray, unique()) {
                 Ok(kept) => tracing::warn!(
-                    "{partition} was deleted while it was offline: kept as {}, remove it when nobody needs it",
+                    "{partition} was deleted or made anew while it was offline: kept as {}, remove it when nobody needs it",
                     kept.display()
                 ),
                 Err(error) => dir.write_failed(&partition, &error),

@@ -172,6 +172,16 @@ impl Keeper {
     fn check_only_copies(&self, opened: &OpenedDir, image: &Image) -> Result<(), String> {
         let id = opened.directory_id;
         let folders = opened.log_dir.partition_folders().map_err(words)?;
+        for folder in folders.iter().filter(|it| it.kind != FolderKind::Deleted) {
+            // Between the two names of a switch: in the table, without a log. Only a start can say which folder that is.
+            let name = &folder.topic_partition;
+            let served = self.replicas().partition(&name.topic, name.partition);
+            if served.is_some_and(|it| it.is_gone()) {
+                return Err(format!(
+                    "{name} was changing directories when a disk failed: restart this broker, which completes the move"
+                ));
+            }
+        }
         let of_kind = |kind: FolderKind| -> BTreeSet<TopicPartition> {
             let found = folders.iter().filter(|folder| folder.kind == kind);
             found.map(|folder| folder.topic_partition.clone()).collect()
@@ -230,6 +240,7 @@ impl Keeper {
         }
         let slot = self.slot.clone();
         self.on_loader(move |node| node.replicas().adopt(node, &slot, &recovered))?;
+        self.replicas().take_up_moves();
         Some(Ok(()))
     }
 }
@@ -278,19 +289,17 @@ impl Replicas {
             unwanted = self.take_in(topics, &recovered.topics, &image);
         });
         self.retire(&unwanted);
-        let members = dir.members();
-        self.revisit(
-            members
-                .iter()
-                .map(|it| (it.topic_id(), it.topic_partition().partition)),
-        );
+        // The unwanted too: the controller may have yet to hear where they lie by now.
+        for topic in recovered.topics.iter() {
+            self.revisit(topic.partitions.keys().map(|index| (topic.id, *index)));
+        }
         self.revisit(offline);
         self.make_lost_anew(&image);
         dir.tell_news();
         tracing::warn!(
             "log directory {} is online again, with {} partitions, of which {} may lack records",
             slot.path.display(),
-            members.len(),
+            dir.member_count(),
             recovered.doubtful.len()
         );
     }

@@ -2,7 +2,7 @@
 
 use storage::{FolderKind, OpenError, PartitionFolder, PartitionMetadata, parse_epochs};
 
-use super::{DirLoad, Loaded, disk_error, unique};
+use super::{DirLoad, Loaded, disk_error, is_replica, unique};
 
 impl DirLoad<'_> {
     /// Whether a folder that is no replica of this broker's was one, and was taken away while the broker was down. That
@@ -16,7 +16,9 @@ impl DirLoad<'_> {
         let metadata = PartitionMetadata::read(disk, &folder.path).ok().flatten();
         let epochs = disk.read(&folder.path.join("leader-epoch-checkpoint")).ok();
         let newest = epochs.and_then(|text| Some(parse_epochs(&text).ok()?.last()?.leader_epoch));
+        // One that is superseded in another directory here has not left the broker, and is kept.
         let known = topic.partition(name.partition);
+        let known = known.filter(|known| !is_replica(known, self.node.node_id));
         metadata.is_some_and(|metadata| metadata.topic_id == topic.id)
             && known.is_some_and(|known| newest < Some(known.leader_epoch))
     }

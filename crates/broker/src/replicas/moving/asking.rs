@@ -94,7 +94,7 @@ impl Replicas {
         }
         let target = self.working_dir(|dir| dir.log_dir().path() == path);
         let target = target.ok_or(MoveRefused::DirOffline)?;
-        if self.cordoned_dirs().contains(&target.id()) {
+        if !self.takes_replicas(&target) {
             return Err(MoveRefused::Cordoned);
         }
         let hosted = {
@@ -147,6 +147,7 @@ impl Replicas {
         } else if wanted.is_some() {
             tracing::info!("{name} stays in {}: its move is cancelled", from.display());
         }
+        self.moves.asked.lock().insert(hosted.key(), (target.id(), 0));
         self.wish_for(hosted, future);
         Ok(())
     }
@@ -158,7 +159,7 @@ impl Replicas {
     ) -> Option<Arc<HostedDir>> {
         let id = self.moves.preferred.lock().remove(partition)?;
         let dir = self.working_dir(|dir| dir.id() == id);
-        dir.filter(|dir| !dir.is_full() && !self.cordoned_dirs().contains(&id))
+        dir.filter(|dir| !dir.is_full() && self.takes_replicas(dir))
     }
 
     /// The future replicas of the partitions that are asked for.

@@ -134,8 +134,8 @@ impl Replicas {
             self.announce(&it.partition, None);
             Metrics::add(&self.metrics.log_dir_moves.failed, 1);
             tracing::warn!(
-                "{} does not move to {}, for the replica or that directory is offline: the move begins anew with the next \
-                 start",
+                "{} does not move to {}, for the replica or that directory is offline: the move begins anew when both \
+                 are back",
                 it.partition.topic_partition(),
                 future.dir.log_dir().path().display()
             );
@@ -152,7 +152,8 @@ impl Replicas {
             };
             self.announce(partition, None);
             let (dir, name) = (&future.dir, partition.topic_partition());
-            if partition.home.told() == Told::Dir(dir.id()) && !partition.is_gone() {
+            let is_told = partition.home.told() == Told::Dir(dir.id());
+            if is_told && partition.dir().id() != dir.id() && !partition.is_gone() {
                 return false;
             }
             if !dir.is_failed() {

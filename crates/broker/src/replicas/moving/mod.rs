@@ -6,6 +6,7 @@
 
 mod asking;
 mod carrying;
+mod resuming;
 mod start;
 mod switching;
 
@@ -33,20 +34,26 @@ use crate::config::LogDirMovesConfig;
 /// How long a move rests that waits for the controller, a cleaner or a descriptor.
 const REST: Duration = Duration::from_millis(100);
 
+/// A partition: its topic's id and its index.
+type Key = (Uuid, i32);
+
 /// What the threads share.
 pub(super) struct Moves {
     state: Mutex<State>,
     changed: Condvar,
     /// Where partitions that are not here yet are to be made.
     preferred: Mutex<BTreeMap<TopicPartition, Uuid>>,
+    /// The directory that was asked for last, and how often the move was taken up since: a future folder that comes back with
+    /// its disk may be of an older wish.
+    asked: Mutex<BTreeMap<Key, (Uuid, u32)>>,
     /// Replicas whose log is one of two folders, and only a start can say which.
-    undecided: Mutex<BTreeSet<(Uuid, i32)>>,
+    undecided: Mutex<BTreeSet<Key>>,
 }
 
 struct State {
     config: LogDirMovesConfig,
     /// Each is in the queue, or rests, or is with a thread.
-    all: BTreeMap<(Uuid, i32), Arc<Move>>,
+    all: BTreeMap<Key, Arc<Move>>,
     queue: VecDeque<Arc<Move>>,
     resting: Vec<Arc<Move>>,
     /// When those go to the head of the queue.
@@ -107,6 +114,12 @@ impl FutureReplica {
     }
 }
 
+impl Wish {
+    fn is_empty(&self) -> bool {
+        self.wanted.is_none() && self.unwanted.is_empty()
+    }
+}
+
 impl Move {
     fn wanted(&self) -> Option<Arc<FutureReplica>> {
         self.wish.lock().wanted.clone()
@@ -150,8 +163,15 @@ impl Moves {
             }),
             changed: Condvar::new(),
             preferred: Mutex::default(),
+            asked: Mutex::default(),
             undecided: Mutex::default(),
         }
+    }
+
+    /// A replica is deleted. One that comes in its place has the same key where the topic is the same.
+    pub(super) fn forget(&self, partition: &HostedPartition) {
+        self.asked.lock().remove(&partition.key());
+        self.undecided.lock().remove(&partition.key());
     }
 
     /// Another rate holds at once.
@@ -205,10 +225,7 @@ impl Moves {
     /// Takes a move back from a thread. Yields how many there are.
     fn put_back(&self, it: Arc<Move>, next: Next) -> usize {
         let mut state = self.state.lock();
-        let is_over = {
-            let wish = it.wish.lock();
-            wish.wanted.is_none() && wish.unwanted.is_empty()
-        };
+        let is_over = it.wish.lock().is_empty();
         match next {
             _ if is_over => {
                 if state.move_of(&it.partition).is_some() {
@@ -243,23 +260,32 @@ impl Moves {
 impl Replicas {
     /// From now on a replica is to move to this future replica, or nowhere; the one that it was to move to is cancelled.
     fn wish_for(self: &Arc<Self>, partition: &Arc<HostedPartition>, future: Option<Arc<FutureReplica>>) {
+        self.change_wish(partition, |wish| {
+            let cancelled = std::mem::replace(&mut wish.wanted, future);
+            wish.unwanted.extend(cancelled);
+        });
+    }
+
+    /// Changes what is to be done for a replica, and has a thread see to it.
+    fn change_wish(self: &Arc<Self>, partition: &Arc<HostedPartition>, change: impl FnOnce(&mut Wish)) {
         let mut state = self.moves.state.lock();
         if let Some(it) = state.move_of(partition) {
             let mut wish = it.wish.lock();
-            let cancelled = std::mem::replace(&mut wish.wanted, future);
-            wish.unwanted.extend(cancelled);
+            change(&mut wish);
             // Its folder does not wait for all that are before it.
             let place = state.queue.iter().position(|queued| Arc::ptr_eq(queued, &it));
             if let Some(queued) = place.and_then(|place| state.queue.remove(place)) {
                 state.rest(queued);
             }
-        } else if future.is_some() {
+        } else {
+            let mut wish = Wish::default();
+            change(&mut wish);
+            if wish.is_empty() {
+                return;
+            }
             let it = Arc::new(Move {
                 partition: partition.clone(),
-                wish: Mutex::new(Wish {
-                    wanted: future,
-                    unwanted: Vec::new(),
-                }),
+                wish: Mutex::new(wish),
             });
             state.all.insert(partition.key(), it.clone());
             state.queue.push_back(it);

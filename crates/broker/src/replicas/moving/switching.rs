@@ -3,6 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use model::Offset;
@@ -39,7 +40,11 @@ impl Replicas {
         if mark == CleanerMark::Taken {
             return Ok(Next::AfterRest);
         }
+        // From well before the hold: what network threads are writing is over by then.
+        let switching = &self.metrics.log_dir_moves.switching;
+        switching.fetch_add(1, Ordering::Relaxed);
         let next = self.switch_alone(it, future, work);
+        switching.fetch_sub(1, Ordering::Relaxed);
         *partition.cleaner.lock() = mark;
         next
     }

@@ -218,3 +218,47 @@ fn a_partition_that_is_not_here_yet_is_made_where_it_was_asked_for() {
     scene.fixture.replicas().cordoned.store(Arc::new(vec![SECOND]));
     assert_eq!(scene.ask("orders", &scene.dirs[1]), Err(MoveRefused::Cordoned));
 }
+
+#[test]
+fn an_older_folder_is_kept_aside_and_one_whose_copy_is_not_the_log_yet_is_served() {
+    let mut scene = Scene::new(&[]);
+    *scene.orders().cleaner.lock() = super::super::cleaner::CleanerMark::Taken;
+    scene.ask("orders", &scene.dirs[1]).unwrap();
+    scene.assign(SECOND);
+    scene.fixture.kill();
+    scene.fixture.open().unwrap();
+    scene.wait_until_over();
+    assert_eq!(scene.orders().bounds(), Some((Offset::ZERO, Offset(10))));
+    scene.fixture.close();
+
+    let (live, older) = (scene.dirs[1].join("orders-0"), scene.dirs[2].join("orders-0"));
+    std::fs::create_dir(&older).unwrap();
+    for entry in std::fs::read_dir(live).unwrap() {
+        let entry = entry.unwrap();
+        std::fs::copy(entry.path(), older.join(entry.file_name())).unwrap();
+    }
+    scene.fixture.open().unwrap();
+    assert_eq!(scene.orders().dir().id(), SECOND);
+    assert!(folders(&scene.dirs[2])[0].ends_with("-stray"));
+}
+
+#[test]
+fn a_future_folder_that_comes_back_is_taken_up_unless_something_else_was_asked_for() {
+    let mut scene = Scene::new(&[]);
+    let come_back = |scene: &Scene, id: Uuid| {
+        let replicas = scene.fixture.replicas();
+        let dir = replicas.working_dir(|dir| dir.id() == id).unwrap();
+        let name = TopicPartition::new("orders", 0);
+        dir.log_dir().make_future(&name, scene.topic_id, id).unwrap();
+        replicas.take_up_moves();
+    };
+    come_back(&scene, SECOND);
+    scene.assign(SECOND);
+    scene.wait_until_over();
+    for id in [FIRST, SECOND] {
+        come_back(&scene, id);
+        scene.wait_until_over();
+    }
+    assert!(folders(&scene.dirs[0]).is_empty());
+    assert_eq!(folders(&scene.dirs[1]), ["orders-0"]);
+}
