@@ -458,7 +458,7 @@ mod tests {
     };
     use metadata::image::supported_features;
     use model::{BrokerId, Uuid};
-    use quorum::raft::{RaftConfig, ReplicaKey, VoterNode, VoterSet};
+    use quorum::raft::{Candidacy, LogPoint, RaftConfig, ReplicaKey, VoterNode, VoterSet};
     use quorum::{FirstVoters, OpenMember, QuorumConfig, Voter, write_first_snapshot};
     use storage::{Disk, Random, SimDisk, SimFaults};
 
@@ -633,14 +633,18 @@ mod tests {
             open_errors: 1_000_000,
             ..SimFaults::default()
         });
-        let begin = Request::Begin {
-            epoch: LeaderEpoch(5),
-            leader: Node {
-                id: BrokerId(2),
-                endpoints: Arc::new([]),
-            },
+        let key = |id| ReplicaKey {
+            id: BrokerId(id),
+            directory_id: Uuid::ZERO,
         };
-        let lacking = alone.step(0, Input::Request(Ticket(1), begin)).unwrap_err();
+        let vote = Request::Vote(Candidacy {
+            epoch: LeaderEpoch(5),
+            candidate: key(2),
+            voter: key(1),
+            end: LogPoint::default(),
+            is_pre_vote: true,
+        });
+        let lacking = alone.step(0, Input::Request(Ticket(1), vote)).unwrap_err();
         assert!(lacking.shortage().is_some());
         assert!(alone.decide(0, |_| Decision::without_records(())).is_err());
         assert!(alone.flush(0).is_err());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use model::{BrokerId, LeaderEpoch};
+use model::{BrokerId, LeaderEpoch, Offset};
 
 use super::follower::Following;
 use super::leader::Leading;
@@ -111,6 +111,17 @@ impl Raft {
         // In an epoch that had a leader nobody else can be elected any more.
         let had_leader = !candidacy.is_pre_vote && self.remembered.leader.is_some();
         has_all && is_free && !had_leader && self.unheard.is_empty()
+    }
+
+    /// Whether another node says that it leads, though this one does and its whole log has never had another voter. The two
+    /// logs then share their first epochs and offsets by number only, and no fetch would find where they part.
+    pub(super) fn is_second_quorum(&self, scene: &Scene<'_>, other: BrokerId) -> bool {
+        let first = std::iter::once(self.voters.before(Offset::ZERO));
+        let mut ever = first.chain(self.voters.since(Offset::ZERO));
+        self.is_leader()
+            && other != self.key.id
+            && scene.log.latest_snapshot().is_none()
+            && ever.all(|voters| voters.0.len() == 1 && voters.has(self.key))
     }
 
     /// BeginQuorumEpoch.

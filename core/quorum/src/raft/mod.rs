@@ -436,6 +436,15 @@ impl Raft {
 
     fn asked(&mut self, scene: &mut Scene<'_>, ticket: Ticket, request: Request) {
         match request {
+            // Unanswered: this node's epoch could draw the others to it.
+            Request::Begin { leader, .. } if self.is_second_quorum(scene, leader.id) => {
+                scene.out.push(Output::Halt(format!(
+                    "node {} leads the quorum of this cluster, and this node has begun a second one on an empty disk: empty \
+                     its directories again, replace controller.quorum.voters by controller.quorum.bootstrap.servers, and \
+                     format it with --no-initial-controllers (docs/operations/quorum.md)",
+                    leader.id
+                )));
+            }
             Request::Vote(Candidacy { epoch, .. })
             | Request::Begin { epoch, .. }
             | Request::End { epoch, .. }

@@ -353,3 +353,28 @@ fn a_voter_that_answers_and_does_not_fetch_is_told_who_leads_after_a_pause() {
     });
     assert!((0..3).any(|_| begin(stage.wait()).is_some()));
 }
+
+#[test]
+fn a_node_that_has_always_voted_alone_halts_when_another_says_that_it_leads() {
+    let alone = || {
+        let mut stage = Stage::new(&[]);
+        let only = VoterNode {
+            key: key(1),
+            node: node(1),
+        };
+        stage.raft.voters = VoterHistory::new(VoterSet(vec![only]));
+        stage.wait();
+        assert!(stage.raft.is_leader());
+        stage
+    };
+    for epoch in [1, 2, 9] {
+        assert!(matches!(alone().follow(epoch, 2)[..], [Output::Halt(_)]));
+    }
+    // With another voter, even one that has left since, it may be a word from that time.
+    let mut shrunk = alone();
+    let only = shrunk.raft.voters().latest().clone();
+    let three = Stage::new(&[]).raft.voters().latest().clone();
+    shrunk.raft.voters_changed(Offset(1), three);
+    shrunk.raft.voters_changed(Offset(2), only);
+    assert!(matches!(shrunk.follow(1, 2)[..], [Output::Reply(..)]));
+}

@@ -12,6 +12,8 @@ use super::topic::ClusterArgs;
 use crate::args::Format;
 use crate::output;
 
+pub(super) use voters::let_change;
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum QuorumCommand {
     /// Show the leader, and how far each controller and broker is in the metadata log

@@ -48,11 +48,9 @@ pub(super) fn page() -> String {
         .filter(|key| !is_served(key))
         .map(|key| key.name())
         .collect();
-    let _ = write!(
-        page,
-        "\nNot served yet, and not advertised: {}.\n",
-        rest.join(", ")
-    );
+    if !rest.is_empty() {
+        let _ = writeln!(page, "\nNot served yet, and not advertised: {}.", rest.join(", "));
+    }
     page
 }
 

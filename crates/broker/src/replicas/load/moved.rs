@@ -1,12 +1,15 @@
 //! Replicas that have moved to other brokers while this one was down: a start deletes them, as the broker would have.
 
+use model::LeaderEpoch;
+use quorum::recovery::EPOCH_LEAP;
 use storage::{FolderKind, OpenError, PartitionFolder, PartitionMetadata, parse_epochs};
 
 use super::{DirLoad, Loaded, disk_error, unique};
 
 impl DirLoad<'_> {
     /// Whether a folder that is no replica of this broker's was one, and was taken away while the broker was down. That
-    /// raises the leader's epoch: metadata with no newer one than the log's has been set back, and is not believed.
+    /// raises the leader's epoch: metadata with no newer one than the log's has been set back, and is not believed. Nor is
+    /// the leap of a recovered quorum: the end that it has lost may have moved the only copy here (ADR 0058).
     pub(super) fn has_moved_away(&self, folder: &PartitionFolder) -> bool {
         let name = &folder.topic_partition;
         let Some(topic) = self.image.topics.by_name(&name.topic) else {
@@ -17,8 +20,11 @@ impl DirLoad<'_> {
         let epochs = disk.read(&folder.path.join("leader-epoch-checkpoint")).ok();
         let newest = epochs.and_then(|text| Some(parse_epochs(&text).ok()?.last()?.leader_epoch));
         let known = topic.partition(name.partition);
+        let is_later = |now: LeaderEpoch| {
+            newest.is_none_or(|newest| (1..EPOCH_LEAP / 2).contains(&now.0.saturating_sub(newest.0)))
+        };
         metadata.is_some_and(|metadata| metadata.topic_id == topic.id)
-            && known.is_some_and(|known| newest < Some(known.leader_epoch))
+            && known.is_some_and(|known| is_later(known.leader_epoch))
     }
 
     /// Under another name first: what a kill leaves of it must not pass for a log, should the replica come back.

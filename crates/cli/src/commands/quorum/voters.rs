@@ -68,14 +68,18 @@ fn next<'a>(quorum: &'a QuorumDescription, args: &AddArgs) -> Next<'a> {
 pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let (id, began, mut said) = (args.node, Instant::now(), String::new());
+    let (mut first, mut is_added) = (client.describe_quorum().await?, false);
     loop {
         let quorum = client.describe_quorum().await?;
+        if quorum.leader != first.leader {
+            first.clone_from(&quorum);
+        }
         let reason = match next(&quorum, &args) {
-            Next::Nothing if !(args.replace && is_silent(&quorum, id)) => {
+            Next::Nothing if !args.replace || is_added || has_asked_since(&first, &quorum, id) => {
                 return done(&args.cluster, &quorum, &format!("controller {id} votes"));
             }
             Next::Nothing => {
-                "the voter of that id is silent, and no node with a new disk has come yet".to_owned()
+                "neither the voter of that id nor a node with a new disk has been heard yet".to_owned()
             }
             Next::Wait(reason) => reason.to_owned(),
             Next::RemoveFormer(former) => {
@@ -85,15 +89,23 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
                      --replace",
                     former.directory_id
                 );
-                client.remove_raft_voter(id, former.directory_id).await?;
-                eprintln!(
-                    "controller {id} with its former disk ({}) votes no more",
-                    former.directory_id
-                );
-                continue;
+                match client.remove_raft_voter(id, former.directory_id).await {
+                    Ok(()) => {
+                        let disk = former.directory_id;
+                        eprintln!("controller {id} with its former disk ({disk}) votes no more");
+                        continue;
+                    }
+                    // It may have seen to that by itself, or an answer was lost.
+                    Err(error) if error.code() == Some(ErrorCode::VoterNotFound) => error.to_string(),
+                    Err(error) if error.is_retriable() => error.to_string(),
+                    Err(error) => return Err(error.into()),
+                }
             }
             Next::Add(observer) => match admit(&client, observer).await {
-                Ok(()) => continue,
+                Ok(()) => {
+                    is_added = true;
+                    continue;
+                }
                 // It may have joined by itself, or an answer was lost.
                 Err(error) if error.code() == Some(ErrorCode::DuplicateVoter) => continue,
                 Err(error) if error.is_retriable() => error.to_string(),
@@ -113,13 +125,14 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Whether a voter has not asked its leader for some seconds, by the leader's clock.
-fn is_silent(quorum: &QuorumDescription, id: i32) -> bool {
-    let asked = |id: i32| quorum.voters.iter().find(|voter| voter.id == id)?.last_fetch_ms;
-    match (asked(quorum.leader), asked(id)) {
-        (Some(now_ms), Some(asked_ms)) => now_ms.saturating_sub(asked_ms) > 3_000,
-        _ => true,
-    }
+/// Whether a voter has given a sign of life between two descriptions by one leader. One whose disk was lost a moment ago
+/// looks like any other in a single one.
+fn has_asked_since(first: &QuorumDescription, now: &QuorumDescription, id: i32) -> bool {
+    let asked = |quorum: &QuorumDescription| {
+        let voter = quorum.voters.iter().find(|voter| voter.id == id);
+        voter.and_then(|voter| voter.last_fetch_ms)
+    };
+    now.leader == id || asked(now) > asked(first)
 }
 
 async fn admit(client: &Client, observer: &QuorumReplica) -> Result<(), ClientError> {
@@ -131,7 +144,8 @@ async fn admit(client: &Client, observer: &QuorumReplica) -> Result<(), ClientEr
         .await
 }
 
-async fn let_change(client: &Client) -> Result<(), ClientError> {
+/// Has the quorum keep its voters itself, and says so where that is news.
+pub(crate) async fn let_change(client: &Client) -> Result<(), ClientError> {
     if client.let_voters_change().await? {
         eprintln!(
             "the quorum keeps its voters itself from now on (kraft.version 1): in each node's configuration, replace \
@@ -183,4 +197,34 @@ fn done(cluster: &ClusterArgs, quorum: &QuorumDescription, what: &str) -> anyhow
         &sentence,
         &json!({ "voters": ids, "may_fail": spare }),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn a_voter_counts_as_alive_only_if_it_has_asked_since_the_command_began() {
+        let heard_at = |last_fetch_ms| QuorumDescription {
+            leader: 1,
+            leader_epoch: 1,
+            high_watermark: 9,
+            voters: vec![QuorumReplica {
+                id: 3,
+                directory_id: Uuid::ZERO,
+                log_end_offset: 9,
+                last_fetch_ms,
+                last_caught_up_ms: None,
+                endpoints: Vec::new(),
+            }],
+            observers: Vec::new(),
+        };
+        let first = heard_at(Some(1_000));
+        assert!(!has_asked_since(&first, &first, 3));
+        assert!(!has_asked_since(&first, &heard_at(None), 3));
+        assert!(has_asked_since(&first, &heard_at(Some(1_500)), 3));
+        assert!(has_asked_since(&first, &first, 1), "the leader has answered");
+    }
 }

@@ -1,4 +1,4 @@
-//! What a cluster tells a node that is to join it, and why the two could not reach each other. Changes nothing.
+//! What a cluster tells a node that is to join it, and why the two could not reach each other. Asking changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, ToSocketAddrs as _, UdpSocket};
@@ -144,6 +144,13 @@ impl Joined {
             .split(',');
         names.any(|name| name.trim().eq_ignore_ascii_case(listener))
     }
+}
+
+/// Makes room for a voter in a quorum that `controller.quorum.voters` names.
+pub(super) async fn let_voters_change(server: &str, args: &SetupArgs) -> anyhow::Result<()> {
+    let client = connect(server, args).await?;
+    let changed = crate::commands::quorum::let_change(&client).await;
+    changed.context("--voter: the voters of controller.quorum.voters cannot move into the metadata log")
 }
 
 async fn connect(server: &str, args: &SetupArgs) -> anyhow::Result<Client> {

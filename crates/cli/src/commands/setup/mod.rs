@@ -24,7 +24,7 @@ use super::server::variables;
 use super::storage::not_formatted;
 use crate::args::with_runtime;
 use crate::failure::Usage;
-use joined::Joined;
+use joined::{Joined, let_voters_change};
 
 const FOLDER: &str = "./gracchus-node";
 
@@ -38,7 +38,8 @@ pub(crate) struct SetupArgs {
     /// Become a broker of the cluster that this broker is of. Only the first start asks it
     #[arg(long, value_name = "HOST:PORT")]
     join: Option<String>,
-    /// Become a controller too, and vote; three voters outlive one, five two
+    /// Become a controller too, and vote; three voters outlive one, five two. Voters that controller.quorum.voters
+    /// names move into the metadata log for that, for good
     #[arg(long, requires = "join")]
     voter: bool,
     /// The name or address by which clients and other nodes reach this machine [default: localhost; with --join, the
@@ -96,6 +97,11 @@ impl SetupArgs {
         }
         let config = changed(given, &changes)?;
         broker::check_listeners(&config)?;
+        // It cannot be undone, so it comes when nothing else speaks against this node.
+        let is_fixed = joined.as_ref().is_some_and(|it| it.fixed_voters.is_some());
+        if let Some(server) = self.join.as_deref().filter(|_| self.voter && is_fixed) {
+            with_runtime(let_voters_change(server, self))?;
+        }
         write(&file, &changes).with_context(|| format!("{} cannot be written", file.display()))?;
         if own_id.is_none() {
             self.format(&file, &config, joined)?;

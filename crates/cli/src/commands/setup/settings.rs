@@ -136,12 +136,8 @@ impl Filling<'_> {
     /// One more node of a cluster.
     fn beside(&mut self, joined: &Joined) -> Result<(), Usage> {
         let votes = self.args.voter;
-        match &joined.fixed_voters {
-            Some(_) if votes => {
-                let text = "--voter: the voters of this cluster are fixed by controller.quorum.voters; \
-                            docs/operations/quorum.md says how that is changed";
-                return Err(Usage(text.to_owned()));
-            }
+        // For one that is to vote they do not stay fixed.
+        match joined.fixed_voters.as_ref().filter(|_| !votes) {
             Some(voters) => self.fill(VOTERS, voters),
             None => self.fill(BOOTSTRAP_SERVERS, &joined.controllers.join(",")),
         }

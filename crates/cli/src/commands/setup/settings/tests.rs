@@ -120,9 +120,15 @@ fn a_node_that_could_not_belong_to_the_cluster_is_not_made() {
         ..joining()
     };
     assert!(refused(&twin, None, Some(&cluster(""))).contains("a broker 1 that serves"));
+}
+
+#[test]
+fn a_voter_does_not_take_over_the_fixed_voters_that_it_is_not_among() {
     let fixed = Joined {
         fixed_voters: Some("1@a:2".to_owned()),
         ..cluster("")
     };
-    assert!(refused(&joining(), None, Some(&fixed)).contains("are fixed"));
+    let given = filled(&joining(), Given::default(), None, Some(&fixed));
+    assert_eq!(given.get(VOTERS), None);
+    assert_eq!(given.get(BOOTSTRAP_SERVERS), Some("a:2"));
 }
