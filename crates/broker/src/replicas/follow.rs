@@ -25,6 +25,18 @@ pub(crate) enum Cut {
     RestartAt(Offset),
 }
 
+impl std::fmt::Display for Cut {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Cut::At(end) => write!(
+                f,
+                "records from offset {end} on are cut off, as in its leader's log"
+            ),
+            Cut::RestartAt(start) => write!(f, "its log begins anew at offset {start}, as its leader's"),
+        }
+    }
+}
+
 impl Replicas {
     /// Writes down where logs begin, in the directories where one has moved. Waits for the disk.
     pub(crate) fn note_log_starts(&self) {
@@ -110,7 +122,7 @@ impl HostedPartition {
                 loss.end,
                 loss.committed
             ),
-            Ok(None) => tracing::info!("{}: {cut:?}, as its leader's log", self.topic_partition()),
+            Ok(None) => tracing::info!("{}: {cut}", self.topic_partition()),
             Err(CutRefused::Log(ReadError::Disk(error))) => {
                 self.dir().write_failed(self.topic_partition(), error);
             }
