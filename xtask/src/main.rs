@@ -52,7 +52,8 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, scrub, crowds, differ, rolling, upgrade, exactly-once, security, interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+Campaigns (crash, chaos, operations, scrub, crowds, differ, rolling, upgrade, exactly-once, security, interop,
+conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";

@@ -7,6 +7,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 
 use crate::exit;
+use crate::failure::Exit;
 
 /// How long a tool that was told to stop waits for answers.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
@@ -34,6 +35,20 @@ impl StopSignals {
             _ => std::future::pending().await,
         }
     }
+}
+
+/// Watches what a cluster does until the first of them, which ends no more than the watching; `goes_on` says so.
+pub(crate) async fn until_signal<T>(
+    watching: impl Future<Output = anyhow::Result<T>>,
+    goes_on: &str,
+) -> anyhow::Result<T> {
+    let mut signals = StopSignals::listen()?;
+    let code = tokio::select! {
+        outcome = watching => return outcome,
+        code = signals.stopped() => code,
+    };
+    eprintln!("{goes_on}");
+    Err(Exit(code).into())
 }
 
 async fn pass_on(mut interrupt: Signal, mut terminate: Signal, told: watch::Sender<Option<u8>>) {

@@ -9,13 +9,14 @@ use model::config::{BALANCER_ENABLE, BALANCER_REQUESTED};
 use serde_json::json;
 
 use super::look::Look;
-use super::watch::{Left, Watch, until_signal};
+use super::watch::{Left, Watch};
 use super::{blocked_lines, print_plan};
 use crate::args::Format;
 use crate::commands::topic::ClusterArgs;
 use crate::exit::LEFT_TO_SEE_TO;
 use crate::failure::Exit;
 use crate::output;
+use crate::signals::until_signal;
 
 /// For how long the broker that is asked may not have heard of the request yet.
 const HEARD_WITHIN: Duration = Duration::from_secs(15);

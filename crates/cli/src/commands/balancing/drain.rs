@@ -7,13 +7,14 @@ use client::{Client, Drain};
 use serde_json::json;
 
 use super::look::Look;
-use super::watch::{Left, Watch, until_signal};
+use super::watch::{Left, Watch};
 use super::{blocked_json, blocked_lines, print_plan};
 use crate::args::Format;
 use crate::commands::topic::ClusterArgs;
 use crate::exit::LEFT_TO_SEE_TO;
 use crate::failure::Exit;
 use crate::output;
+use crate::signals::until_signal;
 
 /// After so many looks in a row at which nothing could move, waiting is left to the cluster.
 const STUCK_LOOKS: usize = 5;

@@ -8,8 +8,6 @@ use client::Client;
 use super::look::Look;
 use crate::args::Format;
 use crate::bar::{Bar, Unit, size};
-use crate::failure::Exit;
-use crate::signals::StopSignals;
 
 /// The pause between two looks.
 const PAUSE: Duration = Duration::from_millis(700);
@@ -126,18 +124,4 @@ impl Watch {
             );
         }
     }
-}
-
-/// Watches until Ctrl-C, which ends no more than that; `goes_on` says so.
-pub(super) async fn until_signal(
-    watching: impl Future<Output = anyhow::Result<()>>,
-    goes_on: &str,
-) -> anyhow::Result<()> {
-    let mut signals = StopSignals::listen()?;
-    let code = tokio::select! {
-        outcome = watching => return outcome,
-        code = signals.stopped() => code,
-    };
-    eprintln!("{goes_on}");
-    Err(Exit(code).into())
 }

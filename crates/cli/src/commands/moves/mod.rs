@@ -19,9 +19,9 @@ use serde_json::{Value, json};
 use super::topic::{ClusterArgs, ids};
 use crate::args::Format;
 use crate::bar::size;
-use crate::failure::{Exit, Usage};
+use crate::failure::Usage;
 use crate::output;
-use crate::signals::StopSignals;
+use crate::signals::until_signal;
 use places::{Disks, described, send_to_dirs, serving, topics_of};
 use plan::{Assignment, Plan};
 pub(crate) use running::partitions;
@@ -31,6 +31,9 @@ use wish::Wish;
 /// For how long brokers may lag behind what the controller has decided.
 const HEARSAY: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);
+
+const GOES_ON: &str = "the moves go on in the cluster: `gracchus partition moves --wait` follows them, `gracchus \
+    partition move TOPIC --cancel` ends those of a topic";
 
 #[derive(Debug, Args)]
 pub(crate) struct MoveArgs {
@@ -81,7 +84,7 @@ pub(crate) async fn run_move(args: MoveArgs) -> anyhow::Result<()> {
         return output::done(format, &sentence, &json!({ "moving": names }));
     }
     // Also those that an earlier call has sent on the same way.
-    let bytes = until_signal(arrive(&client, &plan, format)).await?;
+    let bytes = until_signal(arrive(&client, &plan, format), GOES_ON).await?;
     let sentence = match (names.is_empty(), bytes) {
         (true, _) => "all are where they are to be".to_owned(),
         (false, 0) => format!("moved {count}"),
@@ -214,19 +217,6 @@ async fn astray(client: &Client, plan: &Plan) -> anyhow::Result<Option<String>> 
     Ok(None)
 }
 
-async fn until_signal<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    let mut signals = StopSignals::listen()?;
-    let code = tokio::select! {
-        done = work => return done,
-        code = signals.stopped() => code,
-    };
-    eprintln!(
-        "the moves go on in the cluster: `gracchus partition moves --wait` follows them, `gracchus partition move \
-         --cancel` ends them"
-    );
-    Err(Exit(code).into())
-}
-
 async fn cancel(client: &Client, args: &MoveArgs) -> anyhow::Result<()> {
     let (found, _) = args.wish.partitions(client).await?;
     let chosen: Vec<TopicPartition> = found.into_keys().collect();
@@ -261,7 +251,8 @@ pub(crate) async fn run_moves(args: MovesArgs) -> anyhow::Result<()> {
     let (client, format) = (args.cluster.connect.client().await?, args.cluster.output);
     let moves = match args.wait {
         true => {
-            until_signal(async { anyhow::Ok(running::wait(&client, None, format).await?) }).await?;
+            let waiting = async { anyhow::Ok(running::wait(&client, None, format).await?) };
+            until_signal(waiting, GOES_ON).await?;
             Moves::new()
         }
         false => running::look(&client, None).await?,

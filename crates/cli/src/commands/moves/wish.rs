@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::{ArgGroup, Args};
 use client::Client;
+use model::config::BROKER_DRAIN;
 
 use super::places::{Described, Disks, described, topics_of};
 use super::placing::{Placing, Racks};
@@ -85,11 +86,14 @@ impl Wish {
 
     /// Where the partitions are, or will be by the moves that run; and where they are to be.
     pub(super) async fn plan(&self, client: &Client) -> anyhow::Result<(Assignment, Plan)> {
+        // A move may end while its partition is described: old and new copies together must not pass for its own.
+        let before = client.list_partition_reassignments(None).await?;
         let (found, in_file) = self.partitions(client).await?;
-        let moving = client.list_partition_reassignments(None).await?;
+        let after = client.list_partition_reassignments(None).await?;
         let mut current = Assignment::new();
         for (partition, state) in &found {
-            let target = moving.get(partition).map(client::Reassignment::target);
+            let ended = before.get(partition).filter(|it| it.replicas == state.replicas);
+            let target = after.get(partition).or(ended).map(client::Reassignment::target);
             current.insert(
                 partition.clone(),
                 target.unwrap_or_else(|| state.replicas.clone()),
@@ -147,9 +151,9 @@ impl Target {
         }
         let mut ranked = current.clone();
         for (replicas, state) in ranked.values_mut().zip(found.values()) {
-            // Where copies have to go, those go that are not in sync.
+            // Where copies have to go, those go that are not in sync, then those of a broker that is drained.
             if self.copies(replicas.len()) < replicas.len() {
-                replicas.sort_by_key(|id| !state.isr.contains(id));
+                replicas.sort_by_key(|id| (!state.isr.contains(id), !takers.contains(id)));
             }
         }
         let placing = Placing::new(racks, takers);
@@ -196,8 +200,7 @@ async fn takers(client: &Client, serving: BTreeSet<i32>) -> anyhow::Result<Vec<i
             .describe_configs(&resource, client::ConfigDetail::Values)
             .await?;
         let mut entries = settings.into_iter().flat_map(|(_, it)| it.unwrap_or_default());
-        let is_drained =
-            entries.any(|it| it.name == "broker.drain.enable" && it.value.as_deref() == Some("true"));
+        let is_drained = entries.any(|it| it.name == BROKER_DRAIN && it.value.as_deref() == Some("true"));
         if !is_drained && dirs.iter().any(|dir| dir.error.is_none() && !dir.is_cordoned) {
             takers.push(broker);
         }
@@ -228,4 +231,38 @@ async fn check_dirs(client: &Client, plan: &Plan) -> anyhow::Result<()> {
         anyhow::ensure!(dir.error.is_none(), "{path} of broker {broker} has failed");
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use client::PartitionDescription;
+    use model::TopicPartition;
+
+    use super::*;
+
+    #[test]
+    fn of_too_many_copies_one_goes_that_is_behind_or_else_the_one_of_a_drained_broker() {
+        let partition = TopicPartition::new("t", 0);
+        let current = Assignment::from([(partition.clone(), vec![1, 2, 3])]);
+        let target = Target {
+            to: Vec::new(),
+            replication_factor: Some(2),
+            min_replication_factor: None,
+            log_dir: Vec::new(),
+        };
+        for (isr, kept) in [(vec![1, 2, 3], [2, 3]), (vec![1, 3], [3, 1])] {
+            let state = PartitionDescription {
+                index: 0,
+                leader: Some(1),
+                replicas: vec![1, 2, 3],
+                isr,
+                eligible_leaders: None,
+                last_known_eligible_leaders: None,
+                offline_replicas: None,
+            };
+            let found = Described::from([(partition.clone(), state)]);
+            let plan = target.plan(&found, &current, &Racks::new(), &[2, 3]).unwrap();
+            assert_eq!(plan.replicas[&partition], kept);
+        }
+    }
 }
