@@ -6,7 +6,7 @@ use clap::Args;
 use client::{Client, Drain};
 use serde_json::json;
 
-use super::look::Look;
+use super::look::{Look, is_copied};
 use super::watch::{Left, Watch};
 use super::{blocked_json, blocked_lines, print_plan};
 use crate::args::Format;
@@ -109,7 +109,7 @@ async fn follow(client: &Client, format: Format, id: i32, at_first: Left) -> any
         take_as_drained(&mut look, id);
         let mut blocked = plan(&look.facts, &look.settings, Aim::Drain, Bounds::NONE).blocked;
         blocked.retain(|it| it.broker.0 == id);
-        let is_stuck = blocked.len() == left.steps && !look.held_by(id).any(|it| it.is_moving());
+        let is_stuck = blocked.len() == left.steps && !look.held_by(id).any(is_copied);
         stuck = if is_stuck { stuck + 1 } else { 0 };
         if stuck == STUCK_LOOKS {
             drop(watch);

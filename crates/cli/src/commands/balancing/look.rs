@@ -119,6 +119,11 @@ impl Look {
     }
 }
 
+/// Whether a partition moves, and has a leader to be copied from: a move may have begun just before that died.
+pub(super) fn is_copied(partition: &Partition) -> bool {
+    partition.is_moving() && partition.leader.is_some()
+}
+
 /// The settings of the broker that balances, or else of any.
 async fn settings_of(
     client: &Client,

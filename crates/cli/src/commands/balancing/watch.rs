@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use client::Client;
 
-use super::look::Look;
+use super::look::{Look, is_copied};
 use crate::args::Format;
 use crate::bar::{Bar, Unit, size};
 
@@ -103,13 +103,8 @@ impl Watch {
         let (seconds, balancer) = (STANDSTILL.as_secs(), look.balancer());
         self.bar.say(&format!("no nearer for {seconds}s; {balancer}"));
         let sizes = look.facts.sizes();
-        for partition in look
-            .facts
-            .partitions
-            .iter()
-            .filter(|it| it.is_moving())
-            .take(SHOWN)
-        {
+        let running = || look.facts.partitions.iter().filter(|it| is_copied(it));
+        for partition in running().take(SHOWN) {
             let to: Vec<String> = partition.adding.iter().map(ToString::to_string).collect();
             let whole = size(sizes.get(&partition.name).copied().unwrap_or(0));
             let (name, to, copied) = (&partition.name, to.join(", "), size(look.copied(partition)));
@@ -117,7 +112,7 @@ impl Watch {
                 "  {name} moves to broker {to}, which has {copied} of {whole}"
             ));
         }
-        if look.facts.partitions.iter().any(|it| it.is_moving()) {
+        if running().next().is_some() {
             self.bar.say(
                 "  where clients write faster than is copied, raise reassignment.min.bytes.per.second; else see that \
                  broker's log",

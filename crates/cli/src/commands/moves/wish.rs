@@ -208,17 +208,12 @@ async fn takers(client: &Client, serving: BTreeSet<i32>) -> anyhow::Result<Vec<i
     Ok(takers)
 }
 
-/// Whether the brokers have the directories that a plan names.
+/// Whether the brokers have the directories that a plan names, and take replicas there.
 async fn check_dirs(client: &Client, plan: &Plan) -> anyhow::Result<()> {
-    let named: BTreeSet<(i32, &String)> = plan
-        .dirs
-        .iter()
-        .map(|((broker, _), path)| (*broker, path))
-        .collect();
-    let brokers = named.iter().map(|(broker, _)| *broker).collect();
-    let disks = Disks::of(client, &brokers, Some(&[])).await?;
-    for (broker, path) in named {
-        let dirs = disks.0.get(&broker);
+    let brokers = plan.dirs.keys().map(|(broker, _)| *broker).collect();
+    let disks = Disks::of(client, &brokers, Some(&plan.partitions())).await?;
+    for ((broker, partition), path) in &plan.dirs {
+        let dirs = disks.0.get(broker);
         let dirs =
             dirs.with_context(|| format!("broker {broker} does not answer, and has to be told of {path}"))?;
         let paths: Vec<&str> = dirs.iter().map(|dir| dir.path.as_str()).collect();
@@ -229,6 +224,12 @@ async fn check_dirs(client: &Client, plan: &Plan) -> anyhow::Result<()> {
             );
         };
         anyhow::ensure!(dir.error.is_none(), "{path} of broker {broker} has failed");
+        let lying = disks.current(*broker, partition);
+        anyhow::ensure!(
+            !dir.is_cordoned || lying.is_some_and(|(it, _)| it.path == *path),
+            "{path} of broker {broker} is cordoned, and takes no replicas; name another, or change the broker's \
+             cordoned.log.dirs"
+        );
     }
     Ok(())
 }
