@@ -60,22 +60,41 @@ impl UpdateFeaturesError {
     }
 }
 
-/// Decides on new levels.
+/// Voters change only where all nodes tell of their directories, and never go back into the configuration.
+fn refused_kraft_version(update: &FeatureUpdate, now: i16, metadata_version: i16) -> Option<String> {
+    const NEEDS: i16 = 21;
+    if &*update.feature != KRAFT_VERSION {
+        return None;
+    }
+    if update.level < now {
+        return Some("Can't downgrade the version of this feature.".to_owned());
+    }
+    (update.level > now && metadata_version < NEEDS)
+        .then(|| format!("{KRAFT_VERSION} needs {METADATA_VERSION} at level {NEEDS} or higher."))
+}
+
+/// Decides on new levels. That of `kraft.version` is the quorum's own: it is judged here, and written there.
 pub fn update_features(
     context: &Context<'_>,
     updates: &[FeatureUpdate],
+    kraft_version: i16,
     mode: Mode,
 ) -> Decision<Result<(), UpdateFeaturesError>> {
     // Of two levels for one feature the last counts.
     let wanted: BTreeMap<&str, &FeatureUpdate> =
         updates.iter().map(|update| (&*update.feature, update)).collect();
+    let level_now = |feature: &str| match feature {
+        KRAFT_VERSION => kraft_version,
+        _ => context.image.features.level(feature),
+    };
     let level_after = |feature: &str| {
-        let now = || context.image.features.level(feature);
+        let now = || level_now(feature);
         wanted.get(feature).map_or_else(now, |update| update.level)
     };
     for update in wanted.values() {
         let refused = context
-            .refused_level(update)
+            .refused_level(update, level_now(&update.feature))
+            .or_else(|| refused_kraft_version(update, kraft_version, level_after(METADATA_VERSION)))
             .or_else(|| missing_dependency(update, &level_after));
         if let Some(reason) = refused {
             return Decision::without_records(Err(UpdateFeaturesError {
@@ -110,13 +129,9 @@ fn release(level: i16) -> String {
 
 impl Context<'_> {
     /// Why a feature cannot have a level, whatever becomes of the others.
-    fn refused_level(&self, update: &FeatureUpdate) -> Option<String> {
-        let now = self.image.features.level(&update.feature);
+    fn refused_level(&self, update: &FeatureUpdate, now: i16) -> Option<String> {
         if update.upgrade_type == UpgradeType::Unknown {
             return Some("The upgrade type is none that is known.".to_owned());
-        }
-        if &*update.feature == KRAFT_VERSION {
-            return Some("Its level is the quorum's own and cannot be changed here.".to_owned());
         }
         if update.level < 0 {
             return Some("A level cannot be less than 0.".to_owned());
@@ -188,7 +203,7 @@ impl Context<'_> {
         let level = |feature: &str| self.image.features.level(feature);
         let changed = wanted
             .values()
-            .filter(|update| update.level != level(&update.feature));
+            .filter(|update| &*update.feature != KRAFT_VERSION && update.level != level(&update.feature));
         let mut records: Vec<MetadataRecord> = changed
             .map(|update| {
                 let record = FeatureLevelRecord {

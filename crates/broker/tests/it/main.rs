@@ -31,3 +31,4 @@ mod tokens;
 mod topics;
 mod transactions;
 mod users;
+mod voters;

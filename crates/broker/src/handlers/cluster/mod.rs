@@ -15,6 +15,7 @@ pub mod list_partition_reassignments;
 #[cfg(test)]
 mod tests;
 pub mod unregister_broker;
+pub mod unregister_controller;
 pub mod update_features;
 
 use std::fmt::Display;
