@@ -156,6 +156,8 @@ pub(crate) struct Deciding<'a> {
     pub(crate) me: &'a Voter,
     /// What the voters of the configuration have said of themselves.
     pub(crate) told: &'a BTreeMap<BrokerId, Applicant>,
+    /// Whether nothing is open that a change has to wait for.
+    pub(crate) is_free: bool,
     pub(crate) now_ms: i64,
 }
 
@@ -173,7 +175,7 @@ impl Deciding<'_> {
         if named.id.0 < 0 || named.directory_id == Uuid::ZERO {
             return Err(Unchanged::Unnamed);
         }
-        if !self.raft.may_change_voters() {
+        if !self.is_free {
             return Err(Unchanged::Busy);
         }
         let Some(before) = self.known.kept() else {

@@ -62,6 +62,8 @@ pub struct Member {
     /// What the voters of the configuration have said of themselves while this node led.
     told: BTreeMap<BrokerId, Applicant>,
     unfinished: Unfinished,
+    /// See [`Member::plant_overlapping_changes`].
+    lets_changes_overlap: bool,
 }
 
 /// What is left of a step that lacked room or a descriptor. Nobody hears of a vote before it is on disk, so that nothing behind
@@ -102,7 +104,13 @@ impl Member {
             known,
             told: BTreeMap::new(),
             unfinished: Unfinished::default(),
+            lets_changes_overlap: false,
         }
+    }
+
+    /// A fault for the simulator to find: the voters are changed without waiting for their last change.
+    pub fn plant_overlapping_changes(&mut self) {
+        self.lets_changes_overlap = true;
     }
 
     /// Lets something happen, and says what is left to be done. After an error but for want of room or descriptors this
@@ -239,6 +247,7 @@ impl Member {
             known: self.known.latest(),
             me: &self.voter,
             told: &self.told,
+            is_free: self.raft.may_change_voters() || self.lets_changes_overlap,
             now_ms,
         };
         deciding.decide(change)

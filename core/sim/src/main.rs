@@ -155,8 +155,18 @@ fn campaign(arguments: &Arguments) -> ExitCode {
     }
     let of_cluster = match arguments.cluster {
         Some(_) => format!(
-            ", {} leaders, {} logs cut, {} transactions committed, {} aborted, {} rebalances, {} share acknowledgements",
-            sum.elections, sum.cuts, sum.commits, sum.aborts, sum.rebalances, sum.shared
+            ", {} leaders, {} logs cut, {} transactions committed, {} aborted, {} rebalances, {} share acknowledgements, \
+             {} moves, {} directories back, {} new disks, {} changes of voters",
+            sum.elections,
+            sum.cuts,
+            sum.commits,
+            sum.aborts,
+            sum.rebalances,
+            sum.shared,
+            sum.moves,
+            sum.returns,
+            sum.new_disks,
+            sum.voter_changes
         ),
         None => String::new(),
     };

@@ -74,6 +74,16 @@ pub enum Plant {
     AnswerBeforeCommit,
     /// A client takes an error that may come after the append for "not written" (KAFKA-13574).
     ErrorMeansUnwritten,
+    /// A move ends before the replicas that it adds are in sync (KIP-455).
+    CompleteEarly,
+    /// A replica that a move takes away stays eligible.
+    RemovedStaysEligible,
+    /// A broker keeps a replica that has moved away.
+    KeepRemoved,
+    /// An empty disk that a running broker gets is taken for the one that has failed, and its replicas stay eligible (M15).
+    ReplacedStaysEligible,
+    /// The voters are changed while their last change is not committed (KIP-853).
+    TwoChangesAtOnce,
 }
 
 /// Where a fault can show.
@@ -122,6 +132,11 @@ impl Plant {
         ("acknowledge-before-durable", Plant::AcknowledgeBeforeDurable),
         ("answer-before-commit", Plant::AnswerBeforeCommit),
         ("error-means-unwritten", Plant::ErrorMeansUnwritten),
+        ("complete-early", Plant::CompleteEarly),
+        ("removed-stays-eligible", Plant::RemovedStaysEligible),
+        ("keep-removed", Plant::KeepRemoved),
+        ("replaced-stays-eligible", Plant::ReplacedStaysEligible),
+        ("two-changes-at-once", Plant::TwoChangesAtOnce),
     ];
 
     /// Where it can show.

@@ -60,6 +60,14 @@ pub struct Report {
     pub rebalances: usize,
     /// Records that a share group has acknowledged, and was answered for.
     pub shared: usize,
+    /// Reassignments that were carried out.
+    pub moves: usize,
+    /// Times a log directory that had failed was taken into use again by the same process.
+    pub returns: usize,
+    /// Disks that were replaced by empty ones, of logs or of the metadata.
+    pub new_disks: usize,
+    /// Voters that were added or removed.
+    pub voter_changes: usize,
 }
 
 impl Report {
@@ -76,6 +84,10 @@ impl Report {
         self.aborts += other.aborts;
         self.rebalances += other.rebalances;
         self.shared += other.shared;
+        self.moves += other.moves;
+        self.returns += other.returns;
+        self.new_disks += other.new_disks;
+        self.voter_changes += other.voter_changes;
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use controller::{
     AlterPartitionReply, BrokerError, BrokerHeartbeat, BrokerRegistration, CreateTopic, HeartbeatReply,
-    PlacedReplica, ProposedPartition,
+    PlacedReplica, ProposedPartition, Reassignment,
 };
 use coordinator::{
     AddPartitions, CommitOffsets, ConsumerHeartbeat, EndTransaction, Ending, GroupError, Heartbeat,
@@ -42,6 +42,8 @@ pub(crate) enum Question {
     },
     /// To the active controller, by an administrator.
     Administer(Change),
+    /// To the leader of the quorum, by an operator or by a node for itself.
+    Voters(quorum::Change),
     /// To a leader, by a follower; a leader that has nothing new may keep it for so long.
     Fetch {
         partitions: Vec<(JournalKey, FollowerFetch)>,
@@ -72,9 +74,10 @@ pub(crate) enum Question {
 impl Question {
     /// Whether it may still arrive when who asked has given up and gone on. Nothing in the protocol tells a member's late
     /// request from its next one, nor a late marker of the first protocol from that of the next transaction (KIP-1228).
+    /// Nor what an operator wanted before from what is wanted now.
     pub(crate) fn may_be_late(&self) -> bool {
         match self {
-            Question::Group(_) => false,
+            Question::Group(_) | Question::Voters(_) | Question::Administer(Change::Reassign(_)) => false,
             Question::Mark(ending, _) => ending.version == TransactionVersion::V2,
             _ => true,
         }
@@ -140,6 +143,7 @@ pub(crate) enum Change {
     Minimum(usize),
     /// `durability` of a topic.
     Durability(&'static str, &'static str),
+    Reassign(Reassignment),
 }
 
 /// An answer.
@@ -190,6 +194,7 @@ pub(crate) struct Refused {
 #[derive(Clone, Debug)]
 pub(crate) enum Flight {
     Quorum(raft::Flight),
+    Petition(Box<quorum::Petition>),
     Register,
     Beat,
     Alter(Vec<(TopicPartition, InSyncProposal)>),

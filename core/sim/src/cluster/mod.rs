@@ -2,8 +2,9 @@
 //!
 //! First nodes are killed, lose power, stand still and are cut off while clients write; then nothing fails any more, and
 //! everything has to come to rest: every replica in sync, every log the same, every record that was acknowledged in its
-//! place. What must hold meanwhile is `witness.rs`. Every seed has transactions and a group too, with their coordinators on
-//! replicated partitions: what must hold of those is `clients/ledger.rs`.
+//! place. What must hold meanwhile is `witness`. Every seed has transactions and a group too, with their coordinators on
+//! replicated partitions: what must hold of those is `clients/ledger.rs`. In some seeds partitions move, disks come and
+//! go, and voters change meanwhile: `works.rs`.
 
 mod clients;
 mod messages;
@@ -12,6 +13,7 @@ mod node;
 mod producer;
 mod setup;
 mod witness;
+mod works;
 mod world;
 
 use crate::history::Violation;
@@ -83,7 +85,8 @@ mod tests {
         let happened =
             sum.acknowledged > 1_000 && sum.power_cuts > 50 && sum.elections > 100 && sum.cuts > 10;
         let coordinated = sum.commits > 80 && sum.aborts > 20 && sum.rebalances > 80 && sum.shared > 100;
-        assert!(happened && coordinated, "{sum:?}");
+        let worked = sum.moves > 10 && sum.returns > 0 && sum.new_disks > 0 && sum.voter_changes > 5;
+        assert!(happened && coordinated && worked, "{sum:?}");
     }
 
     #[test]
@@ -112,6 +115,24 @@ mod tests {
             Plant::CommitAlone,
             Plant::ActOnOldMetadata,
             Plant::CutAtWatermark,
+        ];
+        for plant in plants {
+            let options = Options {
+                planted: Some(plant),
+                ..Options::default()
+            };
+            assert!((0..150).any(|seed| run(seed, options).is_err()), "{plant:?}");
+        }
+    }
+
+    #[test]
+    fn what_moves_disks_and_voters_must_not_do_is_found_when_planted() {
+        let plants = [
+            Plant::CompleteEarly,
+            Plant::RemovedStaysEligible,
+            Plant::KeepRemoved,
+            Plant::ReplacedStaysEligible,
+            Plant::TwoChangesAtOnce,
         ];
         for plant in plants {
             let options = Options {

@@ -43,7 +43,7 @@ impl Setup {
                 Some(Setup::WithKafka)
             }
             Plant::BelieveTheSetting | Plant::ElectAfterCrash => Some(Setup::PageCache),
-            Plant::TrustNewDisks => Some(Setup::NewDisks),
+            Plant::TrustNewDisks | Plant::ReplacedStaysEligible => Some(Setup::NewDisks),
             Plant::ServeUnrecovered => Some(Setup::Unclean),
             _ => None,
         }

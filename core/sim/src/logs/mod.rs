@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use metadata::Image;
+use metadata::image::Topic;
 use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid, is_internal};
 use replication::{Durability, Replica, Woken};
 use storage::{
@@ -140,10 +141,13 @@ impl Logs {
                     self.partitions.insert(folder.topic_partition, hosted);
                 }
                 (FolderKind::Live, None) => {
+                    let kind = match self.topic_of(&folder, image)? {
+                        // It has moved to other brokers meanwhile.
+                        Some(_) => FolderKind::Deleted,
+                        None => FolderKind::Stray,
+                    };
                     let unique = self.unique();
-                    self.dir
-                        .retire_folder(&folder.path, FolderKind::Stray, unique)
-                        .map_err(halt)?;
+                    self.dir.retire_folder(&folder.path, kind, unique).map_err(halt)?;
                 }
                 (FolderKind::Deleted, _) => self.dir.remove_folder(&folder.path).map_err(halt)?,
                 (FolderKind::Stray | FolderKind::Future, _) => {}
@@ -154,15 +158,21 @@ impl Logs {
             .map_err(halt)
     }
 
-    fn owner(&self, folder: &PartitionFolder, image: &Image, broker: BrokerId) -> Result<Option<Uuid>, Halt> {
+    /// The topic that a folder belongs to, if the metadata has it.
+    fn topic_of<'a>(&self, folder: &PartitionFolder, image: &'a Image) -> Result<Option<&'a Topic>, Halt> {
         let metadata = PartitionMetadata::read(&*self.disk, &folder.path).map_err(halt)?;
-        let TopicPartition { topic, partition } = &folder.topic_partition;
-        let known = image.topics.by_name(topic);
-        let holds = |known: &metadata::image::Partition| known.replicas.contains(&broker);
+        let known = image.topics.by_name(&folder.topic_partition.topic);
         Ok(known
             .filter(|known| metadata.is_some_and(|metadata| metadata.topic_id == known.id))
-            .filter(|known| known.partition(*partition).is_some_and(|it| holds(it)))
-            .map(|known| known.id))
+            .map(|known| &**known))
+    }
+
+    fn owner(&self, folder: &PartitionFolder, image: &Image, broker: BrokerId) -> Result<Option<Uuid>, Halt> {
+        let holds = |known: &&Topic| {
+            let partition = known.partition(folder.topic_partition.partition);
+            partition.is_some_and(|it| it.replicas.contains(&broker))
+        };
+        Ok(self.topic_of(folder, image)?.filter(holds).map(|known| known.id))
     }
 
     fn open_log(
@@ -287,6 +297,48 @@ impl Logs {
                 .map_err(halt)?;
         }
         Ok(())
+    }
+
+    /// Deletes a replica that has moved away; whether it was here. It may come back under the same key, so its folder goes
+    /// before its rows in the journal: what a crash leaves of it must not pass for a log.
+    pub(crate) fn give_up(&mut self, key: &JournalKey) -> Result<bool, Halt> {
+        let tp = &key.topic_partition;
+        let is_it =
+            |name: &TopicPartition, hosted: &mut Hosted| name == tp && hosted.topic_id == key.topic_id;
+        let Some((_, hosted)) = self.partitions.extract_if(.., is_it).next() else {
+            return Ok(false);
+        };
+        self.syncing.retain(|(other, _)| other != tp);
+        if let Some(flushing) = &mut self.flushing {
+            flushing.retain(|(other, _)| other != key);
+        }
+        drop(hosted.replica.into_log(&mut self.woken));
+        let (path, unique) = (self.dir.partition_path(tp), self.unique());
+        self.dir
+            .retire_folder(&path, FolderKind::Deleted, unique)
+            .map_err(halt)?;
+        self.void_in_journal(key)?;
+        Ok(true)
+    }
+
+    /// The directory has failed: everything in it is dropped as it is. Yields up to where each log was durable.
+    pub(crate) fn fail(&mut self) -> Vec<(JournalKey, Offset)> {
+        self.dir.release();
+        self.syncing.clear();
+        (self.journal, self.flushing) = (None, None);
+        let dropped = |(topic_partition, mut hosted): (TopicPartition, Hosted)| {
+            let key = JournalKey {
+                topic_id: hosted.topic_id,
+                topic_partition,
+            };
+            let durable = hosted.replica.log().synced_offset();
+            hosted.replica.go_offline(&mut self.woken);
+            (key, durable)
+        };
+        std::mem::take(&mut self.partitions)
+            .into_iter()
+            .map(dropped)
+            .collect()
     }
 
     /// Whether somebody waits for a group commit, or will.

@@ -8,15 +8,16 @@ use ::controller::{
     create_topics, delete_topics, heartbeat, register_broker,
 };
 use metadata::image::ConfigKind;
-use model::{BrokerId, Offset, Uuid};
-use quorum::raft::{Input, Node as Peer, RaftConfig, ReplicaKey, VoterNode, VoterSet};
-use quorum::{OpenMember, QuorumConfig, Voter};
+use model::{Offset, Uuid};
+use quorum::raft::{Input, RaftConfig};
+use quorum::{OpenMember, QuorumConfig};
 use quorum_controller::{Happening, QuorumController, Refused, Turn, Undecided, Upkeep};
 use storage::Disk;
 use wire::internal::metadata_log::ConfigRecord;
 
 use super::super::messages::Change;
-use super::registration::voter_id;
+use super::moving::{plant_in_records, reassign};
+use super::voting::voter;
 use super::{Alarm, Answer, Flight, Node, Order, Pause, Question, Start, Ticket};
 use crate::halt::{Halt, halt};
 use crate::logs::DIR;
@@ -38,26 +39,12 @@ pub(super) fn open(
     start: &mut Start<'_>,
     now_ms: i64,
 ) -> Result<QuorumController, Halt> {
-    let voter = |id: i32| VoterNode {
-        key: ReplicaKey {
-            id: BrokerId(id),
-            directory_id: voter_id(BrokerId(id)),
-        },
-        node: Peer {
-            id: BrokerId(id),
-            endpoints: Arc::new([]),
-        },
-    };
-    let opened = OpenMember {
+    let mut opened = OpenMember {
         disk: disk.clone(),
         log_dir: PathBuf::from(DIR),
-        voter: Voter {
-            id: start.id.0,
-            directory_id: voter_id(start.id),
-            endpoints: Vec::new(),
-        },
-        configured: VoterSet((1..=start.nodes).map(voter).collect()),
-        bootstrap: Vec::new(),
+        voter: voter(start.key),
+        configured: start.configured(),
+        bootstrap: start.bootstrap(),
         times: RaftConfig {
             election_timeout_ms: 500,
             fetch_timeout_ms: 1_000,
@@ -79,6 +66,9 @@ pub(super) fn open(
         return Err(Halt(format!(
             "a metadata log that nothing happened to: {warning}"
         )));
+    }
+    if start.config.planted == Some(Plant::TwoChangesAtOnce) {
+        opened.member.plant_overlapping_changes();
     }
     let settings = Settings {
         min_insync_replicas: start.config.min_insync_replicas,
@@ -140,7 +130,7 @@ impl Node {
                 sessions,
                 now_ms,
             } = turn;
-            match question {
+            let mut decision = match question {
                 Question::Register(asked) => answer_with(
                     register_broker(&context, sessions, now_ms, &asked),
                     Answer::Registered,
@@ -173,21 +163,30 @@ impl Node {
                 }
                 Question::Administer(Change::Minimum(minimum)) => set_minimum(&context, minimum, planted),
                 Question::Administer(Change::Durability(topic, value)) => set_durability(topic, value),
+                Question::Administer(Change::Reassign(wanted)) => reassign(&context, wanted),
                 _ => Decision::without_records(Answer::NotController),
-            }
+            };
+            plant_in_records(planted, &context, &mut decision.records);
+            decision
         });
         match decided {
-            Ok(decided) => self.held.push_back(Held {
-                at: decided.at,
-                ticket,
-                answer: decided.reply,
-            }),
+            Ok(decided) => self.hold(decided.at, ticket, decided.reply),
             Err(Refused {
                 why: Undecided::NotActive,
                 ..
             }) => self.answer(ticket, Answer::NotController),
             Err(refused) => return Err(halt(refused.why)),
         }
+        self.flush(now_ms)
+    }
+
+    /// Has an answer wait until everything before an offset is committed.
+    pub(super) fn hold(&mut self, at: Offset, ticket: Ticket, answer: Answer) {
+        self.held.push_back(Held { at, ticket, answer });
+    }
+
+    /// Makes durable what was decided.
+    pub(super) fn flush(&mut self, now_ms: i64) -> Result<(), Halt> {
         let happened = self.quorum.flush(now_ms).map_err(halt)?;
         self.take_happenings(happened)
     }

@@ -6,9 +6,12 @@
 
 mod controller;
 mod coordinating;
+mod directory;
 mod following;
 mod leading;
+mod moving;
 mod registration;
+mod voting;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
@@ -16,16 +19,21 @@ use std::sync::Arc;
 
 use metadata::{Delta, Image, TopicChange, TopicFate};
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid};
+use quorum::Seat;
+use quorum::raft::ReplicaKey;
 use quorum_controller::{Committed, QuorumController};
 use replication::{Replica, RoleByImage, Woken};
 use storage::{Disk, JournalKey, LastShutdown, LogConfig, LogDir, Origin, Random, SimDisk};
 
 use self::controller::Held;
 use self::coordinating::Coordinators;
+use self::directory::Failures;
 use self::following::Followed;
 use self::leading::Parked;
+pub(crate) use self::voting::{first_key, voter};
 use super::messages::{Answer, Flight, Question, Ticket};
 use super::setup::Setup;
+use super::works::Works;
 use crate::halt::{Halt, halt};
 use crate::logs::{Cut, DIR, Logs};
 use crate::plant::{Plant, Planted};
@@ -103,6 +111,12 @@ pub(crate) enum Moment {
     Decided,
     /// It has dealt out the partitions of a group.
     Rebalanced,
+    /// It has given up a replica that lies elsewhere now.
+    Moved,
+    /// It has taken a log directory into use again.
+    Returned,
+    /// It has appended a change of the voters.
+    VotersChanged,
 }
 
 /// How far this process has come.
@@ -145,6 +159,7 @@ pub(crate) struct Config {
     /// What a follower takes at a time.
     pub(crate) fetch_bytes: usize,
     pub(crate) setup: Setup,
+    pub(crate) works: Works,
     pub(crate) planted: Planted,
 }
 
@@ -157,8 +172,11 @@ pub(crate) struct Node {
     directory_id: Uuid,
     /// Replicas that the metadata has in another directory.
     misplaced: BTreeSet<(Uuid, i32)>,
+    failures: Failures,
     pub(crate) logs: Logs,
     pub(crate) quorum: QuorumController,
+    /// Where the voters change.
+    seat: Option<Seat>,
     /// What this node has acted on.
     pub(crate) image: Image,
     last_shutdown: LastShutdown,
@@ -184,7 +202,9 @@ pub(crate) struct Node {
 pub(crate) struct Start<'a> {
     pub(crate) id: BrokerId,
     pub(crate) make: Make,
-    /// How many nodes vote: all.
+    /// Who it is to the quorum: another one with each disk of its metadata log.
+    pub(crate) key: ReplicaKey,
+    /// How many nodes there are. At first all vote.
     pub(crate) nodes: i32,
     /// Where its logs are.
     pub(crate) disk: &'a SimDisk,
@@ -200,22 +220,21 @@ impl Node {
         let metadata_disk: Arc<dyn Disk> = Arc::new(start.metadata_disk.clone());
         registration::format_metadata(&*metadata_disk, &start, now_ms)?;
         let dir = LogDir::open(Arc::new(start.disk.clone()), Path::new(DIR)).map_err(halt)?;
-        let directory_id = registration::identify(&dir, &mut start)?;
+        let directory_id = registration::identify(&dir, start.id, start.config.planted, &mut start.entropy)?;
         let last_shutdown = dir.take_last_shutdown().map_err(halt)?;
         let quorum = controller::open(&metadata_disk, &mut start, now_ms)?;
         let mut incarnation_id = registration::voter_id(start.id);
         registration::draw_over(&mut incarnation_id, start.entropy.bits());
         let config = start.config.clone();
-        let mut logs = Logs::new(dir, config.log.clone(), start.entropy, config.planted);
-        logs.counts_cache = start.make == Make::Kafka;
-        logs.may_lose = config.setup == Setup::Unclean;
-        logs.keep_internal_logs_whole();
+        let logs = new_logs(dir, &config, start.make, start.entropy);
         let mut node = Node {
             id: start.id,
             make: start.make,
             coordinators: Coordinators::new(config.planted),
+            seat: config.works.voters.map(|voting| Seat::new(voting.joining)),
             config,
             directory_id,
+            failures: Failures::default(),
             misplaced: BTreeSet::new(),
             image: quorum.image().clone(),
             logs,
@@ -260,6 +279,7 @@ impl Node {
             | Question::Alter { .. }
             | Question::Place { .. }
             | Question::Administer(_) => self.decide(ticket, question, now_ms)?,
+            Question::Voters(change) => self.change_voters(ticket, &change, now_ms)?,
             Question::Fetch {
                 partitions,
                 max_wait_ms,
@@ -292,6 +312,7 @@ impl Node {
                 self.step(quorum::raft::Input::Response(flight, response), now_ms)?;
             }
             (Flight::Quorum(flight), _) => self.step(quorum::raft::Input::Failed(flight), now_ms)?,
+            (Flight::Petition(petition), answer) => self.petitioned(&petition, answer.as_ref(), now_ms),
             (Flight::Register, answer) => self.registered(answer, now_ms)?,
             (Flight::Beat, answer) => self.beaten(answer),
             (Flight::Alter(proposals), answer) => self.altered(proposals, answer),
@@ -318,6 +339,7 @@ impl Node {
                 self.step(quorum::raft::Input::Tick, now_ms)?;
             }
             Alarm::Load => self.load(now_ms)?,
+            Alarm::Synced if !self.has_directory() => self.is_syncing = false,
             Alarm::Synced => {
                 let durable = self.logs.end_sync()?;
                 self.is_syncing = false;
@@ -365,6 +387,7 @@ impl Node {
             self.go_on(now_ms)?;
         }
         self.wake_waiting()?;
+        self.try_return(now_ms)?;
         self.coordinate(now_ms)?;
         self.wake_waiting()?;
         for (tp, hosted) in &mut self.logs.partitions {
@@ -380,6 +403,7 @@ impl Node {
         self.propose();
         self.fetch_on(now_ms)?;
         if std::mem::take(&mut self.has_stepped) {
+            self.look_after_seat(now_ms);
             let due = self.quorum.next_deadline();
             if self.tick_at.is_none_or(|at| due < at) {
                 self.tick_at = Some(due);
@@ -492,19 +516,26 @@ impl Node {
         let Some(partition) = topic.partition(index) else {
             return Ok(());
         };
+        let key = JournalKey {
+            topic_id: id,
+            topic_partition: TopicPartition::new(topic.name.clone(), index),
+        };
         if !partition.replicas.contains(&self.id) {
+            return self.give_up(key);
+        }
+        if self.holds_back((id, index), partition) {
             return Ok(());
         }
-        let tp = TopicPartition::new(topic.name.clone(), index);
-        self.logs.make(&tp, id, image, now_ms)?;
+        let tp = &key.topic_partition;
+        self.logs.make(tp, id, image, now_ms)?;
         let own_minimum = usize::try_from(self.config.min_insync_replicas).unwrap_or(1);
         let mut role = RoleByImage::of(image, &topic.name, partition, self.id, own_minimum);
         self.coordinators.has_new_roles = true;
-        self.plant_in(&tp, &mut role, now_ms)?;
+        self.plant_in(tp, &mut role, now_ms)?;
         let Logs {
             partitions, woken, ..
         } = &mut self.logs;
-        if let Some(hosted) = partitions.get_mut(&tp) {
+        if let Some(hosted) = partitions.get_mut(tp) {
             let replica = &mut hosted.replica;
             let led = replica.leader_epoch();
             match &role {
@@ -518,16 +549,8 @@ impl Node {
                 self.orders.push(Order::Happened(Moment::Led));
             }
         }
-        let told = partition.directory_of(self.id);
-        match told.is_none_or(|told| told == self.directory_id) {
-            true => self.misplaced.remove(&(id, index)),
-            false => self.misplaced.insert((id, index)),
-        };
+        self.note_place((id, index), partition);
         let leader = partition.leader.filter(|leader| *leader != self.id);
-        let key = JournalKey {
-            topic_id: id,
-            topic_partition: tp,
-        };
         self.assign(key, leader);
         Ok(())
     }
@@ -559,7 +582,7 @@ impl Node {
         if let Some(job) = self.quorum.maintain(now_ms).map_err(halt)? {
             job.run();
         }
-        if matches!(self.stage, Stage::Acts | Stage::Leaves) {
+        if matches!(self.stage, Stage::Acts | Stage::Leaves) && self.has_directory() {
             self.logs.flush()?;
             self.logs.settle_early()?;
             if self.logs.entropy.one_in(3) {
@@ -568,6 +591,15 @@ impl Node {
         }
         Ok(())
     }
+}
+
+/// The logs of a directory, before any is open.
+fn new_logs(dir: LogDir, config: &Config, make: Make, entropy: Random) -> Logs {
+    let mut logs = Logs::new(dir, config.log.clone(), entropy, config.planted);
+    logs.counts_cache = make == Make::Kafka;
+    logs.may_lose = config.setup == Setup::Unclean;
+    logs.keep_internal_logs_whole();
+    logs
 }
 
 /// How often checkpoints are written.

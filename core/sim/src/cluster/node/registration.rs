@@ -9,19 +9,20 @@ use metadata::image::{ELR_VERSION, LevelRange, REPLICATION, supported_features};
 use metadata::{Delta, Image};
 use model::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
 use quorum::FirstVoters;
-use storage::{Disk, LogDir, MetaProperties, Shutdown};
+use storage::{Disk, LogDir, MetaProperties, Random, Shutdown};
 
+use super::voting::{first_key, voter};
 use super::{Alarm, Answer, Flight, Make, Moment, Node, Order, Question, Setup, Stage, Start};
 use crate::halt::{Halt, halt};
 use crate::logs::{DIR, is_cached};
-use crate::plant::Plant;
+use crate::plant::{Plant, Planted};
 
 /// The pause between two heartbeats of a broker that is what it wants to be.
 const BEAT_MS: i64 = 500;
 /// The pause after a question that was not answered as it should be, and of one that wants to change its state.
 const HURRY_MS: i64 = 150;
 
-/// The id under which a node votes: of the directory of its metadata, which it keeps for ever.
+/// The id under which a node votes: of the first directory of its metadata.
 pub(super) fn voter_id(id: BrokerId) -> Uuid {
     let mut bytes = [9; 16];
     bytes
@@ -31,7 +32,7 @@ pub(super) fn voter_id(id: BrokerId) -> Uuid {
     Uuid(bytes)
 }
 
-/// Formats the disk of the metadata at the first start of a node.
+/// Formats the disk of the metadata, where that is new.
 pub(super) fn format_metadata(disk: &dyn Disk, start: &Start<'_>, now_ms: i64) -> Result<(), Halt> {
     let dir = Path::new(DIR);
     if disk.exists(dir).map_err(halt)? {
@@ -42,22 +43,33 @@ pub(super) fn format_metadata(disk: &dyn Disk, start: &Start<'_>, now_ms: i64) -
     let chosen = ::controller::ChosenLevels::from([(ELR_VERSION.to_owned(), start.config.elr_version)]);
     let levels = ::controller::default_levels(None, &chosen).map_err(halt)?;
     let records = ::controller::format_records(&levels);
-    quorum::write_first_snapshot(disk, dir, FirstVoters::Configured, &records, now_ms).map_err(halt)
+    let all: Vec<_> = start.ids().map(first_key).map(voter).collect();
+    let voters = match start.has_first_disk() {
+        true if start.is_configured() => FirstVoters::Configured,
+        true => FirstVoters::These(&all),
+        false => FirstVoters::Others,
+    };
+    quorum::write_first_snapshot(disk, dir, voters, &records, now_ms).map_err(halt)
 }
 
 /// The id of the directory of the logs; a new one where the disk is new.
-pub(super) fn identify(dir: &LogDir, start: &mut Start<'_>) -> Result<Uuid, Halt> {
+pub(super) fn identify(
+    dir: &LogDir,
+    node_id: BrokerId,
+    planted: Planted,
+    entropy: &mut Random,
+) -> Result<Uuid, Halt> {
     let known = dir.meta_properties().map_err(halt)?;
     if let Some(known) = known.and_then(|known| known.directory_id) {
         return Ok(known);
     }
-    let mut id = voter_id(start.id);
-    if start.config.planted != Some(Plant::TrustNewDisks) {
-        draw_over(&mut id, start.entropy.bits());
+    let mut id = voter_id(node_id);
+    if !matches!(planted, Some(Plant::TrustNewDisks | Plant::ReplacedStaysEligible)) {
+        draw_over(&mut id, entropy.bits());
     }
     let properties = MetaProperties {
         cluster_id: "simulated".to_owned(),
-        node_id: start.id,
+        node_id,
         directory_id: Some(id),
     };
     dir.write_meta_properties(&properties).map_err(halt)?;
@@ -78,21 +90,12 @@ impl Node {
             Stage::Joins if self.quorum.raft().is_caught_up() && knows_all => {
                 self.logs
                     .open(&self.image, self.id, self.last_shutdown.shutdown, now_ms)?;
-                let mut features = supported_features();
-                if self.make == Make::Own {
-                    features.insert(REPLICATION.into(), LevelRange { min: 0, max: 1 });
+                let mut kept = self.kept()?;
+                for (topic_id, indexes) in self.doubts() {
+                    kept.doubtful.entry(topic_id).or_default().extend(indexes);
                 }
-                let registration = BrokerRegistration {
-                    id: self.id,
-                    incarnation_id: self.incarnation_id,
-                    endpoints: Vec::new(),
-                    features,
-                    rack: None,
-                    log_dirs: vec![self.directory_id],
-                    kept: self.kept()?,
-                };
                 self.note_incarnation()?;
-                self.stage = Stage::Registers(Box::new(registration));
+                self.stage = Stage::Registers(self.registration(kept));
                 self.beat();
             }
             Stage::Waits(epoch) if self.knows_itself(epoch) => {
@@ -112,6 +115,23 @@ impl Node {
             _ => {}
         }
         Ok(())
+    }
+
+    /// What this process says of itself.
+    pub(super) fn registration(&self, kept: KeptLogs) -> Box<BrokerRegistration> {
+        let mut features = supported_features();
+        if self.make == Make::Own {
+            features.insert(REPLICATION.into(), LevelRange { min: 0, max: 1 });
+        }
+        Box::new(BrokerRegistration {
+            id: self.id,
+            incarnation_id: self.incarnation_id,
+            endpoints: Vec::new(),
+            features,
+            rack: None,
+            log_dirs: self.log_dirs(),
+            kept,
+        })
     }
 
     /// Whether the metadata has the registration of this process.
@@ -193,14 +213,15 @@ impl Node {
             Stage::Joins | Stage::Waits(_) | Stage::HasLeft => return,
         };
         let Some(epoch) = self.epoch else { return };
+        self.amend(epoch);
         self.tell_places(epoch);
         let beat = BrokerHeartbeat {
             id: self.id,
             epoch,
             applied: self.image.position.offset,
             wish,
-            offline_log_dirs: Vec::new(),
-            cordoned_log_dirs: None,
+            offline_log_dirs: self.failures.offline.clone(),
+            cordoned_log_dirs: self.spare().map(|spare| vec![spare]),
         };
         if !self.ask_controller(Flight::Beat, Question::Beat(beat)) {
             self.wake_after(Alarm::Beat, HURRY_MS);
@@ -268,6 +289,9 @@ impl Node {
     pub(crate) fn stop(mut self, now_ms: i64) -> Result<(), Halt> {
         let resigned = self.quorum.step(now_ms, quorum::raft::Input::Resign);
         resigned.map_err(halt)?;
+        if !self.has_directory() {
+            return self.quorum.close(now_ms).map_err(halt);
+        }
         self.logs.begin_sync();
         self.logs.end_sync()?;
         self.quorum.close(now_ms).map_err(halt)?;
@@ -294,8 +318,8 @@ impl Node {
         registered.is_some_and(|broker| Some(broker.epoch) == self.epoch)
     }
 
-    /// Whether it serves, as far as it knows.
+    /// Whether it serves, with its directory, as far as it knows.
     pub(crate) fn serves(&self) -> bool {
-        matches!(self.stage, Stage::Acts) && self.image.cluster.is_active(self.id)
+        matches!(self.stage, Stage::Acts) && self.image.cluster.is_active(self.id) && self.has_directory()
     }
 }

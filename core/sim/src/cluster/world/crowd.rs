@@ -75,11 +75,11 @@ impl World {
         self.crowd.clients.push(client);
     }
 
-    fn within(&mut self, most_ms: u64) -> i64 {
+    pub(super) fn within(&mut self, most_ms: u64) -> i64 {
         i64::try_from(self.random.below(most_ms)).unwrap_or(0)
     }
 
-    fn node(&self, id: BrokerId) -> Option<&Node> {
+    pub(super) fn node(&self, id: BrokerId) -> Option<&Node> {
         self.hosts.get(&id)?.node.as_ref()
     }
 

@@ -1,7 +1,7 @@
 //! What fails, and when: now and then; and in half of the seeds, again and again, right after something of one kind has
 //! happened, when a fault does the most harm.
 
-use model::{BrokerId, Offset, is_internal};
+use model::{BrokerId, Offset, Uuid, is_internal};
 use replication::Isolation;
 use storage::{JournalKey, Random, SimDisk, SimFaults};
 
@@ -20,6 +20,8 @@ pub(super) enum End {
     Kill,
     /// With the machine, which gets a new disk for its records.
     NewDisk,
+    /// With the machine, which gets a new disk for the metadata log: to the quorum it is another node.
+    NewMetadataDisk,
 }
 
 /// What is done to a node to which something has happened, or because of it.
@@ -53,8 +55,8 @@ pub(super) struct Ambush {
 }
 
 impl Ambush {
-    /// In half of the seeds there is one.
-    pub(super) fn draw(random: &mut Random) -> Option<Ambush> {
+    /// In half of the seeds there is one: for this moment, or else for any.
+    pub(super) fn draw(aim: Option<Moment>, random: &mut Random) -> Option<Ambush> {
         const MOMENTS: [Moment; 8] = [
             Moment::Joined,
             Moment::Led,
@@ -78,7 +80,7 @@ impl Ambush {
         let mut drawn = |among: usize| usize::try_from(random.below(among as u64)).unwrap_or(0);
         let (moment, strike) = (drawn(MOMENTS.len()), drawn(STRIKES.len()));
         let ambush = Ambush {
-            moment: *MOMENTS.get(moment)?,
+            moment: aim.or(MOMENTS.get(moment).copied())?,
             strike: *STRIKES.get(strike)?,
             one_in: one_of(random, [1, 3, 12]),
             within_ms: one_of(random, [5, 40, 400]),
@@ -184,14 +186,14 @@ impl World {
     }
 
     /// Whether somebody else has every record that a node has and that was committed, and the newest metadata knows: those that
-    /// may lead run, as the processes that are registered, and there is another one.
-    fn can_spare(&self, id: BrokerId) -> bool {
+    /// may lead run, as the processes that are registered, with their directories, and there is another one.
+    pub(super) fn can_spare(&self, id: BrokerId) -> bool {
         let newest = &self.metadata;
-        let serves = |id: &BrokerId| {
-            let node = self.hosts.get(id).and_then(|host| host.node.as_ref());
-            node.is_some_and(|node| node.serves_in(newest))
-        };
         newest.topics.partitions().all(|(.., partition)| {
+            let serves = |id: &BrokerId| {
+                let node = self.node(*id);
+                node.is_some_and(|node| node.serves_in(newest) && !node.lacks_directory_of(partition))
+            };
             let may_lead = || partition.isr.iter().chain(&partition.eligible_leader_replicas);
             // Who has just lost its records, and is not fenced yet, may still be proposed for what it had fetched.
             let may_join = partition
@@ -212,7 +214,7 @@ impl World {
         host.paused_until = 0;
         host.heal();
         match end {
-            End::PowerCut | End::NewDisk => {
+            End::PowerCut | End::NewDisk | End::NewMetadataDisk => {
                 host.disks().for_each(SimDisk::crash);
                 self.report.power_cuts += 1;
             }
@@ -226,10 +228,15 @@ impl World {
                 }
             }
         }
-        if end == End::NewDisk
-            && let Some(host) = self.hosts.get_mut(&id)
-        {
-            host.disk = SimDisk::new(self.random.bits());
+        if let (End::NewDisk | End::NewMetadataDisk, Some(host)) = (end, self.hosts.get_mut(&id)) {
+            let disk = SimDisk::new(self.random.bits());
+            self.report.new_disks += 1;
+            if end == End::NewDisk {
+                host.disk = disk;
+            } else {
+                host.metadata_disk = Some(disk);
+                host.key.directory_id = Uuid((u128::from(self.random.bits()) << 64 | 1).to_be_bytes());
+            }
         }
         self.start_later(id);
     }

@@ -2,6 +2,7 @@
 
 mod crowd;
 mod faults;
+mod operator;
 mod rest;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -9,6 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 use controller::CreateTopic;
 use metadata::Image;
 use model::{BrokerId, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
+use quorum::raft::ReplicaKey;
 use replication::Acks;
 use storage::{Random, SimDisk, SimFaults};
 
@@ -16,10 +18,11 @@ use super::Options;
 use super::clients::GroupKind;
 use super::messages::{Answer, Change, Flight, Question, Ticket};
 use super::network::{Network, Place};
-use super::node::{Alarm, Config, Make, Moment, Node, Order, Pause, Start};
+use super::node::{Alarm, Config, Make, Moment, Node, Order, Pause, Start, first_key};
 use super::producer::Producer;
 use super::setup::{Pace, Setup};
 use super::witness::Witness;
+use super::works::Works;
 use crate::clients::{DATA, FLEETING};
 use crate::halt::Halt;
 use crate::history::Violation;
@@ -27,6 +30,7 @@ use crate::logs::log_config;
 use crate::world::Report;
 use crowd::Crowd;
 use faults::{Ambush, End};
+use operator::{Operator, Work, moved};
 
 /// When every seed begins.
 const BEGINNING_MS: i64 = 1_700_000_000_000;
@@ -44,6 +48,8 @@ struct Host {
     disk: SimDisk,
     /// Where the metadata log has a disk of its own.
     metadata_disk: Option<SimDisk>,
+    /// Who it is to the quorum, by that disk.
+    key: ReplicaKey,
     /// Counts its processes: what was meant for an earlier one does not reach a later one.
     life: u64,
     node: Option<Node>,
@@ -81,13 +87,14 @@ enum Asker {
     /// One of the crowd.
     Client(usize),
     Administrator,
+    Operator(Work),
 }
 
 impl Asker {
     fn place(self) -> Place {
         match self {
             Asker::Node { id, .. } => id.0,
-            Asker::Producer(_) | Asker::Client(_) | Asker::Administrator => CLIENTS,
+            Asker::Producer(_) | Asker::Client(_) | Asker::Administrator | Asker::Operator(_) => CLIENTS,
         }
     }
 }
@@ -110,6 +117,9 @@ enum Event {
     Administer,
     Disturb,
     Strike(BrokerId),
+    Operate(Work),
+    /// A process gets a disk in the place of one that has failed.
+    Mount(BrokerId, u64),
 }
 
 pub(super) struct World {
@@ -128,6 +138,7 @@ pub(super) struct World {
     metadata: Image,
     producers: Vec<Producer>,
     crowd: Crowd,
+    operator: Operator,
     witness: Witness,
     config: Config,
     /// The node that is one of Apache Kafka's.
@@ -144,8 +155,16 @@ impl World {
         let mut random = Random::new(seed);
         let setup = Setup::draw(options.nodes, options.planted, &mut random);
         let pace = Pace::draw(&mut random);
+        // By numbers of their own: what else a seed is like does not depend on them.
+        let mut of_works = Random::new(!seed);
+        let works = Works::draw(options.nodes, setup, options.planted, &mut of_works);
         let hosts = (1..=options.nodes)
-            .map(|id| (BrokerId(id), host(setup, pace, &mut random)))
+            .map(|id| {
+                (
+                    BrokerId(id),
+                    host(BrokerId(id), (setup, works), pace, &mut random),
+                )
+            })
             .collect();
         let any_node = i32::try_from(random.between(1, u64::from(options.nodes.unsigned_abs())));
         // Most share a partition, so that a leader that is lost leaves several batches that nobody else has.
@@ -170,10 +189,11 @@ impl World {
             metadata: Image::default(),
             producers: (1..).zip(places).map(producer).collect(),
             crowd: Crowd::new(setup, options.planted, &mut random),
+            operator: Operator::default(),
             witness: Witness::new(setup, options.is_told),
-            config: config(setup, pace, options, &mut random),
+            config: config((setup, works), pace, options, &mut random),
             kafkas: any_node.ok().filter(|_| setup == Setup::WithKafka).map(BrokerId),
-            ambush: Ambush::draw(&mut random),
+            ambush: Ambush::draw(works.moment(&mut of_works), &mut random),
             has_topic: false,
             rests: false,
             report: Report::default(),
@@ -200,6 +220,7 @@ impl World {
         let lasts_ms = head_start_ms + i64::from(self.options.seconds) * 1_000;
         self.gather(lasts_ms);
         self.post(head_start_ms, Event::Disturb);
+        self.begin_works(head_start_ms);
         let (slow_from, until) = (self.now_ms + head_start_ms, self.now_ms + lasts_ms);
         while self.now_ms < slow_from {
             self.next()?;
@@ -295,6 +316,8 @@ impl World {
             }
             Event::Disturb => self.disturb(),
             Event::Strike(id) => self.strike(id),
+            Event::Operate(work) => self.operate(work),
+            Event::Mount(id, life) => self.mount(id, life),
         }
     }
 
@@ -325,7 +348,13 @@ impl World {
         let before = (self.metadata.position.offset, self.witness.changes());
         let image = node.quorum.image();
         if image.position.offset > self.metadata.position.offset {
+            if self.config.works.moves {
+                self.report.moves += moved(&self.metadata, image);
+            }
             self.metadata = image.clone();
+        }
+        if self.config.works.voters.is_some() {
+            self.report.voter_changes += self.witness.look_at_quorum(node)?;
         }
         // Who only looks is spared.
         if host.faults.is_some() {
@@ -336,10 +365,13 @@ impl World {
             host.disk.set_faults(faults);
         }
         let orders = node.take_orders();
-        let has_cut = orders
-            .iter()
-            .any(|order| matches!(order, Order::Happened(Moment::Cut)));
-        if has_cut || before != (self.metadata.position.offset, self.witness.changes()) {
+        let may_have_less = orders.iter().any(|order| {
+            matches!(
+                order,
+                Order::Happened(Moment::Cut | Moment::Moved | Moment::Returned)
+            )
+        });
+        if may_have_less || before != (self.metadata.position.offset, self.witness.changes()) {
             for node in self.hosts.values().filter_map(|host| host.node.as_ref()) {
                 self.witness.check_candidate(node, &self.metadata)?;
             }
@@ -384,6 +416,7 @@ impl World {
             Order::Exit => self.lose(id, End::Kill),
             Order::Happened(moment) => {
                 self.report.rebalances += usize::from(moment == Moment::Rebalanced);
+                self.report.returns += usize::from(moment == Moment::Returned);
                 if moment == Moment::Coordinates {
                     // What a new coordinator lacks would soon be written over.
                     self.check_offsets()?;
@@ -448,6 +481,10 @@ impl World {
                 Ok(())
             }
             Asker::Client(index) => self.hear(index, answer),
+            Asker::Operator(work) => {
+                self.operated(work, answer.as_ref());
+                Ok(())
+            }
             Asker::Administrator => {
                 let is_done = matches!(answer, Some(Answer::Administered(true)));
                 self.has_topic |= is_done;
@@ -565,6 +602,7 @@ impl World {
                 true => Make::Kafka,
                 false => Make::Own,
             },
+            key: host.key,
             nodes: self.options.nodes,
             disk: &host.disk,
             metadata_disk: host.metadata_disk.as_ref().unwrap_or(&host.disk),
@@ -615,11 +653,13 @@ impl World {
     }
 }
 
-fn host(setup: Setup, pace: Pace, random: &mut Random) -> Host {
+fn host(id: BrokerId, (setup, works): (Setup, Works), pace: Pace, random: &mut Random) -> Host {
+    let has_two_disks = setup == Setup::NewDisks || works.disks || works.voters.is_some();
     let usual_ms = pace.of_node(random);
     Host {
         disk: SimDisk::new(random.bits()),
-        metadata_disk: (setup == Setup::NewDisks).then(|| SimDisk::new(random.bits())),
+        metadata_disk: has_two_disks.then(|| SimDisk::new(random.bits())),
+        key: first_key(id),
         life: 0,
         node: None,
         faults: None,
@@ -630,7 +670,7 @@ fn host(setup: Setup, pace: Pace, random: &mut Random) -> Host {
     }
 }
 
-fn config(setup: Setup, pace: Pace, options: Options, random: &mut Random) -> Config {
+fn config((setup, works): (Setup, Works), pace: Pace, options: Options, random: &mut Random) -> Config {
     let segment_bytes = u32::try_from(random.between(1_200, 6_000)).unwrap_or(u32::MAX);
     let mut log = log_config(segment_bytes, options.planted);
     if random.one_in(3) {
@@ -648,6 +688,7 @@ fn config(setup: Setup, pace: Pace, options: Options, random: &mut Random) -> Co
         balance_every_ms: pace.balance_every_ms,
         fetch_bytes: pace.fetch_bytes,
         setup,
+        works,
         planted: options.planted,
     }
 }

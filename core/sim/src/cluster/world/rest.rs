@@ -20,6 +20,7 @@ impl World {
         }
         self.run_without_faults(World::unrest)?;
         self.check_everything()?;
+        self.check_places()?;
         self.check_crowd()
     }
 
@@ -56,7 +57,8 @@ impl World {
     /// What is not as it should be when nothing fails.
     fn unrest(&self) -> Option<String> {
         let all_are_served = self.producers.iter().all(Producer::is_idle);
-        self.unrest_of_nodes().or_else(|| match all_are_served {
+        let of_nodes = self.unrest_of_nodes().or_else(|| self.unrest_of_voters());
+        of_nodes.or_else(|| match all_are_served {
             true => self.crowd_unrest(),
             false => Some("a producer waits".to_owned()),
         })
@@ -71,9 +73,13 @@ impl World {
                 return Some(format!("node {id} lacks metadata that is committed"));
             }
             for (topic, index, partition) in node.image.topics.partitions() {
-                if partition.leader.is_none() || partition.isr.len() < partition.replicas.len() {
+                let is_whole = partition.leader.is_some() && partition.isr.len() == partition.replicas.len();
+                if !is_whole || partition.is_moving() {
                     return Some(format!("{}-{index} is {partition:?} to node {id}", topic.name));
                 }
+            }
+            if let Some(why) = node.unsettled() {
+                return Some(why);
             }
             for (tp, hosted) in &node.logs.partitions {
                 let (end, committed) = (

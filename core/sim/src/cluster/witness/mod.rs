@@ -9,12 +9,15 @@
 //! Where a topic allows unclean elections, what the new leader lacks is given up, and with it what older leaders say. From the
 //! moment it serves, the first holds again for what it has.
 
-use std::collections::BTreeMap;
+mod voters;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::Image;
 use metadata::image::{LeaderRecovery, Partition};
 use model::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition, Uuid, is_internal};
+use quorum::raft::ReplicaKey;
 use storage::{FirstBatch, JournalKey, Log};
 use wire::records::{Batch, ControlRecordType, DecompressionLimit, batches};
 
@@ -97,6 +100,9 @@ pub(super) struct Witness {
     states: BTreeMap<JournalKey, Arc<Partition>>,
     leaders: BTreeMap<(JournalKey, LeaderEpoch), Process>,
     controllers: BTreeMap<LeaderEpoch, Process>,
+    /// The epochs of committed records of the metadata log, where the voters change, and who votes by the last of them.
+    positions: BTreeMap<Offset, LeaderEpoch>,
+    voters: BTreeSet<ReplicaKey>,
     seen: BTreeMap<Process, Vec<(PartitionKey, Seen)>>,
     /// Whether changes are told on standard error.
     is_told: bool,
@@ -226,6 +232,8 @@ impl Witness {
                 *before = self.look_at(process, (tp, hosted), *before)?;
             }
         }
+        // A replica that comes back is compared anew.
+        seen.truncate(node.logs.partitions.len());
         self.seen.insert(process, seen);
         Ok(())
     }
@@ -354,6 +362,10 @@ impl Witness {
                 .partitions
                 .get(tp)
                 .filter(|it| it.topic_id == key.topic_id);
+            // Without a log it leads nobody; it is judged when it has one again.
+            if hosted.is_none() && state.is_some_and(|state| node.lacks_directory_of(state)) {
+                continue;
+            }
             let log = hosted.map(|hosted| hosted.replica.log());
             let end = log.map_or(Offset::ZERO, |log| match node.promises_stable_storage() {
                 true => log.synced_offset(),

@@ -1,0 +1,74 @@
+//! What is done to the cluster of a seed while it serves: partitions move, disks are taken out and put back, voters change.
+
+use quorum::Joining;
+use storage::Random;
+
+use super::node::Moment;
+use super::setup::Setup;
+use crate::plant::{Plant, Planted};
+
+/// See the module. Each kind is drawn by itself, so they meet in some seeds, and many have none.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Works {
+    /// Partitions are reassigned.
+    pub(crate) moves: bool,
+    /// Log directories fail, and come back while their processes run.
+    pub(crate) disks: bool,
+    /// Voters come and go.
+    pub(crate) voters: Option<Voting>,
+}
+
+/// How a quorum is set up whose voters change.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Voting {
+    /// It begins with the voters of the configuration: `kraft.version` has to be raised first.
+    pub(crate) is_configured: bool,
+    /// `controller.quorum.auto.join.enable`.
+    pub(crate) joining: Joining,
+}
+
+impl Works {
+    /// A planted fault is looked for with the works that it needs, and with no others.
+    pub(super) fn draw(nodes: i32, setup: Setup, planted: Planted, random: &mut Random) -> Works {
+        let voting = Voting {
+            is_configured: random.one_in(3),
+            joining: match random.one_in(3) {
+                true => Joining::ByItself,
+                false => Joining::WhenAdded,
+            },
+        };
+        let (moves, disks, voters) = match planted {
+            _ if nodes < 3 => (false, false, false),
+            Some(Plant::CompleteEarly | Plant::RemovedStaysEligible | Plant::KeepRemoved) => {
+                (true, false, false)
+            }
+            // Of two replicas, one that fails is always eligible.
+            Some(Plant::ReplacedStaysEligible) => (true, true, false),
+            Some(Plant::TwoChangesAtOnce) => (false, false, true),
+            Some(_) => (false, false, false),
+            None => {
+                let disks = match setup {
+                    Setup::NewDisks => !random.one_in(4),
+                    Setup::Usual => random.one_in(5),
+                    Setup::WithKafka | Setup::PageCache | Setup::Unclean => false,
+                };
+                (random.one_in(3), disks, random.one_in(4))
+            }
+        };
+        Works {
+            moves,
+            disks,
+            voters: voters.then_some(voting),
+        }
+    }
+
+    /// A moment of one of them to lie in wait for, in half of the seeds.
+    pub(super) fn moment(self, random: &mut Random) -> Option<Moment> {
+        let moments = [
+            self.moves.then_some(Moment::Moved),
+            self.disks.then_some(Moment::Returned),
+            self.voters.map(|_| Moment::VotersChanged),
+        ];
+        moments.into_iter().flatten().find(|_| random.one_in(2))
+    }
+}
