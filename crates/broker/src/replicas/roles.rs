@@ -273,6 +273,7 @@ impl Replicas {
     fn run_one(self: &Arc<Self>, job: &Job<'_>) -> Hosted {
         let hosted = match &job.hosted {
             Some(hosted) => hosted.clone(),
+            None if self.would_hide_move((job.topic.id, job.index), job.partition) => return Hosted::Offline,
             None => match self.create(job) {
                 Some(hosted) => hosted,
                 None => return Hosted::Offline,
@@ -280,7 +281,7 @@ impl Replicas {
         };
         self.take_role(&hosted, &job.role, job.partition.partition_epoch);
         self.unhosted.lock().remove(&(job.topic.id, job.index));
-        self.note_place(job, hosted.dir().id());
+        self.note_place(&hosted, job.partition.directory_of(self.config.node_id));
         Hosted::Online(hosted)
     }
 
@@ -311,6 +312,8 @@ impl Replicas {
     fn create(&self, job: &Job<'_>) -> Option<Arc<HostedPartition>> {
         let partition = TopicPartition::new(job.topic.name.clone(), job.index);
         let dir = self.dir_for(job)?;
+        let preferred = self.take_preferred_dir(&partition);
+        let dir = preferred.as_ref().unwrap_or(dir);
         if dir.identity.get().is_some() {
             dir.look_at_place();
         }
@@ -381,21 +384,6 @@ impl Replicas {
     /// come back with its records.
     pub(super) fn has_lost_dir(&self, partition: &Partition) -> bool {
         assigned_dir(partition, self.config.node_id).is_some_and(|id| self.dirs.is_lost(id))
-    }
-
-    /// Remembers where a replica lies for the controller, if that believes something else.
-    fn note_place(&self, job: &Job<'_>, dir: Uuid) {
-        let key = (job.topic.id, job.index);
-        let told = job.partition.directory_of(self.config.node_id);
-        let is_known = told.is_none_or(|told| told == dir || told == DIRECTORY_MIGRATING);
-        let mut misplaced = self.misplaced.lock();
-        match is_known {
-            true => drop(misplaced.remove(&key)),
-            false => drop(misplaced.insert(key, dir)),
-        }
-        if !is_known && let Some(dir) = self.dirs.first() {
-            dir.tell_news();
-        }
     }
 
     /// Replicas that lie in another directory than the metadata log says, and in which.
@@ -507,6 +495,7 @@ impl Replicas {
         let mut renamed: Vec<(&Arc<HostedDir>, Vec<JournalKey>)> = Vec::new();
         for hosted in all {
             let Hosted::Online(hosted) = hosted else { continue };
+            self.end_moves_of(hosted);
             let dir = hosted.dir();
             if !self.rename(hosted) {
                 continue;

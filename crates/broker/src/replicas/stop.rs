@@ -42,6 +42,7 @@ impl Replicas {
     fn join_threads(&self) {
         self.stopping.store(true, Ordering::Release);
         self.keepers.stop();
+        self.moves.stop();
         self.upkeep.stop();
         self.cleaners.stop();
         self.dirs.iter().for_each(|dir| dir.stop_syncing());

@@ -14,6 +14,7 @@ mod deposed;
 mod disks;
 mod groups;
 mod listeners;
+mod log_dir_moves;
 mod moves;
 mod quotas;
 mod reactor;
