@@ -96,7 +96,8 @@ fn only<T, P>(topics: Vec<T>, parts: impl Fn(T) -> (Str, Vec<P>)) -> Result<P, E
     let mut partitions = partitions.into_iter();
     match (partitions.next(), partitions.next()) {
         (Some(partition), None) if &*name == CLUSTER_METADATA => Ok(partition),
-        _ => Err(ErrorCode::UnknownTopicOrPartition),
+        (Some(_), None) => Err(ErrorCode::UnknownTopicOrPartition),
+        _ => Err(ErrorCode::InvalidRequest),
     }
 }
 

@@ -84,6 +84,7 @@ impl Scene {
         self.fixture
             .apply([MetadataRecord::PartitionChange(PartitionChangeRecord {
                 topic_id: self.topic_id,
+                partition_id: 0,
                 directories: Some(vec![dir]),
                 ..PartitionChangeRecord::default()
             })]);
