@@ -10,11 +10,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use metadata::MetadataRecord;
-use metadata::image::{Broker, Cluster, Partition, Topic};
+use metadata::image::{Partition, Topic};
 use model::{BrokerId, ErrorCode};
 use wire::internal::metadata_log::PartitionChangeRecord;
 
-use crate::assignment::{Directories, check_manual};
+use crate::assignment::{Directories, check_manual, check_not_cordoned};
 use crate::error::TopicError;
 use crate::leadership::{Change, Presence};
 use crate::{Context, Decision};
@@ -115,7 +115,10 @@ pub fn alter_reassignments(
         let record = match &wanted.replicas {
             Some(replicas) => {
                 check_manual(&context.image.cluster, replicas, None)?;
-                check_room(&context.image.cluster, partition, replicas)?;
+                // A broker that has a replica already may keep it.
+                let mut new = replicas.clone();
+                new.retain(|broker| !partition.replicas.contains(broker));
+                check_not_cordoned(&context.image.cluster, &new)?;
                 check_factor(partition, replicas, factor)?;
                 context.begin_move(place, replicas, &mut directories)
             }
@@ -126,22 +129,6 @@ pub fn alter_reassignments(
     };
     let reply = wanted.iter().map(&mut decide).collect();
     Decision { records, reply }
-}
-
-/// A broker that gets a replica has to have a directory for it (KIP-1066). One that has it already may keep it.
-fn check_room(cluster: &Cluster, partition: &Partition, replicas: &[BrokerId]) -> Result<(), TopicError> {
-    let is_closed = |broker: &&Broker| {
-        let (all, cordoned) = (&broker.log_dirs, &broker.cordoned_log_dirs);
-        !all.is_empty() && all.iter().all(|dir| cordoned.contains(dir))
-    };
-    let new = replicas.iter().filter(|id| !partition.replicas.contains(id));
-    match new.filter_map(|id| cluster.broker(*id)).find(is_closed) {
-        Some(broker) => Err(TopicError::Assignment(format!(
-            "The manual partition assignment includes broker {}, but all its log directories are cordoned.",
-            broker.id
-        ))),
-        None => Ok(()),
-    }
 }
 
 fn check_factor(
