@@ -12,7 +12,7 @@ use wire::messages::fetch::FetchResponse;
 
 use super::assignment::FetcherId;
 use super::inbox::Change;
-use super::thread::{BRISK_MS, FetcherThread, Link};
+use super::thread::{FetcherThread, Link};
 use super::{Followers, PartitionKey, request};
 use crate::dispatch::steady_ms;
 use crate::replicas::{HostedPartition, sync_aside};
@@ -23,6 +23,8 @@ const AT_A_TIME: usize = 16;
 const TURN_MS: i64 = 1_000;
 /// The longest pause: the rate may be another one by then.
 const PAUSE_MS: i64 = 250;
+/// How soon a leader that throttles is asked again at first.
+const SOON_MS: i64 = 10;
 
 /// What such a fetcher has beside what all have.
 pub(super) struct CatchingUp {
@@ -34,6 +36,8 @@ pub(super) struct CatchingUp {
     waiting: VecDeque<PartitionKey>,
     /// The leader's watermarks, as they came with the last records.
     watermarks: BTreeMap<PartitionKey, Offset>,
+    /// When records came last, or a partition came or went.
+    stirred_ms: i64,
 }
 
 /// What an answer has for a partition.
@@ -53,7 +57,14 @@ impl CatchingUp {
             copied: BTreeMap::new(),
             waiting: VecDeque::new(),
             watermarks: BTreeMap::new(),
+            stirred_ms: steady_ms(),
         }
+    }
+
+    /// How long a fetch waits at a leader that holds it back: the longer, the longer nothing has come.
+    fn patience_ms(&self) -> i32 {
+        let still_ms = steady_ms().saturating_sub(self.stirred_ms);
+        i32::try_from((still_ms / 16).clamp(SOON_MS, PAUSE_MS)).unwrap_or(i32::MAX)
     }
 
     /// By how many bytes the leader's log has grown since records came last, if the new ones are as large as these.
@@ -89,8 +100,7 @@ impl FetcherThread {
             let leader = self.inbox.leader();
             let round = self.begin_round(&leader);
             let mut request = request::fetch(self.follower(), &round, leader.counts, self.settings());
-            // A leader that throttles is asked again soon.
-            request.max_wait_ms = request.max_wait_ms.min(BRISK_MS);
+            request.max_wait_ms = request.max_wait_ms.min(lane.patience_ms());
             request.max_bytes = request.max_bytes.min(portion.unwrap_or(i32::MAX));
             let Some(response) = self.ask(&mut link, &leader, &request, &mut failures).await else {
                 continue;
@@ -106,7 +116,9 @@ impl FetcherThread {
     /// Takes what has come and gone, and has those fetched whose turn it is.
     fn take_turns(&self, lane: &mut CatchingUp) {
         let (mut fetcher, mut partitions) = (self.fetcher.borrow_mut(), self.partitions.borrow_mut());
+        let now_ms = steady_ms();
         for change in self.inbox.take_changes() {
+            lane.stirred_ms = now_ms;
             match change {
                 Change::Add(key, partition) => {
                     if partitions.insert(key, partition).is_none() {
@@ -123,7 +135,6 @@ impl FetcherThread {
                 }
             }
         }
-        let now_ms = steady_ms();
         if !lane.waiting.is_empty() {
             let is_stuck = |_: &PartitionKey, got_ms: &mut i64| now_ms.saturating_sub(*got_ms) > TURN_MS;
             for (key, _) in lane.copied.extract_if(.., is_stuck) {
@@ -172,7 +183,11 @@ impl FetcherThread {
                 incoming.copied(lane.id.throttled, brought.bytes, grown);
             }
             if end > brought.asked_from {
-                lane.copied.insert(brought.key, steady_ms());
+                lane.stirred_ms = steady_ms();
+                lane.copied.insert(brought.key, lane.stirred_ms);
+                if lane.id.throttled.is_added {
+                    self.replicas.throttles().note_progress();
+                }
             }
             if end >= brought.high_watermark
                 && let Some(followers) = lane.followers.upgrade()

@@ -24,10 +24,6 @@ use crate::dispatch::steady_ms;
 use crate::replicas::{HostedPartition, Replicas, ReplicationSettings, sync_now};
 use crate::secured::Way;
 
-/// The longest that a fetch waits at the leader while partitions move. Each move brings partitions to fetchers, or begins an
-/// epoch; they are asked for with the next round only, and producers wait for that.
-pub(super) const BRISK_MS: i32 = 10;
-
 /// See the module.
 pub(super) struct FetcherThread {
     pub(super) replicas: Arc<Replicas>,
@@ -99,9 +95,8 @@ impl FetcherThread {
             let leader = self.inbox.leader();
             let round = self.begin_round(&leader);
             let mut request = request::fetch(self.follower(), &round, leader.counts, self.settings());
-            if self.replicas.throttles().are_moves_near() {
-                request.max_wait_ms = request.max_wait_ms.min(BRISK_MS);
-            }
+            let longest_ms = self.replicas.throttles().longest_wait_ms();
+            request.max_wait_ms = request.max_wait_ms.min(longest_ms);
             if let Some(response) = self.ask(&mut link, &leader, &request, &mut failures).await {
                 let out_of_range = self.take_answer(response);
                 self.come_all_into_range(out_of_range, &mut link, &leader).await;

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 use metadata::image::{ConfigKind, Partition, Topic};
 use metadata::{Delta, Image, TopicFate};
@@ -23,6 +23,13 @@ use crate::metrics::{Metrics, ProduceTimes};
 
 /// So long after the last move its new epochs may still be on their way to somebody, or the next move begins.
 const AFTER_MOVES_MS: i64 = 2_000;
+/// So long after a move has begun or ended, others are expected to end.
+const AMONG_MOVES_MS: i64 = 30_000;
+/// The longest that a follower's fetch waits at its leader while moves come and go. Each brings partitions to fetchers, or
+/// begins an epoch; they are asked for with the next round only, and producers wait for that.
+const BRISK_MS: i32 = 10;
+/// The same while moves only last: one may be stuck for days.
+const STEADY_MS: i32 = 100;
 
 /// See the module.
 pub(crate) struct Throttles {
@@ -34,8 +41,10 @@ pub(crate) struct Throttles {
     /// The throttled followers of what is led here.
     behind: RwLock<BTreeMap<(Uuid, i32), Vec<Behind>>>,
     is_any_behind: AtomicBool,
-    /// Until when, by the steady clock, partitions of the cluster count as moving; 0 before the first does.
-    moves_until_ms: AtomicI64,
+    /// How many partitions of the cluster move.
+    moving: AtomicUsize,
+    /// Until when, by the steady clock, moves count as coming and going; 0 before the first.
+    brisk_until_ms: AtomicI64,
 }
 
 struct Behind {
@@ -103,7 +112,8 @@ impl Throttles {
             node_id: config.node_id,
             behind: RwLock::default(),
             is_any_behind: AtomicBool::new(false),
-            moves_until_ms: AtomicI64::new(0),
+            moving: AtomicUsize::new(0),
+            brisk_until_ms: AtomicI64::new(0),
         }
     }
 
@@ -113,20 +123,44 @@ impl Throttles {
         self.outgoing.state.lock().0.set_limits(limits.outgoing);
     }
 
-    /// Whether partitions of the cluster move, or did a moment ago.
-    pub(crate) fn are_moves_near(&self) -> bool {
-        let until_ms = self.moves_until_ms.load(Ordering::Relaxed);
-        until_ms > 0 && steady_ms() < until_ms
+    /// The longest that the fetch of a follower here may wait at its leader, for the sake of moves.
+    pub(crate) fn longest_wait_ms(&self) -> i32 {
+        let until_ms = self.brisk_until_ms.load(Ordering::Relaxed);
+        if until_ms > 0 && steady_ms() < until_ms {
+            BRISK_MS
+        } else if self.moving.load(Ordering::Relaxed) > 0 {
+            STEADY_MS
+        } else {
+            i32::MAX
+        }
+    }
+
+    /// A replica that is added here has got records: it may have caught up with the next.
+    pub(crate) fn note_progress(&self) {
+        let until_ms = steady_ms().saturating_add(AFTER_MOVES_MS);
+        self.brisk_until_ms.fetch_max(until_ms, Ordering::Relaxed);
+    }
+
+    fn note_moves(&self, image: &Image, delta: &Delta) {
+        let moving = image.topics.moving_count();
+        let is_touched = || {
+            delta.topics.iter().any(|(id, change)| {
+                let topic = image.topics.by_id(*id);
+                let indexes = change.partitions.iter();
+                let mut partitions = indexes.filter_map(|index| topic?.partition(*index));
+                partitions.any(|partition| partition.is_moving())
+            })
+        };
+        if self.moving.swap(moving, Ordering::Relaxed) != moving || (moving > 0 && is_touched()) {
+            let brisk_ms = if moving > 0 { AMONG_MOVES_MS } else { AFTER_MOVES_MS };
+            let until_ms = steady_ms().saturating_add(brisk_ms);
+            self.brisk_until_ms.store(until_ms, Ordering::Relaxed);
+        }
     }
 
     /// Acts on a change of the metadata, before the replicas do: a follower is throttled from its first fetch on.
     pub(super) fn apply(&self, image: &Image, delta: &Delta) {
-        if image.topics.moving_count() > 0 {
-            self.moves_until_ms.store(i64::MAX, Ordering::Relaxed);
-        } else {
-            let until_ms = steady_ms().saturating_add(AFTER_MOVES_MS);
-            self.moves_until_ms.fetch_min(until_ms, Ordering::Relaxed);
-        }
+        self.note_moves(image, delta);
         let changed = delta.topics.iter().flat_map(|(id, change)| {
             let (topic, indexes) = (image.topics.by_id(*id), change.partitions.iter());
             indexes.filter_map(move |index| Some((&**topic?, *index, &**topic?.partition(*index)?)))
