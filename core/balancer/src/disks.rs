@@ -48,7 +48,7 @@ impl<'a> Loads<'a> {
                 dir,
                 bytes,
                 share: 0,
-                spare: room.spare(),
+                spare: dir.ample().unwrap_or(0),
                 parts,
             });
         }

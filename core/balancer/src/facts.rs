@@ -60,6 +60,16 @@ pub struct Dir {
     pub arriving: Vec<TopicPartition>,
 }
 
+impl Dir {
+    /// What may be put into it for the sake of evenness. Its logs can still grow by a third then: nobody may have asked for
+    /// that move, and a small disk is not to be filled up to the share of a large one.
+    pub(crate) fn ample(&self) -> Option<i128> {
+        let room = self.room?;
+        let held: i128 = self.replicas.values().map(|bytes| i128::from(*bytes)).sum();
+        Some(room.spare().min((3 * i128::from(room.free) - held) / 4))
+    }
+}
+
 /// The size of a file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {

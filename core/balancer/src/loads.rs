@@ -30,6 +30,9 @@ pub(crate) struct Node<'a> {
     spare: Option<i128>,
     /// What the emptiest of them can.
     spare_in_one: i128,
+    /// How much of `spare` is not for evenness. The controller chooses the directory, without knowing sizes, and several may
+    /// share a disk: the fullest has to be able to take all that is on its way.
+    reserved: i128,
     has_open_dir: bool,
 }
 
@@ -37,6 +40,7 @@ impl<'a> Node<'a> {
     fn of(broker: &'a Broker, rack: usize) -> Node<'a> {
         let open = || broker.dirs.iter().filter(|dir| dir.is_open);
         let spares = || open().map(|dir| dir.room.map(|room| room.spare().max(0)));
+        let ample = open().filter_map(Dir::ample).min().unwrap_or(0);
         Node {
             id: broker.id,
             rack,
@@ -46,6 +50,7 @@ impl<'a> Node<'a> {
             dirs: &broker.dirs,
             spare: spares().sum(),
             spare_in_one: spares().flatten().max().unwrap_or(0),
+            reserved: spares().flatten().sum::<i128>() - ample,
             has_open_dir: open().next().is_some(),
             ..Node::default()
         }
@@ -63,6 +68,12 @@ impl<'a> Node<'a> {
         ]
         .into_iter()
         .find_map(|(is_so, why)| is_so.then_some(why))
+    }
+
+    /// Whether it can take a replica of this size that could as well stay where it is.
+    pub(crate) fn affords(&self, bytes: i128) -> bool {
+        let is_tight = |spare: i128| bytes > SMALL && bytes > spare - self.reserved;
+        self.refuses(bytes).is_none() && !self.spare.is_some_and(is_tight)
     }
 
     /// Whether it has a share of the replicas.

@@ -57,7 +57,7 @@ impl Loads<'_> {
         };
         let crowded = part.holders.iter().copied().filter(|it| in_rack_of(*it) > 1);
         let from = crowded.max_by_key(|it| self.cost(at, *it))?;
-        let fits = |to: &usize| in_rack_of(*to) == 0 && self.nodes[*to].refuses(part.bytes).is_none();
+        let fits = |to: &usize| in_rack_of(*to) == 0 && self.nodes[*to].affords(part.bytes);
         let to = sharing
             .iter()
             .copied()
@@ -156,7 +156,7 @@ impl Loads<'_> {
         is_worth_it
             && !part.holders.contains(&gap.to)
             && gain() > 0
-            && self.nodes[gap.to].refuses(part.bytes).is_none()
+            && self.nodes[gap.to].affords(part.bytes)
             && self.spread_after(at, gap.from, gap.to) >= self.spread(at)
     }
 

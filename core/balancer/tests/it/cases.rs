@@ -124,6 +124,19 @@ fn small_clusters_excluded_topics_and_clusters_that_are_not_well_are_left_alone(
 }
 
 #[test]
+fn evenness_leaves_room_on_a_small_disk_and_counts_on_the_fullest_of_several() {
+    let taken = |disks: &[u64]| {
+        let mut facts = cluster("aa");
+        *dirs(&mut facts, 1) = disks.iter().map(|gib| dir("/a", gib * GIB)).collect();
+        (0..400).for_each(|at| add(&mut facts, "t", at, &[0], GIB));
+        next(&facts, Aim::Evenness).steps.len()
+    };
+    assert_eq!(taken(&[1000]), 200);
+    assert_eq!(taken(&[100]), 75);
+    assert_eq!(taken(&[1000, 20]), 15);
+}
+
+#[test]
 fn each_replica_that_cannot_leave_says_why() {
     let mut facts = cluster("abcc");
     add(&mut facts, "t", 0, &[0, 1, 2], GIB);
