@@ -7,7 +7,7 @@ use super::Replicas;
 
 /// So many syncs are remembered.
 const KEPT: usize = 32;
-/// Fewer say nothing of a disk.
+/// Fewer say nothing of a disk, unless it had no time for more.
 const ENOUGH: usize = 5;
 /// Nor do older ones.
 const LATELY: Duration = Duration::from_secs(60);
@@ -32,10 +32,8 @@ impl SyncTimes {
             .filter(|(ended, _)| now.duration_since(*ended) < LATELY);
         let mut times: Vec<Duration> = late.map(|(_, took)| *took).collect();
         times.sort_unstable();
-        times
-            .get(times.len() / 2)
-            .copied()
-            .filter(|_| times.len() >= ENOUGH)
+        let are_enough = times.len() >= ENOUGH || times.iter().sum::<Duration>() >= LATELY / 2;
+        times.get(times.len() / 2).copied().filter(|_| are_enough)
     }
 }
 
@@ -65,5 +63,15 @@ mod tests {
         times.note(start, after(3));
         assert_eq!(times.usual(after(9000)), Some(Duration::from_millis(2)));
         assert_eq!(times.usual(after(61_000)), None);
+    }
+
+    #[test]
+    fn a_disk_that_manages_only_three_syncs_a_minute_is_slow() {
+        let (mut times, start) = (SyncTimes::default(), Instant::now());
+        let after = |seconds| start + Duration::from_secs(seconds);
+        for began in [0, 20, 40] {
+            times.note(after(began), after(began + 20));
+        }
+        assert_eq!(times.usual(after(60)), Some(Duration::from_secs(20)));
     }
 }
