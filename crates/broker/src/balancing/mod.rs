@@ -4,6 +4,7 @@
 //! All that has to last is in the metadata. What the thread remembers saves time, and any broker can begin without it.
 
 mod acting;
+mod by_hand;
 mod looking;
 mod round;
 

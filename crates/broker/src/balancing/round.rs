@@ -10,9 +10,10 @@ use balancer::{
 };
 use metadata::Image;
 use metadata::image::Cluster;
-use model::config::{BALANCER_REQUESTED, BALANCER_SLOW_BROKERS};
+use model::config::{BALANCER_ENABLE, BALANCER_REQUESTED, BALANCER_SLOW_BROKERS};
 use model::{BrokerId, TopicPartition};
 
+use super::by_hand::ByHand;
 use super::{acting, looking};
 use crate::dispatch::Node;
 
@@ -67,6 +68,10 @@ pub(super) struct Rounds {
     measured: Instant,
     /// Since when the cluster has been calm and uneven, with these brokers, and how it is uneven.
     uneven: Option<(Instant, Arc<Cluster>, String)>,
+    /// What others have placed since the cluster last was even enough.
+    by_hand: ByHand,
+    /// A broker of Apache Kafka's: in a cluster that has one, nothing is done unasked.
+    of_kafka: Option<BrokerId>,
     /// Whether it has begun by itself to even that out.
     evens: bool,
     /// The steps towards evenness since it last was reached.
@@ -93,6 +98,8 @@ impl Rounds {
             recovered: BTreeSet::new(),
             measured: now,
             uneven: None,
+            by_hand: ByHand::default(),
+            of_kafka: None,
             evens: false,
             steps_made: 0,
             trouble: None,
@@ -101,7 +108,10 @@ impl Rounds {
 
     /// Does what is due.
     pub(super) async fn next(&mut self, image: &Image) -> Next {
-        let settings = self.node.running.config().balancer.clone();
+        let mut settings = self.node.running.config().balancer.clone();
+        let of_kafka = image.cluster.brokers().find(|broker| !broker.tells_durable_end());
+        self.of_kafka = of_kafka.map(|broker| broker.id);
+        settings.is_enabled &= self.of_kafka.is_none();
         let outcome = self.round(image, &settings).await;
         let next = outcome.unwrap_or_else(|why| {
             self.say_trouble(format!("cannot act, and tries again: {why}"));
@@ -163,6 +173,7 @@ impl Rounds {
         }
         if measures {
             self.measure(&image, &facts, &plan, settings);
+            self.give_way().await?;
         }
         // After these a cluster needs its time of calm again.
         self.evens &= !matches!(plan.wait, Some(Wait::Down(_) | Wait::Reassignments(..)));
@@ -228,9 +239,14 @@ impl Rounds {
         self.measured = Instant::now();
         let before = self.uneven.take();
         let is_calm = plan.wait.is_none() && plan.steps.is_empty() && self.own.is_empty();
+        self.by_hand.look(&image.topics);
+        if !settings.is_enabled {
+            self.by_hand.found = None;
+        }
         if !settings.is_enabled || self.evens || !is_calm {
             return;
         }
+        let by_hand = self.by_hand.found.take();
         let Some(how) = balancer::unevenness(facts, settings) else {
             return;
         };
@@ -244,12 +260,27 @@ impl Rounds {
         }
         let lasting = before.filter(|(_, brokers, _)| Arc::ptr_eq(brokers, &image.cluster));
         let since = lasting.map_or(self.measured, |(since, ..)| since);
-        if since.elapsed() >= Duration::from_millis(settings.delay_ms) {
+        self.by_hand.found = by_hand;
+        if self.by_hand.found.is_none() && since.elapsed() >= Duration::from_millis(settings.delay_ms) {
             tracing::info!("the balancer begins: {how}; `gracchus cluster balance --stop` stops it");
             self.evens = true;
         } else {
             self.uneven = Some((since, image.cluster.clone(), how));
         }
+    }
+
+    /// Stops the balancer where it would undo what somebody has done. Whoever balances next has to know: so it is a setting.
+    async fn give_way(&mut self) -> Result<(), String> {
+        let (Some((_, _, how)), Some(partition)) = (&self.uneven, &self.by_hand.found) else {
+            return Ok(());
+        };
+        acting::set_for_cluster(&self.node, BALANCER_ENABLE, "false").await?;
+        tracing::warn!(
+            "the balancer stops itself: {how}, but somebody else has placed replicas, such as those of {partition}; \
+             `gracchus cluster balance --resume` starts it again"
+        );
+        (self.uneven, self.by_hand.found) = (None, None);
+        Ok(())
     }
 
     /// The steps of a plan that are to begin now.
@@ -277,6 +308,7 @@ impl Rounds {
     async fn begin(&mut self, image: &Image, steps: &[Step]) -> Result<(), String> {
         for step in steps {
             // Before it is asked for: it may begin though no answer comes.
+            self.by_hand.note_own(&step.partition);
             if let Action::Move { to, .. } = &step.action {
                 self.own.insert(step.partition.clone(), (*to, step.purpose));
             }
@@ -375,6 +407,11 @@ impl Rounds {
     }
 
     fn say_idle(&self, settings: &Settings) {
+        if let Some(id) = self.of_kafka {
+            let words = format!("does only what it is asked for, since broker {id} is Apache Kafka's");
+            self.node.metrics.balancing.say(words);
+            return;
+        }
         self.node.metrics.balancing.say(match &self.uneven {
             _ if !settings.is_enabled => {
                 "is stopped; `gracchus cluster balance --resume` starts it".to_owned()
