@@ -39,6 +39,13 @@ pub(super) fn slow_brokers(image: &Image) -> BTreeSet<BrokerId> {
     ids.filter(|id| image.cluster.broker(*id).is_some()).collect()
 }
 
+/// The brokers that hold replicas, and are not registered.
+pub(super) fn unregistered(image: &Image) -> BTreeSet<BrokerId> {
+    let partitions = image.topics.partitions();
+    let named = partitions.flat_map(|(_, _, partition)| partition.replicas.iter().copied());
+    named.filter(|id| image.cluster.broker(*id).is_none()).collect()
+}
+
 /// All partitions, with no move known to be the balancer's.
 pub(super) fn partitions(image: &Image) -> Vec<Partition> {
     let all = image

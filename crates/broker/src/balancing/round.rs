@@ -152,8 +152,16 @@ impl Rounds {
     async fn work(&mut self, settings: &Settings, measures: bool) -> Result<Next, String> {
         // Asking the brokers has taken time.
         let image = self.node.metadata.image();
-        let facts = self.facts(&image);
+        let mut facts = self.facts(&image);
         let is_requested = looking::is_requested(&image);
+        if !settings.is_enabled && !is_requested {
+            // Nobody has asked for these to be drained: they count as down, and may register again.
+            let unregistered = looking::unregistered(&image).into_iter();
+            facts.brokers.extend(unregistered.map(|id| Broker {
+                id,
+                ..Broker::default()
+            }));
+        }
         let aim = match (is_requested || self.evens, settings.is_enabled) {
             (true, _) => Aim::Evenness,
             (false, true) => Aim::Upkeep,

@@ -39,7 +39,7 @@ pub(super) async fn run(args: DrainArgs) -> anyhow::Result<()> {
     let (client, format, id) = (args.cluster.connect.client().await?, args.cluster.output, args.id);
     let mut look = Look::at(&client).await?;
     let is_registered = look.broker(id).is_some();
-    // What one that was unregistered has left behind is moved without being asked for.
+    // What one that was unregistered has left behind is moved without being asked for, unless the balancer is stopped.
     if !is_registered && (args.cancel || look.held_by(id).next().is_none()) {
         bail!("there is no broker {id}; `gracchus broker list` shows those that there are");
     }
