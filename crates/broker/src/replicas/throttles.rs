@@ -152,7 +152,11 @@ impl Throttles {
             })
         };
         if self.moving.swap(moving, Ordering::Relaxed) != moving || (moving > 0 && is_touched()) {
-            let brisk_ms = if moving > 0 { AMONG_MOVES_MS } else { AFTER_MOVES_MS };
+            let brisk_ms = if moving > 0 {
+                AMONG_MOVES_MS
+            } else {
+                AFTER_MOVES_MS
+            };
             let until_ms = steady_ms().saturating_add(brisk_ms);
             self.brisk_until_ms.store(until_ms, Ordering::Relaxed);
         }
