@@ -112,6 +112,10 @@ impl Rounds {
         let of_kafka = image.cluster.brokers().find(|broker| !broker.tells_durable_end());
         self.of_kafka = of_kafka.map(|broker| broker.id);
         settings.is_enabled &= self.of_kafka.is_none();
+        if !settings.is_enabled {
+            // Who resumes it wants the cluster even, whatever was placed until then.
+            self.by_hand = ByHand::default();
+        }
         let outcome = self.round(image, &settings).await;
         let next = outcome.unwrap_or_else(|why| {
             self.say_trouble(format!("cannot act, and tries again: {why}"));
@@ -247,9 +251,8 @@ impl Rounds {
         self.measured = Instant::now();
         let before = self.uneven.take();
         let is_calm = plan.wait.is_none() && plan.steps.is_empty() && self.own.is_empty();
-        self.by_hand.look(&image.topics);
-        if !settings.is_enabled {
-            self.by_hand.found = None;
+        if settings.is_enabled {
+            self.by_hand.look(&image.topics);
         }
         if !settings.is_enabled || self.evens || !is_calm {
             return;

@@ -84,3 +84,23 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
     until("two brokers", || column(&on, "replicas") == [6, 6]);
     assert_eq!(on("consume two --from-beginning --until-end").ok(), "kept\n");
 }
+
+#[test]
+fn a_broker_that_is_emptied_by_hand_stays_empty_until_the_balancer_is_resumed() {
+    let port = free_port().to_string();
+    let cluster = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port]);
+    let on = |line: &str| {
+        let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
+        run(&words, "")
+    };
+    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    on("topic create t --partitions 6 --replication-factor 2").ok();
+    on("config set --all-brokers balancer.delay.ms=0 balancer.tolerance.replicas=1").ok();
+    // The balancer looks every ten seconds, and has to have seen how it was before.
+    std::thread::sleep(Duration::from_secs(15));
+    on("partition move t --to 1,2").ok();
+    until("it gives way", || on("broker list").out.contains("is stopped"));
+    until("an empty broker", || column(&on, "replicas") == [6, 6, 0]);
+    on("cluster balance --resume").ok();
+    until("it begins by itself", || column(&on, "replicas") == [4; 3]);
+}
