@@ -1,6 +1,6 @@
 //! Replicas that have less than they had, in a broker that keeps its epoch.
 //!
-//! Such a replica is not served before the metadata shows that nobody counts on what it had: it is not eligible (M15), and
+//! Such a replica is not served before the metadata shows that nobody counts on what it had: it is neither in sync nor eligible (M15), and
 //! whoever leads does so in an epoch in which it has not fetched (M5). Our controllers see to both when they are told.
 //! Apache Kafka's do not; since only the metadata is believed, the replica then waits for a restart of its broker.
 
@@ -28,6 +28,8 @@ fn is_counted_on(partition: &Partition, node: BrokerId, used_until: Option<Leade
         return false;
     }
     let is_remembered = match partition.leader {
+        // The epoch may have risen before the controller heard of the failure.
+        Some(_) if partition.isr.contains(&node) => true,
         Some(_) => used_until.is_some_and(|epoch| partition.leader_epoch <= epoch),
         // Without eligible replicas the in-sync set says who may lead again; its last member never leaves it.
         None => partition.isr.len() > 1 && partition.isr.contains(&node),
@@ -120,6 +122,7 @@ mod tests {
         let counted =
             |it: &Partition| [None, Some(4), Some(5)].map(|at| is_counted_on(it, NODE, at.map(LeaderEpoch)));
         assert_eq!(counted(&partition(Some(2), &[2, 3], &[])), [false, false, true]);
+        assert_eq!(counted(&partition(Some(2), &[1, 2], &[])), [true; 3]);
         assert_eq!(counted(&partition(Some(2), &[2], &[1])), [true; 3]);
         assert_eq!(counted(&partition(None, &[], &[1, 2])), [true; 3]);
         assert_eq!(counted(&partition(None, &[1, 2], &[])), [true; 3]);
