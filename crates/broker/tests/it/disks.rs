@@ -90,9 +90,11 @@ fn standing(node: &Node) -> (i32, usize) {
     (partition.leader_id, partition.isr_nodes.len())
 }
 
-fn records(leader: &Node) -> usize {
+/// A new leader may answer before its watermark has reached the end.
+#[track_caller]
+fn wait_for_records(leader: &Node, count: usize) {
     wait_until(|| fetch(&mut leader.connect(), "t", 0).error_code == 0);
-    read(&mut leader.connect(), "t").len()
+    wait_until(|| read(&mut leader.connect(), "t").len() == count);
 }
 
 fn first_segment(dir: &Path) -> Vec<u8> {
@@ -110,7 +112,7 @@ fn a_directory_comes_back_with_all_or_less_is_replaced_and_given_up_while_its_br
 
     disks.take_away(&broker);
     wait_until(|| standing(&broker) == (1, 1));
-    assert_eq!(records(&controller), RECORDS);
+    wait_for_records(&controller, RECORDS);
     disks.rename("away", "b");
     wait_until(|| is_whole_in(&broker, "b"));
     assert_eq!(second_dir(&broker).error_code, 0);
@@ -147,7 +149,7 @@ fn an_only_copy_comes_back_with_its_disk_and_empty_only_when_it_is_given_up() {
     disks.take_away(&broker);
     assert_eq!(standing(&broker).0, -1);
     disks.rename("away", "b");
-    assert_eq!(records(&broker), RECORDS);
+    wait_for_records(&broker, RECORDS);
 
     // It is missing at a start.
     broker.stop();
@@ -155,7 +157,7 @@ fn an_only_copy_comes_back_with_its_disk_and_empty_only_when_it_is_given_up() {
     broker.restart();
     assert_eq!(standing(&broker).0, -1);
     disks.rename("away", "b");
-    assert_eq!(records(&broker), RECORDS);
+    wait_for_records(&broker, RECORDS);
 
     disks.take_away(&broker);
     fs::create_dir(disks.path("b")).unwrap();
@@ -164,7 +166,7 @@ fn an_only_copy_comes_back_with_its_disk_and_empty_only_when_it_is_given_up() {
     assert!(!disks.path("a/t-0").exists() && !disks.path("b/t-0").exists());
     let unclean = [("unclean.leader.election.enable", Some("true"))];
     alter(&mut broker.connect(), TOPIC, "t", &unclean);
-    assert_eq!(records(&broker), 0);
+    wait_for_records(&broker, 0);
 }
 
 #[test]

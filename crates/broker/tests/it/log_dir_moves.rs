@@ -73,8 +73,8 @@ fn a_throttled_move_is_described_outlives_a_restart_and_ends_when_the_throttle_d
         node.restart();
         client = node.connect();
     }
-    wait_until(|| fetch(&mut client, "t", 0).error_code == 0);
-    let mut end = fetch(&mut client, "t", 0).high_watermark;
+    let mut end = 12;
+    wait_until(|| fetch(&mut client, "t", 0).high_watermark == end);
     alter(&mut client, BROKER, "1", &[(RATE, None)]);
     wait_until(|| {
         let mut builder = BatchBuilder::new();

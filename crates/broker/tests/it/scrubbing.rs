@@ -173,6 +173,8 @@ fn what_was_damaged_while_a_node_was_down_is_repaired_before_a_consumer_sees_it(
     // Its batches are behind those of the segment before it now.
     assert!(fs::read(file(&follower, 3, "log")).unwrap().ends_with(&lost));
     assert_eq!(count(&follower, |it| &it.passes), 0);
+    // While its controller is there.
+    follower.stop();
 }
 
 #[test]

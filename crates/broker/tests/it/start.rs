@@ -196,7 +196,7 @@ fn led(broker: &Broker) -> Vec<i32> {
 
 #[test]
 fn a_directory_that_cannot_be_used_leaves_the_others_served_and_comes_back() {
-    let (_folder, [_, b, c], config) = stopped_on_three();
+    let (_folder, [a, b, c], config) = stopped_on_three();
     let held: Vec<i32> = (0..6)
         .filter(|index| c.join(format!("orders-{index}")).exists())
         .collect();
@@ -216,6 +216,8 @@ fn a_directory_that_cannot_be_used_leaves_the_others_served_and_comes_back() {
     ];
     for wrong in wrongs {
         std::fs::rename(&c, &aside).unwrap();
+        // With this note a keeper takes the empty folder for a new disk, if it is faster than the stop.
+        let _ = std::fs::remove_file(a.join("gracchus-mounts"));
         wrong();
         let broker = Broker::start(config.clone()).unwrap();
         assert_eq!(led(&broker), others);

@@ -5,12 +5,25 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::gracchus::{Done, free_port, run};
+use crate::gracchus::{Done, free_port, run_connected};
 
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(120);
     while !holds() {
         assert!(Instant::now() < deadline, "never: {what}");
+        std::thread::sleep(Duration::from_millis(200));
+    }
+}
+
+/// Runs a command until it ends as wanted: the broker that it asks may lag, or be too slow for one look.
+fn until_it(on: &impl Fn(&str) -> Done, line: &str, is_wanted: impl Fn(&Done) -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    loop {
+        let done = on(line);
+        if is_wanted(&done) {
+            return;
+        }
+        assert!(Instant::now() < deadline, "{line}: {done:?}");
         std::thread::sleep(Duration::from_millis(200));
     }
 }
@@ -28,7 +41,7 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
     let cluster = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port]);
     let with = |line: &str, input: &str| {
         let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
-        run(&words, input)
+        run_connected(&words, input)
     };
     let on = |line: &str| with(line, "");
     until("three brokers", || column(&on, "state") == ["up"; 3]);
@@ -37,27 +50,27 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
     with("produce two", "kept\n").ok();
     until("all replicas", || column(&on, "replicas") == [5; 3]);
 
-    let planned = on("broker drain 3 --plan").ok();
-    assert_eq!(planned.matches("broker 3 is drained").count(), 4, "{planned}");
-    let stuck = on("broker drain 3");
-    assert_eq!(stuck.code, 3, "{}{}", stuck.out, stuck.err);
+    until_it(&on, "broker drain 3 --plan", |done| {
+        done.code == 0 && done.out.matches("broker 3 is drained").count() == 4
+    });
     let why = "cannot leave broker 3: three-0: its replication factor is 3, and the brokers that stay are 2";
-    assert!(stuck.out.contains(why), "{}", stuck.out);
-    let refused = on("broker remove 3");
-    assert_eq!(refused.code, 1);
-    assert!(
-        refused.err.contains("still holds replicas of three-0;"),
-        "{}",
-        refused.err
-    );
+    let is_stuck = |done: &Done| done.code == 3 && done.out.contains(why);
+    until_it(&on, "broker drain 3", is_stuck);
+    until_it(&on, "broker remove 3", |done| {
+        done.code == 1 && done.err.contains("still holds replicas of three-0;")
+    });
     until("the balancer says why", || {
         on("broker list").out.contains("such as three-0 of broker 3")
     });
 
     on("topic delete three").ok();
     on("topic create new --partitions 3 --replication-factor 1").ok();
-    assert!(on("broker drain 3").ok().starts_with("broker 3 is empty"));
-    assert_eq!(column(&on, "state"), ["up", "up", "up,drained"]);
+    until_it(&on, "broker drain 3", |done| {
+        done.code == 0 && done.out.starts_with("broker 3 is empty")
+    });
+    until("broker 3 is drained", || {
+        column(&on, "state") == ["up", "up", "up,drained"]
+    });
 
     // One that is stopped still does what it is asked for.
     on("cluster balance --stop").ok();
@@ -67,22 +80,29 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
             .out
             .contains("replicas, broker 3 has 0")
     });
-    assert_eq!(on("cluster balance").ok(), "the cluster is even\n");
+    until_it(&on, "cluster balance", |done| {
+        done.code == 0 && done.out == "the cluster is even\n"
+    });
     until("even replicas", || column(&on, "replicas") == [5; 3]);
     on("cluster balance --resume").ok();
 
     // The balancer itself dies, and the next takes its replicas elsewhere.
     on("topic delete new").ok();
+    until_it(&on, "cluster health", |done| done.code == 0);
     cluster.tell(&["kill", "1"]);
     until("broker 1 is down", || {
         column(&on, "state") == ["down", "up", "up"]
     });
-    assert!(on("broker drain 1").ok().starts_with("broker 1 is empty"));
+    until_it(&on, "broker drain 1", |done| {
+        done.code == 0 && done.out.starts_with("broker 1 is empty")
+    });
     until("it is removed", || {
         on("broker remove 1").out == "broker 1 is removed\n"
     });
     until("two brokers", || column(&on, "replicas") == [6, 6]);
-    assert_eq!(on("consume two --from-beginning --until-end").ok(), "kept\n");
+    until_it(&on, "consume two --from-beginning --until-end", |done| {
+        done.code == 0 && done.out == "kept\n"
+    });
 }
 
 #[test]
@@ -91,15 +111,21 @@ fn a_broker_that_is_emptied_by_hand_stays_empty_until_the_balancer_is_resumed() 
     let cluster = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port]);
     let on = |line: &str| {
         let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
-        run(&words, "")
+        run_connected(&words, "")
     };
     until("three brokers", || column(&on, "state") == ["up"; 3]);
     on("topic create t --partitions 6 --replication-factor 2").ok();
-    on("config set --all-brokers balancer.delay.ms=0 balancer.tolerance.replicas=1").ok();
-    // The balancer looks every ten seconds, and has to have seen how it was before.
-    std::thread::sleep(Duration::from_secs(15));
+    // The balancer has to have seen how it was before. It measures in a round that comes five seconds or
+    // more after the last measuring, and what it says tells when the first with the new settings is over.
+    let says = |words: &str| on("broker list").out.contains(words);
+    on("cluster balance --stop").ok();
+    until("it stops", || says("is stopped"));
+    std::thread::sleep(Duration::from_secs(5));
+    let eager = "balancer.enable=true balancer.delay.ms=0 balancer.tolerance.replicas=1";
+    on(&format!("config set --all-brokers {eager}")).ok();
+    until("it has measured", || says("has nothing to do"));
     on("partition move t --to 1,2").ok();
-    until("it gives way", || on("broker list").out.contains("is stopped"));
+    until("it gives way", || says("is stopped"));
     until("an empty broker", || column(&on, "replicas") == [6, 6, 0]);
     on("cluster balance --resume").ok();
     until("it begins by itself", || column(&on, "replicas") == [4; 3]);

@@ -30,15 +30,16 @@ impl Cluster {
 
     pub(crate) fn tell(&self, arguments: &[&str]) -> String {
         let dir = self.folder.path().to_str().unwrap();
-        run(&[&["cluster"][..], arguments, &["-d", dir]].concat(), "").ok()
+        run_connected(&[&["cluster"][..], arguments, &["-d", dir]].concat(), "").ok()
     }
 
     /// Ctrl-C; the exit code, what it said, and the folder.
     fn stop(mut self) -> (Option<i32>, String, TempDir) {
         terminate(&self.up);
-        let status = self.up.wait().unwrap();
+        // First: it does not end while the warnings of its nodes fill the pipe.
         let mut said = String::new();
         std::io::Read::read_to_string(&mut self.up.stderr.take().unwrap(), &mut said).unwrap();
+        let status = self.up.wait().unwrap();
         let folder = std::mem::replace(&mut self.folder, tempfile::tempdir().unwrap());
         (status.code(), said, folder)
     }
@@ -121,7 +122,9 @@ fn a_cluster_outlives_the_node_that_it_began_with() {
         on(&["consume", "kept", "--from-beginning", "--until-end"]),
         "one\n"
     );
-    assert_eq!(on(&["cluster", "health"]), "well: 1 brokers, 1 partitions\n");
+    // It waits only some seconds for the controller.
+    let health = || run_connected(&["cluster", "health", "-b", &second], "").out;
+    assert!((0..20).any(|_| health() == "well: 1 brokers, 1 partitions\n"));
     let (code, said, folder) = cluster.stop();
     assert!(code == Some(0) && said.contains("node 2 was added"), "{said}");
     assert_eq!(Cluster::start(folder, &[]).servers, second);

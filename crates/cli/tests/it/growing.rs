@@ -116,20 +116,15 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
             == 2
     });
     until(|| site.shows("cluster health", "well: 3 brokers"));
-    assert!(site.shows("cluster health", "--all --min-replication-factor 3"));
+    // Each command may ask another broker, which may not have heard yet what the one before has told.
+    until(|| site.shows("cluster health", "--all --min-replication-factor 3"));
     let raise = "partition move --all --min-replication-factor 3";
-    assert!(
-        site.run(&format!("{raise} --dry-run"))
-            .ok()
-            .contains("3 partitions would move")
-    );
+    until(|| site.shows(&format!("{raise} --dry-run"), "3 partitions would move"));
     assert!(site.run(raise).ok().starts_with("moved 3 partitions"));
-    assert_eq!(site.run(raise).ok(), "all are where they are to be\n");
     until(|| site.run("cluster health").out == "well: 3 brokers, 3 partitions\n");
-    assert_eq!(
-        site.run("partition verify t").ok(),
-        "all copies are the same in 3 of 3 partitions, over 3 offsets\n"
-    );
+    until(|| site.run(raise).out == "all are where they are to be\n");
+    let same = "all copies are the same in 3 of 3 partitions, over 3 offsets\n";
+    until(|| site.run("partition verify t").out == same);
     directories_change_and_mistakes_are_refused(&site);
     scripts_move_and_compare(&site);
 
@@ -140,10 +135,7 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
     // The same command again, of a node that asks nobody any more.
     let _third = site.start(3, "--join localhost:1 --voter");
     site.run("partition move t:0 --to 3 -r 1").ok();
-    assert_eq!(
-        site.run("consume t --from-beginning --until-end").ok(),
-        "one\ntwo\nthree\n"
-    );
+    until(|| site.run("consume t --from-beginning --until-end").out == "one\ntwo\nthree\n");
 }
 
 fn directories_change_and_mistakes_are_refused(site: &Site) {

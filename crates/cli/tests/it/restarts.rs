@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::gracchus::{BINARY, Done, free_port, run, terminate};
+use crate::gracchus::{BINARY, Done, free_port, run, run_connected, terminate};
 
 /// Nodes 1 to 3 are broker and controller, and named in `controller.quorum.voters`; node 4 is a broker.
 struct Nodes {
@@ -49,7 +49,7 @@ impl Nodes {
             "process.roles={roles}\nnode.id={id}\ncontroller.listener.names=CONTROLLER\ncontroller.quorum.voters={}\n\
              listeners=PLAINTEXT://127.0.0.1:{}{more}\nlog.dirs={}\n\
              listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n\
-             broker.session.timeout.ms=6000\nbroker.heartbeat.interval.ms=200\n",
+             broker.session.timeout.ms=10000\nbroker.heartbeat.interval.ms=200\n",
             named.join(","),
             port(id),
             self.path(id, "data").display()
@@ -100,7 +100,7 @@ impl Nodes {
     fn ask(&self, id: u16, words: &str, input: &str) -> Done {
         let server = format!("127.0.0.1:{}", self.port + id - 1);
         let words: Vec<&str> = words.split(' ').chain(["-b", server.as_str()]).collect();
-        run(&words, input)
+        run_connected(&words, input)
     }
 
     /// Asks a node until the answer is as wanted, and yields it.
@@ -261,7 +261,7 @@ fn an_upgrade_waits_to_be_finalised_and_says_what_can_be_undone() {
     let refused = nodes.ask_until(1, "upgrade finalize", |done| done.err.contains("--for-good"));
     assert_eq!(refused, "");
     nodes.ask_until(1, "upgrade finalize --dry-run", is_done);
-    assert_eq!(nodes.ask_until(1, "upgrade status", is_done), status);
+    nodes.ask_until(1, "upgrade status", |done| done.out == status);
     nodes.ask_until(1, "upgrade finalize --for-good", is_done);
 
     terminate(nodes.children[1].as_ref().unwrap());
