@@ -115,10 +115,7 @@ pub fn alter_reassignments(
         let record = match &wanted.replicas {
             Some(replicas) => {
                 check_manual(&context.image.cluster, replicas, None)?;
-                // A broker that has a replica already may keep it.
-                let mut new = replicas.clone();
-                new.retain(|broker| !partition.replicas.contains(broker));
-                check_not_cordoned(&context.image.cluster, &new)?;
+                check_cordons(context, partition, replicas)?;
                 check_factor(partition, replicas, factor)?;
                 context.begin_move(place, replicas, &mut directories)
             }
@@ -129,6 +126,20 @@ pub fn alter_reassignments(
     };
     let reply = wanted.iter().map(&mut decide).collect();
     Decision { records, reply }
+}
+
+/// A broker whose directories are all cordoned gets no replica. It may keep one, but is not left with the only ones.
+fn check_cordons(
+    context: &Context<'_>,
+    partition: &Partition,
+    wanted: &[BrokerId],
+) -> Result<(), TopicError> {
+    let check = |brokers: &[BrokerId]| check_not_cordoned(&context.image.cluster, brokers);
+    let mut judged = wanted.to_vec();
+    if wanted.len() >= partition.replicas.len() || wanted.iter().any(|it| check(&[*it]).is_ok()) {
+        judged.retain(|broker| !partition.replicas.contains(broker));
+    }
+    check(&judged)
 }
 
 fn check_factor(

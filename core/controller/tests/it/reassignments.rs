@@ -64,6 +64,29 @@ show t
 }
 
 #[test]
+fn a_cordoned_broker_keeps_its_replica_but_gets_none_and_is_not_left_alone() {
+    check(
+        3,
+        "
+topic t 1,2
+    t: 1 leads, in sync 1 2
+topic u 1
+    u: 1 leads, in sync 1
+heartbeat 2 serve cordoned=2
+    serves
+    broker 2 serves
+move u 2
+    InvalidReplicaAssignment
+move t 2
+    InvalidReplicaAssignment
+move t 2,3
+    taken
+    t: 1 leads, in sync 1 2, adding 3, removing 1
+",
+    );
+}
+
+#[test]
 fn what_cannot_be_moved_or_cancelled_is_refused() {
     check(
         3,

@@ -257,7 +257,7 @@ fn a_log_of_a_later_time_is_left_alone() {
     let mut node = Node::start(Arc::new(disk.clone()), QuorumConfig::default()).unwrap();
     node.write(&[FeatureLevelRecord {
         name: METADATA_VERSION.into(),
-        feature_level: METADATA_VERSION_MAX + 1,
+        feature_level: metadata::image::METADATA_VERSION_UNSTABLE + 1,
     }
     .into()])
         .unwrap();
@@ -267,7 +267,7 @@ fn a_log_of_a_later_time_is_left_alone() {
     assert!(
         error
             .to_string()
-            .contains("metadata.version at level 34, this version knows levels up to 33"),
+            .contains("metadata.version at level 35, this version knows levels up to 34"),
         "{error}"
     );
     assert_eq!(read(&disk, "quorum-state"), before);
