@@ -10,6 +10,7 @@ use metadata::batch::ControlRecord;
 use metadata::snapshot::{self, SnapshotFrame, SnapshotId};
 use model::{LeaderEpoch, Offset};
 use storage::{Disk, FirstBatch, Log, Origin, SegmentReader, Shortage};
+use wire::records::batches;
 use wire::records::Entry;
 
 use crate::error::{LogError, log_disk};
@@ -125,11 +126,23 @@ impl Store {
     /// what was cut.
     pub(crate) fn truncate(&mut self, end: Offset, now_ms: i64) -> Result<(), LogError> {
         self.clear_left_over()?;
+        // A batch that holds `end` goes whole.
+        let read = self
+            .log
+            .read(end, 1, self.log.log_end_offset(), FirstBatch::Whole);
+        let bytes = read.ok().and_then(|read| read.records.to_bytes().ok());
+        let first = bytes.and_then(|bytes| Some(batches(&bytes).next()?.ok()?.header().base_offset));
+        self.note_at_most(first.map_or(end, |first| first.min(end)))?;
+        Ok(self.log.truncate_alone(end, now_ms)?)
+    }
+
+    /// The log is about to end there.
+    fn note_at_most(&mut self, end: Offset) -> Result<(), LogError> {
         if end < self.noted_synced || self.noted_synced == Offset::ZERO {
             synced::write(&*self.disk, &self.dir, end)?;
             self.noted_synced = end;
         }
-        Ok(self.log.truncate_alone(end, now_ms)?)
+        Ok(())
     }
 
     /// Some batches from an offset on, whole ones.
@@ -170,6 +183,8 @@ impl Store {
         let bytes = Bytes::from(self.disk.read(&path).map_err(&failed)?);
         let read = snapshot::read_image(&bytes, id);
         let (image, frame) = read.map_err(|error| failed(std::io::Error::other(error)))?;
+        // A log that has strayed may be longer than the snapshot that takes its place.
+        self.note_at_most(id.end_offset)?;
         match is_named {
             true => self.disk.sync_dir(&self.dir).map_err(&failed)?,
             false => snapshots::finish(&*self.disk, &self.dir, id)?,
