@@ -10,8 +10,7 @@ use metadata::batch::ControlRecord;
 use metadata::snapshot::{self, SnapshotFrame, SnapshotId};
 use model::{LeaderEpoch, Offset};
 use storage::{Disk, FirstBatch, Log, Origin, SegmentReader, Shortage};
-use wire::records::batches;
-use wire::records::Entry;
+use wire::records::{Entry, batches};
 
 use crate::error::{LogError, log_disk};
 use crate::raft::{LogPoint, LogView};
