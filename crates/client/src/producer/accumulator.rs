@@ -52,6 +52,8 @@ struct Queue {
     waiting: VecDeque<Batch>,
     /// Sent and not answered, by [`Batch::order`].
     in_flight: BTreeSet<(u64, usize)>,
+    /// The broker that has those.
+    sent_to: i32,
     /// Failed, to be sent again once nothing is in flight.
     failed: Vec<Batch>,
     identity: Option<Identity>,
@@ -249,6 +251,7 @@ impl Accumulator {
             partition: partition.clone(),
             waiting: VecDeque::new(),
             in_flight: BTreeSet::new(),
+            sent_to: -1,
             failed: Vec::new(),
             identity: None,
             next_sequence: 0,
@@ -286,6 +289,10 @@ impl Accumulator {
                 ready.leaderless.push((queue.partition.clone(), since));
                 continue;
             };
+            // A broker knows a repetition only among the last five batches: none may overtake one whose fate is open.
+            if !queue.in_flight.is_empty() && queue.sent_to != leader {
+                continue;
+            }
             let bytes = queue.waiting.front().map_or(0, Batch::bytes);
             let taken = sizes.entry(leader).or_default();
             if !room(leader) || (*taken > 0 && *taken + bytes > self.max_request_size) {
@@ -299,6 +306,7 @@ impl Accumulator {
                 }
             }
             if let Some(batch) = queue.take_first(queue.identity) {
+                queue.sent_to = leader;
                 *taken += bytes;
                 let request = ready.requests.entry(leader).or_default();
                 request.push((queue.partition.clone(), batch));

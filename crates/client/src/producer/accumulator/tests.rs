@@ -273,3 +273,24 @@ fn numbers_start_again_after_the_last_one() {
     assert_eq!(seen(&mut fixture.take_one()).1, i32::MAX);
     assert_eq!(seen(&mut fixture.take_one()).1, 1);
 }
+
+#[tokio::test]
+async fn a_new_leader_gets_nothing_while_the_old_one_owes_an_answer() {
+    let mut fixture = Fixture::new(|_| {});
+    let _first = fixture.append(0, "a");
+    let unanswered = fixture.take_one();
+    let _second = fixture.append(0, "b");
+    let later = fixture.now + Duration::from_secs(1);
+    let to_another = |fixture: &mut Fixture| {
+        let accumulator = &mut fixture.accumulator;
+        let ready = accumulator.take_ready(later, false, |_| Some(LEADER + 1), |_| true);
+        ready.requests.len()
+    };
+    assert_eq!(to_another(&mut fixture), 0);
+    let delivered = Outcome::Delivered {
+        base_offset: Default::default(),
+        append_time: Default::default(),
+    };
+    fixture.complete(unanswered, delivered);
+    assert_eq!(to_another(&mut fixture), 1);
+}
