@@ -4,14 +4,14 @@
 //!   that was said to be committed. Its offset counts if, and only if, its records do.
 //! - Nothing counts of a transaction that began when its id had been given a later epoch.
 //! - A committed offset never goes back.
-//! - No partition or task has two owners whose sessions last.
+//! - No partition or task has two owners whose sessions last, by the word of a coordinator that was not overruled.
 //! - A share group gets no record again whose acknowledgement was answered, and is done with none that nobody acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use coordinator::{CommitOffsets, FetchOffsets, OffsetToCommit, Stability, TopicToFetch};
-use model::{LeaderEpoch, ProducerEpoch};
+use model::{LeaderEpoch, Offset, ProducerEpoch};
 
 use super::{GROUP, INPUT};
 use crate::history::{RecordNumber, Violation, must};
@@ -83,12 +83,20 @@ pub(super) struct Transaction {
     pub(super) is_of_zombie: bool,
 }
 
+/// What a member was told last of its session.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Session {
+    /// No coordinator gives up on it before this.
+    pub(super) until_ms: i64,
+    /// The epoch of the one that said so.
+    pub(super) told_in: LeaderEpoch,
+}
+
 /// What a member believes to be its own.
 #[derive(Debug)]
 struct Claim {
     partitions: BTreeSet<i32>,
-    /// No coordinator has given up on it before this.
-    until_ms: i64,
+    session: Session,
 }
 
 /// See the module.
@@ -105,6 +113,10 @@ pub(crate) struct Ledger {
     /// What is known to be committed.
     offsets: BTreeMap<(Committer, i32), i64>,
     claims: BTreeMap<u64, Claim>,
+    /// Where the log of each coordinator of groups ended when it began.
+    coordinators: BTreeMap<LeaderEpoch, Offset>,
+    /// Those of them that did not know of older records which count now.
+    overruled: BTreeSet<LeaderEpoch>,
     /// The records, by partition and offset, that a member has said to be done with.
     given_up: BTreeSet<(i32, i64)>,
     /// Those for which that was answered: under which leader, and when.
@@ -192,17 +204,31 @@ impl Ledger {
         Ok((committed, aborted))
     }
 
+    /// A coordinator of groups leads; `before` says where its log ends without the records of an epoch and of later ones.
+    ///
+    /// What a leader wrote and could not commit counts after all if it leads again, and nothing was committed in between. It
+    /// may have ended a session that the coordinator in between, which only answered heartbeats, has said to last. That is so
+    /// with Apache Kafka too; the member's next request is refused.
+    pub(crate) fn coordinates(&mut self, epoch: LeaderEpoch, before: impl Fn(LeaderEpoch) -> Offset) {
+        if !self.coordinators.contains_key(&epoch) {
+            let knew_less = self.coordinators.iter().filter(|(it, end)| **end < before(**it));
+            self.overruled.extend(knew_less.map(|(it, _)| *it));
+            self.coordinators.insert(epoch, before(epoch));
+        }
+    }
+
     /// A member has these partitions from now on, and no others.
     pub(super) fn claim(
         &mut self,
         member: u64,
         partitions: BTreeSet<i32>,
-        until_ms: i64,
+        session: Session,
         now_ms: i64,
     ) -> Result<(), Violation> {
+        let lasts = |it: Session| now_ms < it.until_ms && !self.overruled.contains(&it.told_in);
         self.claims
-            .retain(|other, claim| *other != member && now_ms < claim.until_ms);
-        if until_ms <= now_ms {
+            .retain(|other, claim| *other != member && lasts(claim.session));
+        if !lasts(session) {
             return Ok(());
         }
         for (other, claim) in &self.claims {
@@ -212,7 +238,7 @@ impl Ledger {
                 claim.partitions
             );
         }
-        self.claims.insert(member, Claim { partitions, until_ms });
+        self.claims.insert(member, Claim { partitions, session });
         Ok(())
     }
 
@@ -260,5 +286,31 @@ impl Ledger {
     /// How many records a share group has acknowledged.
     pub(crate) fn acknowledgements(&self) -> usize {
         self.acknowledged.len()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether a member gets a partition in epoch 4 that another was promised in epoch 2, whose log had ten records.
+    fn is_given_again(older_records: i64) -> bool {
+        let mut ledger = Ledger::default();
+        let session = |epoch| Session {
+            until_ms: 1_000,
+            told_in: LeaderEpoch(epoch),
+        };
+        ledger.coordinates(LeaderEpoch(2), |_| Offset(10));
+        ledger.claim(1, [0].into(), session(2), 0).unwrap();
+        ledger.coordinates(LeaderEpoch(4), |epoch| {
+            Offset(if epoch.0 > 2 { 12 } else { older_records })
+        });
+        ledger.claim(2, [0].into(), session(4), 500).is_ok()
+    }
+
+    #[test]
+    fn a_session_ends_early_only_by_older_records_that_its_coordinator_lacked() {
+        assert!(!is_given_again(10));
+        assert!(is_given_again(11));
     }
 }

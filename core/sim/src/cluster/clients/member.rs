@@ -10,7 +10,7 @@ use coordinator::{
 };
 use model::{CONSUMER_OFFSETS, TopicPartition};
 
-use super::ledger::Committer;
+use super::ledger::{Committer, Session};
 use super::sharer::Sharer;
 use super::{BEAT_MS, CHANGELOG, Client, GROUP, GroupKind, INPUT, Move, SESSION_MS, Scene, classic};
 use crate::cluster::messages::{Answer, OfGroup, Question};
@@ -53,8 +53,7 @@ struct Life {
     doing: Doing,
     asked_ms: i64,
     next_beat_ms: i64,
-    /// Its session lasts until then at least.
-    sure_until_ms: i64,
+    session: Session,
     sharer: Sharer,
 }
 
@@ -120,7 +119,8 @@ impl Client for Member {
         let Some(life) = &self.life else {
             return Some("a member has not come yet".to_owned());
         };
-        let is_settled = life.held == life.told && !life.active().is_empty() && now_ms < life.sure_until_ms;
+        let is_settled =
+            life.held == life.told && !life.active().is_empty() && now_ms < life.session.until_ms;
         (!is_settled).then(|| {
             format!(
                 "member {} of a {:?} group has {:?}",
@@ -159,7 +159,10 @@ impl Life {
             doing: Doing::Beating,
             asked_ms: 0,
             next_beat_ms: 0,
-            sure_until_ms: 0,
+            session: Session {
+                until_ms: 0,
+                told_in: scene.newest_coordinator,
+            },
             sharer: Sharer::default(),
         }
     }
@@ -175,7 +178,7 @@ impl Life {
             GroupKind::Share => Ok(()),
             _ => scene
                 .ledger
-                .claim(self.number, self.active(), self.sure_until_ms, scene.now_ms),
+                .claim(self.number, self.active(), self.session, scene.now_ms),
         }
     }
 
@@ -272,7 +275,10 @@ impl Life {
         };
         let pause_ms = match heard {
             Ok(interval_ms) => {
-                self.sure_until_ms = self.asked_ms + i64::from(SESSION_MS);
+                self.session = Session {
+                    until_ms: self.asked_ms + i64::from(SESSION_MS),
+                    told_in: scene.newest_coordinator,
+                };
                 self.next_beat_ms = scene.now_ms + i64::from(interval_ms);
                 scene.within(interval_ms.unsigned_abs().into())
             }

@@ -95,8 +95,19 @@ impl World {
         index: usize,
         act: impl FnOnce(&mut dyn Client, &mut Scene<'_>) -> R,
     ) -> Option<R> {
-        let (_, newest_coordinator) = self.newest_coordinator()?;
+        let (leader, newest_coordinator) = self.newest_coordinator()?;
         let crowd = &mut self.crowd;
+        let node = leader.and_then(|id| self.hosts.get(&id)?.node.as_ref());
+        let hosted = node.and_then(|it| it.logs.partitions.get(&TopicPartition::new(CONSUMER_OFFSETS, 0)));
+        if let Some(hosted) = hosted.filter(|it| it.replica.leader_epoch() == Some(newest_coordinator)) {
+            crowd.ledger.coordinates(newest_coordinator, |epoch| {
+                let end = hosted
+                    .replica
+                    .log()
+                    .end_offset_for_epoch(LeaderEpoch(epoch.0 - 1));
+                end.map_or(Offset(0), |it| it.end_offset)
+            });
+        }
         if crowd.partitions.is_empty() {
             let topic = self.metadata.topics.by_name(crowd.topic)?;
             crowd
