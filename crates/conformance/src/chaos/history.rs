@@ -145,9 +145,9 @@ impl Told {
                 anomaly: Anomaly::Refused,
                 what: format!("{value} for key {key}: {error}"),
             }),
-            ["error", _, what] => self.broken.push(Broken {
+            ["error", _, ref what @ ..] => self.broken.push(Broken {
                 anomaly: Anomaly::Error,
-                what: what.to_owned(),
+                what: what.join(" "),
             }),
             ["assigned", _, member, key] => {
                 let key = self.key(key.parse()?)?;

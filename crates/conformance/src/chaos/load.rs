@@ -43,9 +43,17 @@ impl Notes {
         Notes { path, read_to: 0 }
     }
 
-    /// Hears what came since the last time, as far as whole lines go.
+    /// Hears what came since the last time, as far as whole lines go. A line that is not understood fails each call from
+    /// then on: who tries again must not go on without it.
     pub(crate) fn hear(&mut self, told: &mut Told) -> Result<()> {
-        self.lines()?.lines().try_for_each(|line| told.hear(line))
+        let from = self.read_to;
+        let lines = self.lines()?;
+        self.read_to = from;
+        for line in lines.split_inclusive('\n') {
+            told.hear(line.trim_end_matches('\n'))?;
+            self.read_to += line.len() as u64;
+        }
+        Ok(())
     }
 
     /// The whole lines that came since the last time.
@@ -116,5 +124,21 @@ impl Load {
         self.script.say("finish")?;
         self.script.finish()?;
         self.hear()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_that_is_not_understood_is_never_passed_over() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "acked\t5\t0\t0\ta.0\nnonsense\nacked\t6\t0\t1\ta.1\n").unwrap();
+        let (mut notes, mut told) = (Notes::new(file.path().to_owned()), Told::new(1));
+        for _ in 0..2 {
+            assert!(notes.hear(&mut told).is_err());
+            assert_eq!(told.acknowledged(), 1);
+        }
     }
 }

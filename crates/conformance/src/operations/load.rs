@@ -5,13 +5,21 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 
 use super::cluster::{Cluster, PATIENCE};
-use crate::chaos::history::Broken;
+use crate::chaos::history::{Anomaly, Broken};
 use crate::chaos::now_ms;
 use crate::layout::patiently;
 use crate::rolling::{Client, make_topic};
 
+/// What franz-go tells its application when its coordinator is dead, and not replaced yet. It joins again by itself.
+const DEAD_COORDINATOR: &str = "unable to join group session: unable to dial";
+
 /// The clients, each with how many of its broken promises were handed on.
 pub(super) struct Load(Vec<(Client, usize)>);
+
+/// Whether a library only says that a node is dead, which no cluster can spare it where one is killed.
+pub(super) fn tells_of_a_kill(broken: &Broken) -> bool {
+    broken.anomaly == Anomaly::Error && broken.what.contains(DEAD_COORDINATOR)
+}
 
 /// The 99th percentile of the time from sending to acknowledgement, in milliseconds.
 pub(super) struct Latency {

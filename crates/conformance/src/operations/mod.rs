@@ -29,7 +29,7 @@ use crate::node::fresh_dir;
 use crate::rolling::{NAMES, make_topic};
 use cluster::{Cluster, LOOK, PATIENCE};
 use ledger::{CONTROL, Ledger, Measured, RECORDS, Round};
-use load::Load;
+use load::{Load, tells_of_a_kill};
 use steps::{Operator, Role, Step, items};
 
 /// Which steps, how large and how often.
@@ -323,7 +323,10 @@ impl Campaign<'_> {
         let killed = operator.take(step, target)?;
         let (seconds, latency) = (began.elapsed().as_secs_f64(), operator.load.latency_since(since));
         operator.cluster.verify()?;
-        let errors = operator.load.errors();
+        let mut errors = operator.load.errors();
+        for told in errors.extract_if(.., |it| killed.is_some() && tells_of_a_kill(it)) {
+            println!("  not counted: {told}");
+        }
         println!(
             "{}: {}; {seconds:.1} s, {} records, {} errors, p99 {:.1} ms ({})",
             step.name(),

@@ -274,7 +274,8 @@ impl Witness {
             before.high_watermark,
             now.high_watermark
         );
-        let known = self.count(key);
+        // Its watermark may have moved while it was not judged.
+        let known = self.count(key).max(index(now.high_watermark));
         let has_moved = now.high_watermark > before.high_watermark;
         let is_to_compare = has_moved || (now.leads.is_some() && now.compared < known);
         if is_to_compare && self.is_judged(key, hosted) {
