@@ -5,6 +5,9 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::add_raft_voter::Listener as LeaderEndpoint;
+pub use super::vote::NodeEndpoint;
+
 /// Asks to follow a new leader of a quorum (KRaft).
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = BeginQuorumEpoch, versions = "0-1", flexible = "1+")]
@@ -34,14 +37,6 @@ pub struct BeginQuorumEpochRequestPartitionData {
     pub leader_epoch: i32,
 }
 
-/// An element of [`BeginQuorumEpochRequest::leader_endpoints`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct LeaderEndpoint {
-    pub name: Str,
-    pub host: Str,
-    pub port: u16,
-}
-
 /// Answers [`BeginQuorumEpochRequest`]: the leader each voter knows.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(versions = "0-1", flexible = "1+")]
@@ -66,12 +61,4 @@ pub struct BeginQuorumEpochResponsePartitionData {
     pub error_code: i16,
     pub leader_id: i32,
     pub leader_epoch: i32,
-}
-
-/// An element of [`BeginQuorumEpochResponse::node_endpoints`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct NodeEndpoint {
-    pub node_id: i32,
-    pub host: Str,
-    pub port: u16,
 }

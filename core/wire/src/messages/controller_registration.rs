@@ -1,9 +1,11 @@
 //! The messages of `ControllerRegistration`, API key 70.
 
 use model::Uuid;
-use wire_derive::{Fields, Message};
+use wire_derive::Message;
 
 use crate::Str;
+
+pub use super::broker_registration::{Feature, Listener};
 
 /// Asks to make a controller known to the active one.
 #[derive(Message, Clone, Debug, PartialEq)]
@@ -14,23 +16,6 @@ pub struct ControllerRegistrationRequest {
     pub zk_migration_ready: bool,
     pub listeners: Vec<Listener>,
     pub features: Vec<Feature>,
-}
-
-/// An element of [`ControllerRegistrationRequest::listeners`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Listener {
-    pub name: Str,
-    pub host: Str,
-    pub port: u16,
-    pub security_protocol: i16,
-}
-
-/// An element of [`ControllerRegistrationRequest::features`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Feature {
-    pub name: Str,
-    pub min_supported_version: i16,
-    pub max_supported_version: i16,
 }
 
 /// Answers [`ControllerRegistrationRequest`]: the outcome.

@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::write_share_group_state::{PartitionResult, WriteStateResult as DeleteStateResult};
+
 /// Asks to delete the state of share partitions.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = DeleteShareGroupState, versions = "0", flexible = "0+")]
@@ -34,19 +36,4 @@ pub struct PartitionData {
 #[wire(versions = "0", flexible = "0+")]
 pub struct DeleteShareGroupStateResponse {
     pub results: Vec<DeleteStateResult>,
-}
-
-/// An element of [`DeleteShareGroupStateResponse::results`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct DeleteStateResult {
-    pub topic_id: Uuid,
-    pub partitions: Vec<PartitionResult>,
-}
-
-/// An element of [`DeleteStateResult::partitions`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct PartitionResult {
-    pub partition: i32,
-    pub error_code: i16,
-    pub error_message: Option<Str>,
 }

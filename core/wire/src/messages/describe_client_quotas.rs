@@ -4,6 +4,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::alter_client_quotas::EntityData;
+
 /// Asks to see client quotas.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = DescribeClientQuotas, versions = "0-1", flexible = "1+")]
@@ -38,14 +40,6 @@ pub struct DescribeClientQuotasResponse {
 pub struct EntryData {
     pub entity: Vec<EntityData>,
     pub values: Vec<ValueData>,
-}
-
-/// An element of [`EntryData::entity`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct EntityData {
-    pub entity_type: Str,
-    #[wire(default = Some(Str::new()))]
-    pub entity_name: Option<Str>,
 }
 
 /// An element of [`EntryData::values`].

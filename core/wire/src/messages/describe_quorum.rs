@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::add_raft_voter::Listener;
+
 /// Asks to see a quorum's leader, voters and observers.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = DescribeQuorum, versions = "0-2", flexible = "0+")]
@@ -125,12 +127,4 @@ pub struct ReplicaState {
 pub struct Node {
     pub node_id: i32,
     pub listeners: Vec<Listener>,
-}
-
-/// An element of [`Node::listeners`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Listener {
-    pub name: Str,
-    pub host: Str,
-    pub port: u16,
 }

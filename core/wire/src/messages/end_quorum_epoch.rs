@@ -5,6 +5,13 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::add_raft_voter::Listener as LeaderEndpoint;
+pub use super::begin_quorum_epoch::{
+    BeginQuorumEpochResponsePartitionData as EndQuorumEpochResponsePartitionData,
+    BeginQuorumEpochResponseTopicData as EndQuorumEpochResponseTopicData,
+};
+pub use super::vote::NodeEndpoint;
+
 /// Asks to elect a new leader, the present one resigning (KRaft).
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = EndQuorumEpoch, versions = "0-1", flexible = "1+")]
@@ -41,14 +48,6 @@ pub struct ReplicaInfo {
     pub candidate_directory_id: Uuid,
 }
 
-/// An element of [`EndQuorumEpochRequest::leader_endpoints`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct LeaderEndpoint {
-    pub name: Str,
-    pub host: Str,
-    pub port: u16,
-}
-
 /// Answers [`EndQuorumEpochRequest`]: the leader each voter knows.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(versions = "0-1", flexible = "1+")]
@@ -57,28 +56,4 @@ pub struct EndQuorumEpochResponse {
     pub topics: Vec<EndQuorumEpochResponseTopicData>,
     #[wire(versions = "1+", tag = 0)]
     pub node_endpoints: Vec<NodeEndpoint>,
-}
-
-/// An element of [`EndQuorumEpochResponse::topics`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct EndQuorumEpochResponseTopicData {
-    pub topic_name: Str,
-    pub partitions: Vec<EndQuorumEpochResponsePartitionData>,
-}
-
-/// An element of [`EndQuorumEpochResponseTopicData::partitions`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct EndQuorumEpochResponsePartitionData {
-    pub partition_index: i32,
-    pub error_code: i16,
-    pub leader_id: i32,
-    pub leader_epoch: i32,
-}
-
-/// An element of [`EndQuorumEpochResponse::node_endpoints`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct NodeEndpoint {
-    pub node_id: i32,
-    pub host: Str,
-    pub port: u16,
 }

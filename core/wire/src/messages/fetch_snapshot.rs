@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::{Records, Str};
 
+pub use super::vote::NodeEndpoint;
+
 /// Asks to read a piece of a snapshot of the metadata log.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = FetchSnapshot, versions = "0-1", flexible = "0+")]
@@ -79,12 +81,4 @@ pub struct FetchSnapshotResponsePartitionSnapshot {
 pub struct LeaderIdAndEpoch {
     pub leader_id: i32,
     pub leader_epoch: i32,
-}
-
-/// An element of [`FetchSnapshotResponse::node_endpoints`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct NodeEndpoint {
-    pub node_id: i32,
-    pub host: Str,
-    pub port: u16,
 }

@@ -4,6 +4,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::alter_configs::AlterConfigsResourceResponse;
+
 /// Asks to change single configuration entries of resources.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = IncrementalAlterConfigs, versions = "0-1", flexible = "1+")]
@@ -35,14 +37,4 @@ pub struct AlterableConfig {
 pub struct IncrementalAlterConfigsResponse {
     pub throttle_time_ms: i32,
     pub responses: Vec<AlterConfigsResourceResponse>,
-}
-
-/// An element of [`IncrementalAlterConfigsResponse::responses`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct AlterConfigsResourceResponse {
-    pub error_code: i16,
-    #[wire(default = Some(Str::new()))]
-    pub error_message: Option<Str>,
-    pub resource_type: i8,
-    pub resource_name: Str,
 }

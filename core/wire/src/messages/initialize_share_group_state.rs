@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::write_share_group_state::{PartitionResult, WriteStateResult as InitializeStateResult};
+
 /// Asks to begin the state of share partitions.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = InitializeShareGroupState, versions = "0", flexible = "0+")]
@@ -36,19 +38,4 @@ pub struct PartitionData {
 #[wire(versions = "0", flexible = "0+")]
 pub struct InitializeShareGroupStateResponse {
     pub results: Vec<InitializeStateResult>,
-}
-
-/// An element of [`InitializeShareGroupStateResponse::results`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct InitializeStateResult {
-    pub topic_id: Uuid,
-    pub partitions: Vec<PartitionResult>,
-}
-
-/// An element of [`InitializeStateResult::partitions`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct PartitionResult {
-    pub partition: i32,
-    pub error_code: i16,
-    pub error_message: Option<Str>,
 }

@@ -1,6 +1,7 @@
 //! The messages of every API at the versions of Apache Kafka 4.4.0: one file per API, request and response together.
 //!
-//! Fields stand in the order of the wire; names are Kafka's.
+//! Fields stand in the order of the wire; names are Kafka's. A struct that related APIs have alike is declared in the file of
+//! one, and the others take it from there: what is made for one fits the other.
 
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;

@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::{Records, Str};
 
+pub use super::fetch::{LeaderIdAndEpoch, NodeEndpoint};
+
 /// Asks to append record batches to partitions.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = Produce, versions = "3-13", flexible = "9+")]
@@ -75,22 +77,4 @@ pub struct PartitionProduceResponse {
 pub struct BatchIndexAndErrorMessage {
     pub batch_index: i32,
     pub batch_index_error_message: Option<Str>,
-}
-
-/// The value of [`PartitionProduceResponse::current_leader`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct LeaderIdAndEpoch {
-    #[wire(default = -1)]
-    pub leader_id: i32,
-    #[wire(default = -1)]
-    pub leader_epoch: i32,
-}
-
-/// An element of [`ProduceResponse::node_endpoints`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct NodeEndpoint {
-    pub node_id: i32,
-    pub host: Str,
-    pub port: i32,
-    pub rack: Option<Str>,
 }

@@ -5,26 +5,14 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::read_share_group_state::{PartitionData, ReadStateData as ReadStateSummaryData};
+
 /// Asks to read where share partitions stand, without their batches.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = ReadShareGroupStateSummary, versions = "0-1", flexible = "0+")]
 pub struct ReadShareGroupStateSummaryRequest {
     pub group_id: Str,
     pub topics: Vec<ReadStateSummaryData>,
-}
-
-/// An element of [`ReadShareGroupStateSummaryRequest::topics`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct ReadStateSummaryData {
-    pub topic_id: Uuid,
-    pub partitions: Vec<PartitionData>,
-}
-
-/// An element of [`ReadStateSummaryData::partitions`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct PartitionData {
-    pub partition: i32,
-    pub leader_epoch: i32,
 }
 
 /// Answers [`ReadShareGroupStateSummaryRequest`]: where each partition stands.

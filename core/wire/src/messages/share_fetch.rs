@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::{Records, Str};
 
+pub use super::fetch::NodeEndpoint;
+
 /// Asks to acquire records of a share group, and acknowledge earlier ones (KIP-932).
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = ShareFetch, versions = "1-2", flexible = "1+")]
@@ -101,13 +103,4 @@ pub struct AcquiredRecords {
     pub first_offset: i64,
     pub last_offset: i64,
     pub delivery_count: i16,
-}
-
-/// An element of [`ShareFetchResponse::node_endpoints`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct NodeEndpoint {
-    pub node_id: i32,
-    pub host: Str,
-    pub port: i32,
-    pub rack: Option<Str>,
 }

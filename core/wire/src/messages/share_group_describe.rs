@@ -1,9 +1,10 @@
 //! The messages of `ShareGroupDescribe`, API key 77.
 
-use model::Uuid;
 use wire_derive::{Fields, Message};
 
 use crate::Str;
+
+pub use super::consumer_group_describe::{Assignment, TopicPartitions};
 
 /// Asks to see the state and the members of share groups (KIP-932).
 #[derive(Message, Clone, Debug, PartialEq)]
@@ -46,18 +47,4 @@ pub struct Member {
     pub client_host: Str,
     pub subscribed_topic_names: Vec<Str>,
     pub assignment: Assignment,
-}
-
-/// The value of [`Member::assignment`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Assignment {
-    pub topic_partitions: Vec<TopicPartitions>,
-}
-
-/// An element of [`Assignment::topic_partitions`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct TopicPartitions {
-    pub topic_id: Uuid,
-    pub topic_name: Str,
-    pub partitions: Vec<i32>,
 }

@@ -1,9 +1,10 @@
 //! The messages of `ShareGroupHeartbeat`, API key 76.
 
-use model::Uuid;
-use wire_derive::{Fields, Message};
+use wire_derive::Message;
 
 use crate::Str;
+
+pub use super::consumer_group_heartbeat::{Assignment, TopicPartitions};
 
 /// Asks to join, stay in or leave a share group (KIP-932).
 #[derive(Message, Clone, Debug, PartialEq)]
@@ -27,17 +28,4 @@ pub struct ShareGroupHeartbeatResponse {
     pub member_epoch: i32,
     pub heartbeat_interval_ms: i32,
     pub assignment: Option<Assignment>,
-}
-
-/// The value of [`ShareGroupHeartbeatResponse::assignment`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Assignment {
-    pub topic_partitions: Vec<TopicPartitions>,
-}
-
-/// An element of [`Assignment::topic_partitions`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct TopicPartitions {
-    pub topic_id: Uuid,
-    pub partitions: Vec<i32>,
 }

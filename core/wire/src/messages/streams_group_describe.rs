@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 use crate::Str;
 use crate::messages::streams_group_topology_description_update::TopologyDescription;
 
+pub use super::streams_group_heartbeat::{Endpoint, KeyValue, TaskIds, TaskOffset, TopicInfo};
+
 /// Asks to see the state and the members of streams groups (KIP-1071).
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = StreamsGroupDescribe, versions = "0-1", flexible = "0+")]
@@ -61,22 +63,6 @@ pub struct Subtopology {
     pub repartition_source_topics: Vec<TopicInfo>,
 }
 
-/// An element of [`Subtopology::state_changelog_topics`] and [`Subtopology::repartition_source_topics`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct TopicInfo {
-    pub name: Str,
-    pub partitions: i32,
-    pub replication_factor: i16,
-    pub topic_configs: Vec<KeyValue>,
-}
-
-/// An element of [`TopicInfo::topic_configs`] and [`Member::client_tags`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct KeyValue {
-    pub key: Str,
-    pub value: Str,
-}
-
 /// An element of [`DescribedGroup::members`].
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct Member {
@@ -97,32 +83,10 @@ pub struct Member {
     pub is_classic: bool,
 }
 
-/// The value of [`Member::user_endpoint`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Endpoint {
-    pub host: Str,
-    pub port: u16,
-}
-
-/// An element of [`Member::task_offsets`] and [`Member::task_end_offsets`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct TaskOffset {
-    pub subtopology_id: Str,
-    pub partition: i32,
-    pub offset: i64,
-}
-
 /// The value of [`Member::assignment`] and [`Member::target_assignment`].
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct Assignment {
     pub active_tasks: Vec<TaskIds>,
     pub standby_tasks: Vec<TaskIds>,
     pub warmup_tasks: Vec<TaskIds>,
-}
-
-/// An element of [`Assignment::active_tasks`] and the like.
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct TaskIds {
-    pub subtopology_id: Str,
-    pub partitions: Vec<i32>,
 }

@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::offset_commit::OffsetCommitResponsePartition as TxnOffsetCommitResponsePartition;
+
 /// Asks to store a group's offsets within a transaction.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = TxnOffsetCommit, versions = "0-6", flexible = "3+")]
@@ -59,11 +61,4 @@ pub struct TxnOffsetCommitResponseTopic {
     #[wire(versions = "0-5")]
     pub name: Str,
     pub partitions: Vec<TxnOffsetCommitResponsePartition>,
-}
-
-/// An element of [`TxnOffsetCommitResponseTopic::partitions`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct TxnOffsetCommitResponsePartition {
-    pub partition_index: i32,
-    pub error_code: i16,
 }

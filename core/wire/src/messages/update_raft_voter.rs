@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::add_raft_voter::Listener;
+
 /// Asks to change a voter's endpoints and versions (KIP-853).
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = UpdateRaftVoter, versions = "0", flexible = "0+")]
@@ -16,14 +18,6 @@ pub struct UpdateRaftVoterRequest {
     pub voter_directory_id: Uuid,
     pub listeners: Vec<Listener>,
     pub kraft_version_feature: KRaftVersionFeature,
-}
-
-/// An element of [`UpdateRaftVoterRequest::listeners`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Listener {
-    pub name: Str,
-    pub host: Str,
-    pub port: u16,
 }
 
 /// The value of [`UpdateRaftVoterRequest::kraft_version_feature`].

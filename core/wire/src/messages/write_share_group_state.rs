@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use super::read_share_group_state::StateBatch;
+
 /// Asks to store the state of share partitions.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = WriteShareGroupState, versions = "0-1", flexible = "0+")]
@@ -30,15 +32,6 @@ pub struct PartitionData {
     #[wire(versions = "1+", default = -1)]
     pub delivery_complete_count: i32,
     pub state_batches: Vec<StateBatch>,
-}
-
-/// An element of [`PartitionData::state_batches`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct StateBatch {
-    pub first_offset: i64,
-    pub last_offset: i64,
-    pub delivery_state: i8,
-    pub delivery_count: i16,
 }
 
 /// Answers [`WriteShareGroupStateRequest`]: the outcome for each partition.
