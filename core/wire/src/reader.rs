@@ -156,41 +156,14 @@ impl Reader {
         Ok(i32::from_be_bytes(self.array()?))
     }
 
-    /// A big-endian 64-bit integer.
-    pub fn read_i64(&mut self) -> Result<i64, DecodeError> {
-        Ok(i64::from_be_bytes(self.array()?))
-    }
-
     /// An unsigned varint of at most 5 bytes and 32 bits.
     pub fn read_unsigned_varint(&mut self) -> Result<u32, DecodeError> {
-        let value = self.base_128(5)?;
-        u32::try_from(value).map_err(|_| self.error(DecodeReason::VarintTooLong))
-    }
-
-    /// A zigzag varint of at most 5 bytes and 32 bits.
-    pub fn read_varint(&mut self) -> Result<i32, DecodeError> {
-        let raw = self.read_unsigned_varint()?;
-        Ok((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
-    }
-
-    /// A zigzag varint of at most 10 bytes and 64 bits.
-    pub fn read_varlong(&mut self) -> Result<i64, DecodeError> {
-        let raw = self.base_128(10)?;
-        Ok((raw >> 1).cast_signed() ^ -(raw & 1).cast_signed())
-    }
-
-    fn base_128(&mut self, longest: u32) -> Result<u64, DecodeError> {
         let mut value = 0u64;
-        for index in 0..longest {
+        for index in 0..5 {
             let [byte] = self.array()?;
-            let bits = u64::from(byte & 0x7f);
-            let shifted = bits << (7 * index);
-            if shifted >> (7 * index) != bits {
-                break;
-            }
-            value |= shifted;
+            value |= u64::from(byte & 0x7f) << (7 * index);
             if byte & 0x80 == 0 {
-                return Ok(value);
+                return u32::try_from(value).map_err(|_| self.error(DecodeReason::VarintTooLong));
             }
         }
         Err(self.error(DecodeReason::VarintTooLong))

@@ -76,21 +76,7 @@ impl Writer {
     }
 
     /// Appends an unsigned varint.
-    pub fn put_unsigned_varint(&mut self, value: u32) {
-        self.put_base_128(u64::from(value));
-    }
-
-    /// Appends a zigzag varint.
-    pub fn put_varint(&mut self, value: i32) {
-        self.put_base_128(u64::from(((value << 1) ^ (value >> 31)).cast_unsigned()));
-    }
-
-    /// Appends a zigzag varint of 64 bits.
-    pub fn put_varlong(&mut self, value: i64) {
-        self.put_base_128(((value << 1) ^ (value >> 63)).cast_unsigned());
-    }
-
-    fn put_base_128(&mut self, mut value: u64) {
+    pub fn put_unsigned_varint(&mut self, mut value: u32) {
         while value >= 0x80 {
             self.buffer.push((value & 0x7f) as u8 | 0x80);
             value >>= 7;
@@ -315,27 +301,13 @@ mod tests {
         });
         let numbers: Vec<i64> = numbers.chain([0, i64::MAX, i64::MIN]).collect();
         for &number in &numbers {
-            writer.put_varlong(number);
-            writer.put_varint(number as i32);
             writer.put_unsigned_varint(number as u32);
         }
         let mut reader = Reader::new(writer.into_bytes().unwrap());
         for number in numbers {
-            assert_eq!(reader.read_varlong(), Ok(number));
-            assert_eq!(reader.read_varint(), Ok(number as i32));
             assert_eq!(reader.read_unsigned_varint(), Ok(number as u32));
         }
         assert_eq!(reader.remaining(), 0);
-    }
-
-    #[test]
-    fn varints_are_written_as_kafka_writes_them() {
-        let mut writer = Writer::new();
-        for number in [0, -1, 1, 63, -64, 64, i32::MIN] {
-            writer.put_varint(number);
-        }
-        let expected = [0, 1, 2, 126, 127, 0x80, 1, 0xff, 0xff, 0xff, 0xff, 0x0f];
-        assert_eq!(writer.into_bytes().unwrap(), expected.as_slice());
     }
 
     #[test]

@@ -208,6 +208,35 @@ mod tests {
     }
 
     #[test]
+    fn varints_are_written_as_kafka_writes_them() {
+        let mut bytes = Vec::new();
+        for number in [0, -1, 1, 63, -64, 64, i32::MIN] {
+            put_varint(&mut bytes, number);
+        }
+        assert_eq!(bytes, [0, 1, 2, 126, 127, 0x80, 1, 0xff, 0xff, 0xff, 0xff, 0x0f]);
+    }
+
+    #[test]
+    fn varints_of_every_length_come_back() {
+        let numbers = (0..64).flat_map(|bit| {
+            [
+                1_i64 << bit,
+                (1_i64 << bit).wrapping_sub(1),
+                -(1_i64 << (bit % 63)),
+            ]
+        });
+        for number in numbers.chain([0, i64::MAX, i64::MIN]) {
+            let mut bytes = Vec::new();
+            put_varlong(&mut bytes, number);
+            put_varint(&mut bytes, number as i32);
+            let mut cursor = Cursor::new(&bytes);
+            assert_eq!(cursor.varlong(), Ok(number));
+            assert_eq!(cursor.varint(), Ok(number as i32));
+            assert_eq!(cursor.remaining(), 0);
+        }
+    }
+
+    #[test]
     fn a_varint_too_long_or_with_overflow_bits_is_refused() {
         let refused = |bytes: &[u8]| Cursor::new(bytes).varint();
         assert_eq!(refused(&[0x80; 6]), Err(CursorError::Varint));
