@@ -1,6 +1,6 @@
 //! gzip, by flate2 on zlib-rs.
 
-use std::io::{BufRead, Read};
+use std::io::{self, BufRead, Read};
 
 use bytes::Buf;
 use bytes::Bytes;
@@ -31,12 +31,11 @@ impl Decoder {
     }
 }
 
-pub(super) fn compress(input: &mut dyn BufRead, level: i32, output: Bounded) -> Result<Vec<u8>, CodecError> {
+pub(super) fn compress(input: &mut dyn BufRead, level: i32, output: &mut Bounded) -> io::Result<()> {
     // -1 is Java's name for the default level.
     let level = u32::try_from(level).map_or(6, |level| level.min(9));
     let mut encoder = GzEncoder::new(output, flate2::Compression::new(level));
-    copy(input, &mut encoder)
-        .and_then(|()| encoder.finish())
-        .map(Bounded::into_bytes)
-        .map_err(|error| CodecError::of_writing(Codec::Gzip, error))
+    copy(input, &mut encoder)?;
+    encoder.finish()?;
+    Ok(())
 }

@@ -4,7 +4,7 @@
 //! so that what Kafka's Java client cannot read (linked blocks, dictionaries) is refused on its way in.
 
 use std::hash::Hasher;
-use std::io::BufRead;
+use std::io::{self, BufRead};
 
 use bytes::Bytes;
 use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
@@ -161,13 +161,12 @@ fn broken(what: &str) -> CodecError {
     CodecError::broken(Codec::Lz4, what)
 }
 
-pub(super) fn compress(input: &mut dyn BufRead, output: Bounded) -> Result<Vec<u8>, CodecError> {
+pub(super) fn compress(input: &mut dyn BufRead, output: &mut Bounded) -> io::Result<()> {
     let frame = FrameInfo::new()
         .block_size(BlockSize::Max64KB)
         .block_mode(BlockMode::Independent);
     let mut encoder = FrameEncoder::with_frame_info(frame, output);
-    copy(input, &mut encoder)
-        .and_then(|()| encoder.finish().map_err(std::io::Error::from))
-        .map(Bounded::into_bytes)
-        .map_err(|error| CodecError::of_writing(Codec::Lz4, error))
+    copy(input, &mut encoder)?;
+    encoder.finish()?;
+    Ok(())
 }

@@ -270,15 +270,15 @@ pub(super) fn compress_stream(
     most: usize,
 ) -> Result<Vec<u8>, CodecError> {
     let mut output = Bounded::new(most);
-    match compression.codec {
-        Codec::None => copy(input, &mut output)
-            .map(|()| output.into_bytes())
-            .map_err(|error| CodecError::of_writing(Codec::None, error)),
-        Codec::Gzip => gzip::compress(input, compression.level, output),
-        Codec::Snappy => snappy::compress(input, output),
-        Codec::Lz4 => lz4::compress(input, output),
-        Codec::Zstd => zstd::compress_stream(input, size, compression.level, output),
-    }
+    let written = match compression.codec {
+        Codec::None => copy(input, &mut output),
+        Codec::Gzip => gzip::compress(input, compression.level, &mut output),
+        Codec::Snappy => snappy::compress(input, &mut output),
+        Codec::Lz4 => lz4::compress(input, &mut output),
+        Codec::Zstd => zstd::compress_stream(input, size, compression.level, &mut output),
+    };
+    written.map_err(|error| CodecError::of_writing(compression.codec, error))?;
+    Ok(output.into_bytes())
 }
 
 fn copy(input: &mut dyn BufRead, output: &mut dyn Write) -> std::io::Result<()> {

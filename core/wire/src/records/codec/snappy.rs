@@ -3,7 +3,7 @@
 //! The framing: magic, version, lowest compatible version, then blocks of a 32-bit length and a raw snappy block.
 //! Streams may follow one another, each with its own header.
 
-use std::io::{BufRead, Read, Write};
+use std::io::{self, BufRead, Read, Write};
 
 use bytes::Bytes;
 
@@ -79,26 +79,17 @@ fn unpack_block(room: &mut Room, block: &[u8]) -> Result<(), CodecError> {
     Ok(())
 }
 
-pub(super) fn compress(input: &mut dyn BufRead, mut output: Bounded) -> Result<Vec<u8>, CodecError> {
-    let failed = |error| CodecError::of_writing(Codec::Snappy, error);
-    output.write_all(&MAGIC).map_err(failed)?;
-    output.write_all(&VERSIONS).map_err(failed)?;
+pub(super) fn compress(input: &mut dyn BufRead, output: &mut Bounded) -> io::Result<()> {
+    output.write_all(&MAGIC)?;
+    output.write_all(&VERSIONS)?;
     let mut encoder = snap::raw::Encoder::new();
     let mut block = Vec::with_capacity(BLOCK_SIZE);
-    loop {
+    while (&mut *input).take(BLOCK_SIZE as u64).read_to_end(&mut block)? > 0 {
+        let packed = encoder.compress_vec(&block).map_err(io::Error::other)?;
+        let length = u32::try_from(packed.len()).map_err(io::Error::other)?;
+        output.write_all(&length.to_be_bytes())?;
+        output.write_all(&packed)?;
         block.clear();
-        (&mut *input)
-            .take(BLOCK_SIZE as u64)
-            .read_to_end(&mut block)
-            .map_err(failed)?;
-        if block.is_empty() {
-            return Ok(output.into_bytes());
-        }
-        let packed = encoder
-            .compress_vec(&block)
-            .map_err(|error| CodecError::broken(Codec::Snappy, error))?;
-        let length = u32::try_from(packed.len()).map_err(|error| CodecError::broken(Codec::Snappy, error))?;
-        output.write_all(&length.to_be_bytes()).map_err(failed)?;
-        output.write_all(&packed).map_err(failed)?;
     }
+    Ok(())
 }

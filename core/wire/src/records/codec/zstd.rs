@@ -1,7 +1,7 @@
 //! zstd, by the reference library.
 
 use std::cell::Cell;
-use std::io::BufRead;
+use std::io::{self, BufRead};
 
 use bytes::Bytes;
 use zstd::bulk::Compressor;
@@ -110,17 +110,13 @@ pub(super) fn compress_stream(
     input: &mut dyn BufRead,
     size: Option<usize>,
     level: i32,
-    output: Bounded,
-) -> Result<Vec<u8>, CodecError> {
-    let pack = || {
-        let mut encoder = Encoder::new(output, level)?;
-        encoder.set_pledged_src_size(size.map(|size| size as u64))?;
-        copy(input, &mut encoder)?;
-        encoder.finish()
-    };
-    pack()
-        .map(Bounded::into_bytes)
-        .map_err(|error| CodecError::of_writing(Codec::Zstd, error))
+    output: &mut Bounded,
+) -> io::Result<()> {
+    let mut encoder = Encoder::new(output, level)?;
+    encoder.set_pledged_src_size(size.map(|size| size as u64))?;
+    copy(input, &mut encoder)?;
+    encoder.finish()?;
+    Ok(())
 }
 
 pub(super) fn compress(input: &[u8], level: i32) -> Result<Vec<u8>, CodecError> {
