@@ -12,3 +12,16 @@ pub fn in_units(bytes: u64) -> String {
         None => format!("{bytes} bytes"),
     }
 }
+
+/// As Java prints a double: always with a fraction, with an exponent from ten million on and below a thousandth.
+pub fn java_double(number: f64) -> String {
+    if number != 0.0 && !(1e-3..1e7).contains(&number.abs()) {
+        let text = format!("{number:E}");
+        match text.split_once('E') {
+            Some((digits, exponent)) if !digits.contains('.') => format!("{digits}.0E{exponent}"),
+            _ => text,
+        }
+    } else {
+        format!("{number:?}")
+    }
+}

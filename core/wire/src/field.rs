@@ -108,8 +108,8 @@ fn read_present<T: Nullable>(reader: &mut Reader, form: Form) -> Result<T, Decod
     T::read_or_null(reader, form)?.ok_or_else(|| reader.error(DecodeReason::Null))
 }
 
-macro_rules! integers {
-    ($($type:ty),*) => {
+macro_rules! numbers {
+    ($($type:ty => $value:ident),*) => {
         $(impl Field for $type {
             fn min_size(_: Form) -> usize {
                 size_of::<$type>()
@@ -125,32 +125,13 @@ macro_rules! integers {
             }
 
             fn value(&self, _: Form) -> Value {
-                Value::Int(i64::from(*self))
+                Value::$value((*self).into())
             }
         })*
     };
 }
 
-integers!(i8, i16, i32, i64, u16, u32);
-
-impl Field for f64 {
-    fn min_size(_: Form) -> usize {
-        size_of::<f64>()
-    }
-
-    fn read(reader: &mut Reader, _: Form) -> Result<Self, DecodeError> {
-        Ok(f64::from_be_bytes(reader.array()?))
-    }
-
-    fn write(&self, writer: &mut Writer, _: Form) -> Result<(), EncodeError> {
-        writer.put(&self.to_be_bytes());
-        Ok(())
-    }
-
-    fn value(&self, _: Form) -> Value {
-        Value::Float(*self)
-    }
-}
+numbers!(i8 => Int, i16 => Int, i32 => Int, i64 => Int, u16 => Int, u32 => Int, f64 => Float);
 
 impl Field for bool {
     fn min_size(_: Form) -> usize {

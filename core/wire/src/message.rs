@@ -47,10 +47,8 @@ pub trait Message: Field + Default {
     fn decode_all(bytes: Bytes, version: i16) -> Result<Self, DecodeError> {
         let mut reader = Reader::new(bytes);
         let message = Self::decode(&mut reader, version)?;
-        match reader.remaining() {
-            0 => Ok(message),
-            trailing => Err(reader.error(DecodeReason::TrailingBytes(trailing))),
-        }
+        reader.expect_end()?;
+        Ok(message)
     }
 
     /// Writes this message.

@@ -92,6 +92,14 @@ impl Reader {
         self.position
     }
 
+    /// An error unless everything was read.
+    pub(crate) fn expect_end(&self) -> Result<(), DecodeError> {
+        match self.remaining() {
+            0 => Ok(()),
+            trailing => Err(self.error(DecodeReason::TrailingBytes(trailing))),
+        }
+    }
+
     /// An error at the present position.
     pub fn error(&self, reason: DecodeReason) -> DecodeError {
         DecodeError {
@@ -115,11 +123,8 @@ impl Reader {
 
     /// The next `length` bytes, as a slice of the frame.
     pub fn slice(&mut self, length: usize) -> Result<Bytes, DecodeError> {
-        if length > self.remaining() {
-            return Err(self.truncated(length));
-        }
         let start = self.position;
-        self.position += length;
+        self.skip(length)?;
         Ok(self.frame.slice(start..self.position))
     }
 

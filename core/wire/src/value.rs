@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use bytestring::ByteString;
-use model::Uuid;
+use model::{Uuid, java_double};
 
 /// A field's value.
 #[derive(Clone, Debug, PartialEq)]
@@ -138,25 +138,13 @@ fn write_text(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
     f.write_char('"')
 }
 
-/// A number as Java prints a double: always with a fraction, in scientific form from 10^7 on and below 10^-3.
+/// What is no number in JSON stands in quotes.
 fn write_float(f: &mut fmt::Formatter<'_>, value: f64) -> fmt::Result {
-    let size = value.abs();
-    if value.is_nan() {
-        f.write_str("\"NaN\"")
-    } else if value.is_infinite() {
-        f.write_str(if value > 0.0 {
-            "\"Infinity\""
-        } else {
-            "\"-Infinity\""
-        })
-    } else if size == 0.0 || (1e-3..1e7).contains(&size) {
-        write!(f, "{value:?}")
-    } else {
-        let text = format!("{value:E}");
-        match text.split_once('E') {
-            Some((digits, exponent)) if !digits.contains('.') => write!(f, "{digits}.0E{exponent}"),
-            _ => f.write_str(&text),
-        }
+    match value {
+        f64::INFINITY => f.write_str("\"Infinity\""),
+        f64::NEG_INFINITY => f.write_str("\"-Infinity\""),
+        _ if value.is_nan() => f.write_str("\"NaN\""),
+        _ => f.write_str(&java_double(value)),
     }
 }
 

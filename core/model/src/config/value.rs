@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::key::{ConfigKey, Kind, Valid};
+use crate::java_double;
 
 /// A value of the type its key declares.
 #[derive(Clone, Debug, PartialEq)]
@@ -223,18 +224,5 @@ impl fmt::Display for Value {
             Value::Text(text) => f.write_str(text),
             Value::List(items) => f.write_str(&items.join(",")),
         }
-    }
-}
-
-/// As Java prints a double: always with a fraction, with an exponent from ten million on.
-fn java_double(number: f64) -> String {
-    if number != 0.0 && !(1e-3..1e7).contains(&number.abs()) {
-        let text = format!("{number:E}");
-        match text.split_once('E') {
-            Some((digits, exponent)) if !digits.contains('.') => format!("{digits}.0E{exponent}"),
-            _ => text,
-        }
-    } else {
-        format!("{number:?}")
     }
 }

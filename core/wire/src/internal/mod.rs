@@ -49,7 +49,7 @@ pub fn from_versioned_bytes<M: Message>(bytes: Bytes) -> Result<(i16, M), Decode
     let mut reader = Reader::new(bytes);
     let version = reader.read_i16()?;
     let message = M::decode(&mut reader, version)?;
-    at_end(&reader)?;
+    reader.expect_end()?;
     Ok((version, message))
 }
 
@@ -69,15 +69,8 @@ pub fn from_key_bytes<K: Keyed>(bytes: Bytes) -> Result<K, DecodeError> {
         }));
     }
     let message = K::decode(&mut reader, K::MIN_VERSION)?;
-    at_end(&reader)?;
+    reader.expect_end()?;
     Ok(message)
-}
-
-fn at_end(reader: &Reader) -> Result<(), DecodeError> {
-    match reader.remaining() {
-        0 => Ok(()),
-        trailing => Err(reader.error(DecodeReason::TrailingBytes(trailing))),
-    }
 }
 
 #[cfg(test)]

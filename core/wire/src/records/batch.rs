@@ -7,9 +7,7 @@ use model::Offset;
 
 use super::builder::Producer;
 use super::codec::DecompressionLimit;
-use super::header::{
-    BATCH_HEADER_SIZE, BatchError, BatchHeader, CRC_START, ENTRY_PREFIX_SIZE, EntryPrefix, TimestampType,
-};
+use super::header::{BATCH_HEADER_SIZE, BatchError, BatchHeader, CRC_START, EntryPrefix, TimestampType};
 use super::legacy::Message;
 use super::record::{Record, RecordError, RecordIter};
 use super::unpacked::Unpacked;
@@ -142,13 +140,6 @@ pub enum Entry {
 impl Entry {
     /// The entry at the start of `bytes`, which may go on behind it.
     pub fn parse(bytes: &Bytes) -> Result<Entry, BatchError> {
-        let truncated = BatchError::Truncated {
-            needed: ENTRY_PREFIX_SIZE,
-            available: bytes.len(),
-        };
-        if bytes.len() < ENTRY_PREFIX_SIZE {
-            return Err(truncated);
-        }
         match EntryPrefix::parse(bytes)?.magic {
             2 => Batch::parse(bytes).map(Entry::Batch),
             _ => Message::parse(bytes).map(Entry::Message),
