@@ -24,7 +24,7 @@ pub use properties::{PropertiesError, Property, parse_properties, property_line}
 pub use shared_map::SharedMap;
 pub use topic::{
     CLUSTER_METADATA, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TOPIC_NAME_MAX, TRANSACTION_STATE, TopicNameError,
-    TopicPartition, is_internal, metric_name, names_collide, validate_topic_name,
+    TopicPartition, is_internal, metric_name, validate_topic_name,
 };
 pub use units::{in_units, java_double};
 pub use uuid::{ParseUuidError, Uuid};

@@ -60,15 +60,7 @@ pub fn validate_topic_name(name: &str) -> Result<(), TopicNameError> {
     Ok(())
 }
 
-/// Two names collide when they differ only by `.` and `_`: metric names could not tell them apart.
-pub fn names_collide(a: &str, b: &str) -> bool {
-    a.len() == b.len()
-        && a.bytes()
-            .zip(b.bytes())
-            .all(|(x, y)| x == y || (matches!(x, b'.' | b'_') && matches!(y, b'.' | b'_')))
-}
-
-/// What metrics call a topic: names that collide have the same.
+/// What metrics call a topic. Two names collide when they have the same: they differ only by `.` and `_`.
 pub fn metric_name(topic: &str) -> String {
     topic.replace('.', "_")
 }
@@ -118,6 +110,7 @@ mod tests {
 
     #[test]
     fn dots_and_underscores_collide() {
+        let names_collide = |one: &str, other: &str| metric_name(one) == metric_name(other);
         assert!(names_collide("a.b", "a_b"));
         assert!(names_collide("a.b", "a.b"));
         assert!(!names_collide("a.b", "a-b"));

@@ -94,14 +94,6 @@ impl Records {
         }
     }
 
-    /// The segments, in order, without a copy.
-    pub fn into_segments(self) -> Vec<Segment> {
-        match self.segments {
-            Segments::One(segment) => vec![segment],
-            Segments::List(segments) => segments,
-        }
-    }
-
     /// The number of bytes.
     pub fn len(&self) -> usize {
         self.segments().iter().map(Segment::len).sum()

@@ -4,7 +4,6 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::net::SocketAddr;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -61,11 +60,6 @@ impl FramedConnection {
             self.sending.tls = Some(session.outgoing);
         }
         self
-    }
-
-    /// The peer's address.
-    pub fn peer_address(&self) -> io::Result<SocketAddr> {
-        self.socket.peer_addr()
     }
 
     /// The received bytes: what was read but not yet taken as frames, and the memory held for it.

@@ -78,10 +78,6 @@ const REASONS: &[(&str, Effect)] = &[
     ),
     ("remote. local.retention. tiered", NotServedYet("tiered storage")),
     (
-        "throttled replication.quota. alter.log.dirs",
-        NotServedYet("moving replicas, and its throttles"),
-    ),
-    (
         "assignor.offload",
         NoSuchPart("small groups are assigned on the spot, large ones on a thread of their own"),
     ),
