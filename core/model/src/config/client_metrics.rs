@@ -1,6 +1,7 @@
 //! The keys of a subscription to client metrics (KIP-714).
 
 use super::row::*;
+use super::value::invalid;
 use super::{ConfigError, Value};
 
 resource_keys! {
@@ -65,12 +66,7 @@ pub fn validate_client_metrics<'a>(
                         "each must be NAME=PATTERN, with a name of {}",
                         SELECTORS.join(", ")
                     );
-                    return Err(ConfigError::Invalid {
-                        key: name.to_owned(),
-                        value: wrong.clone(),
-                        expected,
-                    }
-                    .into());
+                    return Err(invalid(name, wrong, &expected).into());
                 }
             }
             Ok(_) => {}

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::row::*;
+use super::value::invalid;
 use super::{ConfigError, Value};
 
 resource_keys! {
@@ -90,11 +91,7 @@ pub fn validate_group_configs<'a>(
             name: name.to_owned(),
         })?;
         let value = key.parse(text)?;
-        let refused = |expected: String| ConfigError::Invalid {
-            key: name.to_owned(),
-            value: text.to_owned(),
-            expected,
-        };
+        let refused = |expected: String| invalid(name, text, &expected);
         match value {
             Value::Integer(number) => {
                 let (least, most) = bounds(name, limit);
@@ -154,11 +151,8 @@ fn check_heartbeats(times: &BTreeMap<&str, i64>) -> Result<(), ConfigError> {
         if let (Some(each), Some(all)) = (times.get(&*interval), times.get(&*timeout))
             && each >= all
         {
-            return Err(ConfigError::Invalid {
-                value: each.to_string(),
-                expected: format!("it must be less than {timeout}={all}"),
-                key: interval,
-            });
+            let expected = format!("it must be less than {timeout}={all}");
+            return Err(invalid(&interval, &each.to_string(), &expected));
         }
     }
     Ok(())

@@ -1,6 +1,7 @@
 //! The keys of a topic.
 
 use super::row::*;
+use super::value::invalid;
 use super::{ConfigError, Value};
 
 const MILLISECOND: i64 = 1;
@@ -146,12 +147,4 @@ pub fn check_together<'a>(settings: impl IntoIterator<Item = (&'a str, &'a str)>
     }
     let expected = format!("it must not exceed max.compaction.lag.ms={}", lag.1);
     Err(invalid("min.compaction.lag.ms", &lag.0.to_string(), &expected))
-}
-
-fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
-    ConfigError::Invalid {
-        key: key.to_owned(),
-        value: value.to_owned(),
-        expected: expected.to_owned(),
-    }
 }

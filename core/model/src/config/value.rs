@@ -76,6 +76,15 @@ impl ConfigError {
     }
 }
 
+/// A value that its key does not take.
+pub(super) fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
+    ConfigError::Invalid {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        expected: expected.to_owned(),
+    }
+}
+
 /// Values are kept in memory by every node, and have to fit into a record of the metadata log.
 const BYTES_MAX: usize = 1 << 20;
 
@@ -156,15 +165,8 @@ impl ConfigKey {
     }
 
     fn invalid(&self, text: &str) -> ConfigError {
-        ConfigError::Invalid {
-            key: self.name.to_owned(),
-            value: if self.is_sensitive() {
-                "***".to_owned()
-            } else {
-                text.to_owned()
-            },
-            expected: format!("it must be {}", self.expected()),
-        }
+        let shown = if self.is_sensitive() { "***" } else { text };
+        invalid(self.name, shown, &format!("it must be {}", self.expected()))
     }
 
     /// What the key takes, in words.
