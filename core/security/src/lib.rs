@@ -7,6 +7,7 @@ pub mod credential;
 pub mod der;
 mod exchange;
 pub mod jaas;
+pub mod mapping;
 pub mod plain;
 mod protocol;
 pub mod scram;

@@ -1,6 +1,7 @@
 //! From the name in a certificate to a principal, by `ssl.principal.mapping.rules` (KIP-371).
 
-use regex::bytes::{Captures, Regex, RegexBuilder};
+use regex::bytes::{Regex, RegexBuilder};
+use security::mapping::{self, Replacement};
 
 use crate::pattern;
 
@@ -39,19 +40,17 @@ impl Rules {
             let (wanted, after) = until_slash(rest.strip_prefix("RULE:")?)?;
             let (by, after) = until_slash(after)?;
             let (flag, after) = after.split_once(',').unwrap_or((after, ""));
+            let whole = pattern::whole(wanted)?;
+            let anywhere = RegexBuilder::new(&pattern::unquoted(wanted))
+                .unicode(false)
+                .build()
+                .ok()?;
+            let by = Replacement::of_java(by, &anywhere.capture_names().collect::<Vec<_>>()).text;
             rules.push(Rule::Replace {
-                whole: pattern::whole(wanted)?,
-                anywhere: RegexBuilder::new(&pattern::unquoted(wanted))
-                    .unicode(false)
-                    .build()
-                    .ok()?,
-                by: by.to_owned(),
-                case: match flag.trim() {
-                    "" => str::to_owned,
-                    "L" => str::to_lowercase,
-                    "U" => str::to_uppercase,
-                    _ => return None,
-                },
+                whole,
+                anywhere,
+                by,
+                case: mapping::case(flag.trim())?,
             });
             rest = after;
         }
@@ -68,7 +67,7 @@ impl Rules {
             Rule::Replace {
                 anywhere, by, case, ..
             } => {
-                let made = anywhere.replace_all(name.as_bytes(), |found: &Captures<'_>| expand(by, found));
+                let made = anywhere.replace_all(name.as_bytes(), by.as_bytes());
                 format!("User:{}", case(std::str::from_utf8(&made).ok()?))
             }
         })
@@ -85,50 +84,6 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
         is_escaped = letter == '\\' && !is_escaped;
     }
     None
-}
-
-/// A replacement of Java's: `$1`, `${name}`, and `\` before what stands for itself. So does a group that there is not.
-fn expand(by: &str, found: &Captures<'_>) -> Vec<u8> {
-    let (mut made, mut at) = (Vec::new(), 0);
-    let bytes = by.as_bytes();
-    while let Some(&byte) = bytes.get(at) {
-        at += 1;
-        let reference = if byte == b'$' {
-            group(&by[at..], found)
-        } else {
-            None
-        };
-        if let Some((length, text)) = reference {
-            made.extend_from_slice(text);
-            at += length;
-        } else if byte == b'\\' {
-            made.extend(bytes.get(at));
-            at += 1;
-        } else {
-            made.push(byte);
-        }
-    }
-    made
-}
-
-/// The length of the reference that a text begins with, and what its group has found. As many digits count as name a group.
-fn group<'h>(text: &str, found: &Captures<'h>) -> Option<(usize, &'h [u8])> {
-    let (length, part) = match text.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
-        Some((name, _)) => (name.len() + 2, found.name(name)),
-        None => {
-            let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-            let number = |length: usize| {
-                text[..length]
-                    .parse::<usize>()
-                    .ok()
-                    .filter(|it| *it < found.len())
-            };
-            (1..=digits)
-                .rev()
-                .find_map(|length| Some((length, found.get(number(length)?))))?
-        }
-    };
-    Some((length, part.map(|part| part.as_bytes()).unwrap_or_default()))
 }
 
 #[cfg(test)]

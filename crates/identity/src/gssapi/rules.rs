@@ -1,6 +1,7 @@
 //! `sasl.kerberos.principal.to.local.rules`: the name of a user, out of a principal of Kerberos.
 
 use regex::Regex;
+use security::mapping::{self, Replacement};
 
 use super::messages::Principal;
 
@@ -75,22 +76,17 @@ impl Written {
             let (from, after) = after.split_once('/')?;
             let (to, after) = after.split_once('/')?;
             let from = Regex::new(from).ok()?;
-            let to = replacement(to, from.captures_len())?;
+            let to = Replacement::of_java(to, &from.capture_names().collect::<Vec<_>>());
+            let to = to.is_sound.then_some(to.text)?;
             substitution = Some((from, to, usize::from(!after.starts_with('g'))));
             rest = after.strip_prefix('g').unwrap_or(after);
         }
-        let case: fn(&str) -> String = match rest.strip_prefix('/').unwrap_or(rest) {
-            "" => str::to_owned,
-            "L" => str::to_lowercase,
-            "U" => str::to_uppercase,
-            _ => return None,
-        };
         Some(Written {
             parts,
             format: pieces(format, parts)?,
             filter,
             substitution,
-            case,
+            case: mapping::case(rest.strip_prefix('/').unwrap_or(rest))?,
         })
     }
 
@@ -126,28 +122,6 @@ fn pieces(mut format: &str, parts: usize) -> Option<Vec<(String, Option<usize>)>
     }
     pieces.push((format.to_owned(), None));
     Some(pieces)
-}
-
-/// Java's replacement in the words of `regex`, where `$1x` would name a group `1x`.
-fn replacement(java: &str, groups: usize) -> Option<String> {
-    let (mut ours, mut letters) = (String::new(), java.chars());
-    while let Some(letter) = letters.next() {
-        match letter {
-            '$' => {
-                let group = letters
-                    .next()?
-                    .to_digit(10)
-                    .filter(|it| (*it as usize) < groups)?;
-                ours.push_str(&format!("${{{group}}}"));
-            }
-            '\\' => match letters.next()? {
-                '$' => ours.push_str("$$"),
-                other => ours.push(other),
-            },
-            _ => ours.push(letter),
-        }
-    }
-    Some(ours)
 }
 
 #[cfg(test)]
