@@ -11,6 +11,10 @@ pub const BITS: u8 = 0x03;
 pub const OCTETS: u8 = 0x04;
 /// An object identifier.
 pub const OID: u8 = 0x06;
+/// A time with two digits for its year.
+const SHORT_TIME: u8 = 0x17;
+/// One with four.
+pub const TIME: u8 = 0x18;
 /// Elements in an order.
 pub const SEQUENCE: u8 = 0x30;
 /// Elements in none.
@@ -112,6 +116,28 @@ impl<'a> Der<'a> {
         }
         Some(text)
     }
+
+    /// A UTCTime or a GeneralizedTime, in seconds since 1970.
+    pub fn time(&mut self) -> Option<i64> {
+        let time = self.any()?;
+        let digits = time.content.strip_suffix(b"Z")?;
+        if !matches!(digits.len(), 12 | 14) || !digits.iter().all(u8::is_ascii_digit) {
+            return None;
+        }
+        let (pairs, _) = digits.as_chunks::<2>();
+        let number = |[a, b]: &[u8; 2]| i64::from((a - b'0') * 10 + (b - b'0'));
+        let numbers: Vec<i64> = pairs.iter().map(number).collect();
+        let (year, rest) = match (time.tag, numbers.as_slice()) {
+            (SHORT_TIME, [year, rest @ ..]) => (year + if *year < 50 { 2000 } else { 1900 }, rest),
+            (TIME, [century, year, rest @ ..]) => (century * 100 + year, rest),
+            _ => return None,
+        };
+        let &[month @ 1..=12, day @ 1..=31, hour, minute, second] = rest else {
+            return None;
+        };
+        let days = days_before(year, month) + day - 1;
+        (hour < 24 && minute < 60 && second <= 60).then(|| ((days * 24 + hour) * 60 + minute) * 60 + second)
+    }
 }
 
 /// Writes an element.
@@ -122,6 +148,33 @@ pub fn element(tag: u8, content: &[u8]) -> Vec<u8> {
         short @ 0..0x80 => [&[tag, short as u8], content].concat(),
         _ => [&[tag, 0x80 | digits.len() as u8], digits, content].concat(),
     }
+}
+
+/// Writes a GeneralizedTime of seconds since 1970.
+pub fn time(seconds: i64) -> Vec<u8> {
+    let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
+    let year = (1970..9999)
+        .find(|year| days_before(year + 1, 1) > days)
+        .unwrap_or(9999);
+    let month = (1..12)
+        .find(|month| days_before(year, month + 1) > days)
+        .unwrap_or(12);
+    let day = days - days_before(year, month) + 1;
+    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
+    element(
+        TIME,
+        format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}Z").as_bytes(),
+    )
+}
+
+/// From 1970 to the first of a month. Years are taken to begin in March, which puts the leap day at their end.
+fn days_before(year: i64, month: i64) -> i64 {
+    let (year, month) = if month > 2 {
+        (year, month - 3)
+    } else {
+        (year - 1, month + 9)
+    };
+    year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 - 719_468
 }
 
 #[cfg(test)]

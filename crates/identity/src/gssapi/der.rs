@@ -1,9 +1,8 @@
 //! What Kerberos builds of DER: numbered members, times and flags. What is malformed is `None`.
 
-pub(super) use security::der::element;
-use security::der::{BITS, Der, INTEGER, OCTETS, SEQUENCE, TAGGED};
+use security::der::{BITS, Der, INTEGER, OCTETS, SEQUENCE, TAGGED, TIME};
+pub(super) use security::der::{element, time};
 
-const TIME: u8 = 0x18;
 const TEXT: u8 = 0x1b;
 const APPLICATION: u8 = 0x60;
 
@@ -93,32 +92,9 @@ impl<'a> Fields<'a> {
 
     /// In seconds since 1970.
     pub(super) fn time(&self, number: usize) -> Option<i64> {
-        let digits = content(TIME, self.raw(number)?)?.strip_suffix(b"Z")?;
-        if digits.len() != 14 || !digits.iter().all(u8::is_ascii_digit) {
-            return None;
-        }
-        let part = |from: usize, to: usize| {
-            digits[from..to]
-                .iter()
-                .fold(0, |sum, it| sum * 10 + i64::from(it - b'0'))
-        };
-        let (month, day, hour, minute, second) =
-            (part(4, 6), part(6, 8), part(8, 10), part(10, 12), part(12, 14));
-        let is_time =
-            (1..=12).contains(&month) && (1..=31).contains(&day) && hour < 24 && minute < 60 && second <= 60;
-        is_time
-            .then(|| (days_before(part(0, 4), month) + day - 1) * 86_400 + hour * 3600 + minute * 60 + second)
+        let time = self.raw(number)?;
+        content(TIME, time).and(Der(time).time())
     }
-}
-
-/// From 1970 to the first of a month. Years are taken to begin in March, which puts the leap day at their end.
-fn days_before(year: i64, month: i64) -> i64 {
-    let (year, month) = if month > 2 {
-        (year, month - 3)
-    } else {
-        (year - 1, month + 9)
-    };
-    year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 - 719_468
 }
 
 pub(super) fn integer(value: i64) -> Vec<u8> {
@@ -137,22 +113,6 @@ pub(super) fn text(text: &str) -> Vec<u8> {
 
 pub(super) fn flags(flags: u32) -> Vec<u8> {
     element(BITS, &u64::from(flags).to_be_bytes()[3..])
-}
-
-pub(super) fn time(seconds: i64) -> Vec<u8> {
-    let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    let year = (1970..9999)
-        .find(|year| days_before(year + 1, 1) > days)
-        .unwrap_or(9999);
-    let month = (1..12)
-        .find(|month| days_before(year, month + 1) > days)
-        .unwrap_or(12);
-    let day = days - days_before(year, month) + 1;
-    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
-    element(
-        TIME,
-        format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}Z").as_bytes(),
-    )
 }
 
 pub(super) fn list(items: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {

@@ -51,8 +51,8 @@ impl Certificate {
         let mut certificate = Certificate {
             subject: name,
             common_name,
-            not_before: seconds(validity.any()?)?,
-            not_after: seconds(validity.any()?)?,
+            not_before: validity.time()?,
+            not_after: validity.time()?,
             subject_der: subject.whole.to_vec(),
             issuer_der: issuer.whole.to_vec(),
             public_key_der: fields.element(SEQUENCE)?.whole.to_vec(),
@@ -177,44 +177,13 @@ fn escaped(text: &str) -> String {
     escaped
 }
 
-/// A UTCTime or a GeneralizedTime.
-fn seconds(time: Element<'_>) -> Option<i64> {
-    let digits = time
-        .content
-        .strip_suffix(b"Z")
-        .filter(|it| it.len() <= 14 && it.iter().all(u8::is_ascii_digit))?;
-    let (pairs, []) = digits.as_chunks::<2>() else {
-        return None;
-    };
-    let numbers: Vec<i64> = pairs
-        .iter()
-        .map(|[a, b]| i64::from((a - b'0') * 10 + (b - b'0')))
-        .collect();
-    let (year, rest) = match (time.tag, numbers.as_slice()) {
-        (0x17, [year, rest @ ..]) => (year + if *year < 50 { 2000 } else { 1900 }, rest),
-        (0x18, [century, year, rest @ ..]) => (century * 100 + year, rest),
-        _ => return None,
-    };
-    let &[month @ 1..=12, day @ 1..=31, hour, minute, second] = rest else {
-        return None;
-    };
-    // Years that begin in March have their leap day at the end.
-    let (year, month) = if month > 2 {
-        (year, month - 3)
-    } else {
-        (year - 1, month + 9)
-    };
-    let days = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5 + day - 719_469;
-    Some(((days * 24 + hour) * 60 + minute) * 60 + second)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn times_of_both_forms_are_read() {
-        let read = |der: &[u8]| seconds(Der(der).any().unwrap());
+        let read = |der: &[u8]| Der(der).time();
         assert_eq!(read(b"\x17\x0d700101000000Z"), Some(0));
         assert_eq!(read(b"\x17\x0d240229120000Z"), Some(1_709_208_000));
         assert_eq!(read(b"\x18\x0f21000301000001Z"), Some(4_107_542_401));
