@@ -3,6 +3,7 @@
 //! Time and entropy are arguments. No secret is shown by `Debug`, or stands in an error.
 
 pub mod classes;
+pub mod counted;
 pub mod credential;
 pub mod der;
 mod exchange;

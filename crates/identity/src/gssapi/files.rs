@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
+use security::counted::Cursor;
+
 use super::cipher::Key;
 use super::messages::{Principal, Ticket};
 use crate::system::read_file;
@@ -20,46 +22,25 @@ pub(super) fn path_of(name: &str) -> Result<PathBuf, String> {
     }
 }
 
-struct Cursor<'a>(&'a [u8]);
+fn text(from: &mut Cursor<'_>, width: usize) -> Option<String> {
+    Some(String::from_utf8_lossy(from.counted(width)?).into_owned())
+}
 
-impl<'a> Cursor<'a> {
-    fn take(&mut self, count: usize) -> Option<&'a [u8]> {
-        self.0.split_off(..count)
-    }
+fn principal(from: &mut Cursor<'_>, width: usize) -> Option<Principal> {
+    let (count, realm) = (from.number(width)?, text(from, width)?);
+    Some(Principal {
+        parts: (0..count).map(|_| text(from, width)).collect::<Option<_>>()?,
+        realm,
+    })
+}
 
-    fn number(&mut self, width: usize) -> Option<u32> {
-        Some(
-            self.take(width)?
-                .iter()
-                .fold(0, |sum, it| (sum << 8) | u32::from(*it)),
-        )
-    }
+fn key(from: &mut Cursor<'_>, width: usize) -> Option<Option<Key>> {
+    Some(Key::new(from.number(2)?.into(), from.counted(width)?))
+}
 
-    fn counted(&mut self, width: usize) -> Option<&'a [u8]> {
-        let count = self.number(width)?;
-        self.take(count as usize)
-    }
-
-    fn text(&mut self, width: usize) -> Option<String> {
-        Some(String::from_utf8_lossy(self.counted(width)?).into_owned())
-    }
-
-    fn principal(&mut self, width: usize) -> Option<Principal> {
-        let (count, realm) = (self.number(width)?, self.text(width)?);
-        Some(Principal {
-            parts: (0..count).map(|_| self.text(width)).collect::<Option<_>>()?,
-            realm,
-        })
-    }
-
-    fn key(&mut self, width: usize) -> Option<Option<Key>> {
-        Some(Key::new(self.number(2)?.into(), self.counted(width)?))
-    }
-
-    fn cached_principal(&mut self) -> Option<Principal> {
-        self.take(4)?; // the type of the name
-        self.principal(4)
-    }
+fn cached_principal(from: &mut Cursor<'_>) -> Option<Principal> {
+    from.take(4)?; // the type of the name
+    principal(from, 4)
 }
 
 pub(super) struct Entry {
@@ -83,9 +64,9 @@ fn entries(bytes: &[u8]) -> Option<Vec<Entry>> {
             ..0 => continue, // where one was removed
             _ => {}
         }
-        let principal = entry.principal(2)?;
+        let principal = principal(&mut entry, 2)?;
         entry.take(8)?; // the type of the name, and when it was written
-        let (short_version, key) = (entry.number(1)?, entry.key(2)?);
+        let (short_version, key) = (entry.number(1)?, key(&mut entry, 2)?);
         let version = entry.number(4).filter(|it| *it != 0).unwrap_or(short_version);
         entries.extend(key.map(|key| Entry {
             principal,
@@ -106,9 +87,10 @@ pub(super) fn cache(path: &Path) -> Result<Vec<Ticket>, String> {
 fn tickets(bytes: &[u8]) -> Option<Vec<Ticket>> {
     let (mut file, mut tickets) = (Cursor(bytes.strip_prefix(&[5, 4])?), Vec::new());
     file.counted(2)?; // the header
-    let owner = file.cached_principal()?;
+    let owner = cached_principal(&mut file)?;
     while !file.0.is_empty() {
-        let (client, server, key) = (file.cached_principal()?, file.cached_principal()?, file.key(4)?);
+        let (client, server) = (cached_principal(&mut file)?, cached_principal(&mut file)?);
+        let key = key(&mut file, 4)?;
         file.take(8)?; // when its owner logged in, and when it begins
         let ends_ms = i64::from(file.number(4)?) * 1000;
         file.take(9)?; // renewal and flags

@@ -2,6 +2,7 @@
 
 use ring::digest::{Digest, SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rustls::pki_types::PrivateKeyDer;
+use security::counted::Cursor;
 use security::der::{Der, OCTETS, SEQUENCE};
 
 use super::{Passwords, Store, StoreError, sound, utf16};
@@ -21,31 +22,31 @@ pub fn read_jks(bytes: &[u8], passwords: Passwords<'_>) -> Result<Store, StoreEr
     {
         return Err(StoreError::StorePassword);
     }
-    let mut fields = Fields(content);
-    let (0xfeed_feed, version @ (1 | 2)) = (fields.number(4)?, fields.number(4)?) else {
+    let mut fields = Cursor(content);
+    let (0xfeed_feed, version @ (1 | 2)) = (sound(fields.number(4))?, sound(fields.number(4))?) else {
         return Err(StoreError::Malformed);
     };
-    for _ in 0..fields.number(4)? {
-        let kind = fields.number(4)?;
+    for _ in 0..sound(fields.number(4))? {
+        let kind = sound(fields.number(4))?;
         // Its alias, and when it was made.
-        fields.counted(2)?;
-        fields.bytes(8)?;
+        sound(fields.counted(2))?;
+        sound(fields.take(8))?;
         let certificates = match kind {
             1 => {
-                let key = fields.counted(4)?;
+                let key = sound(fields.counted(4))?;
                 if let Some(password) = passwords.keys {
                     store.add_key(open_key(key, &utf16(password))?)?;
                 }
-                fields.number(4)?
+                sound(fields.number(4))?
             }
             2 => 1,
             _ => return Err(StoreError::Malformed),
         };
         for place in 0..certificates {
             if version == 2 {
-                fields.counted(2)?;
+                sound(fields.counted(2))?;
             }
-            store.add_certificate(fields.counted(4)?, place == 0)?;
+            store.add_certificate(sound(fields.counted(4))?, place == 0)?;
         }
     }
     Ok(store)
@@ -76,25 +77,4 @@ fn open_key(der: &[u8], password: &[u8]) -> Result<PrivateKeyDer<'static>, Store
 
 fn sha1(parts: &[&[u8]]) -> Digest {
     digest(&SHA1_FOR_LEGACY_USE_ONLY, &parts.concat())
-}
-
-struct Fields<'a>(&'a [u8]);
-
-impl<'a> Fields<'a> {
-    fn bytes(&mut self, count: usize) -> Result<&'a [u8], StoreError> {
-        sound(self.0.split_off(..count))
-    }
-
-    fn number(&mut self, width: usize) -> Result<usize, StoreError> {
-        Ok(self
-            .bytes(width)?
-            .iter()
-            .fold(0, |sum, digit| (sum << 8) | usize::from(*digit)))
-    }
-
-    /// Bytes behind their number.
-    fn counted(&mut self, width: usize) -> Result<&'a [u8], StoreError> {
-        let count = self.number(width)?;
-        self.bytes(count)
-    }
 }
