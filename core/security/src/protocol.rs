@@ -5,13 +5,13 @@
 pub enum SecurityProtocol {
     /// Neither encrypted nor authenticated.
     #[default]
-    Plaintext,
+    Plaintext = 0,
     /// TLS.
-    Ssl,
+    Ssl = 1,
     /// SASL without encryption.
-    SaslPlaintext,
+    SaslPlaintext = 2,
     /// SASL over TLS.
-    SaslSsl,
+    SaslSsl = 3,
 }
 
 impl SecurityProtocol {
@@ -19,12 +19,7 @@ impl SecurityProtocol {
 
     /// Its number on the wire and in the metadata log.
     pub fn id(self) -> i16 {
-        match self {
-            SecurityProtocol::Plaintext => 0,
-            SecurityProtocol::Ssl => 1,
-            SecurityProtocol::SaslPlaintext => 2,
-            SecurityProtocol::SaslSsl => 3,
-        }
+        self as i16
     }
 
     /// Its name in a configuration.

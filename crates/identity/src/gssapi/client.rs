@@ -261,12 +261,9 @@ impl ClientExchange for Exchange {
         };
         let (state, message) = next.ok_or_else(|| {
             let server = &self.ticket.value.server;
-            let reason =
-                format!("the server has not proved that it is {server}, or insists on a security layer");
-            Refusal {
-                told: reason.clone(),
-                reason,
-            }
+            Refusal::openly(format!(
+                "the server has not proved that it is {server}, or insists on a security layer"
+            ))
         })?;
         self.state = state;
         Ok(Some(message))

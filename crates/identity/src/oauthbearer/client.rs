@@ -219,11 +219,7 @@ impl ClientExchange for Exchange {
 
     fn step(&mut self, answer: &[u8]) -> Result<Option<Vec<u8>>, Refusal> {
         if self.is_refused {
-            let reason = "the server has refused the token".to_owned();
-            return Err(Refusal {
-                told: reason.clone(),
-                reason,
-            });
+            return Err(Refusal::openly("the server has refused the token"));
         }
         if answer.is_empty() {
             return Ok(None);

@@ -69,3 +69,12 @@ pub enum RequestError {
         error: EncodeError,
     },
 }
+
+impl RequestError {
+    pub(super) fn disconnected(address: &Arc<str>, reason: impl ToString) -> RequestError {
+        RequestError::Disconnected {
+            address: address.clone(),
+            reason: reason.to_string().into(),
+        }
+    }
+}

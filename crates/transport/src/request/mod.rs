@@ -62,10 +62,7 @@ impl RequestConnection {
     pub async fn open(address: &str, options: &OpenOptions) -> Result<RequestConnection, RequestError> {
         let address: Arc<str> = address.into();
         let connecting = options.connect(&address).await;
-        let mut socket = connecting.map_err(|reason| RequestError::Disconnected {
-            address: address.clone(),
-            reason: reason.into(),
-        })?;
+        let mut socket = connecting.map_err(|reason| RequestError::disconnected(&address, reason))?;
         let tls = options.shake_hands(&mut socket, &address).await?;
         let verdict = tls.as_ref().map(|tls| tls.verdict.clone());
         let (outbox, inbox) = mpsc::channel(QUEUE_LENGTH);
@@ -320,9 +317,6 @@ impl Shared {
     }
 
     fn ended(&self) -> RequestError {
-        RequestError::Disconnected {
-            address: self.address.clone(),
-            reason: "it was closed".into(),
-        }
+        RequestError::disconnected(&self.address, "it was closed")
     }
 }

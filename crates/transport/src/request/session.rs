@@ -190,10 +190,7 @@ impl Session {
     }
 
     fn lost(&self, reason: impl ToString) -> RequestError {
-        RequestError::Disconnected {
-            address: self.address.clone(),
-            reason: reason.to_string().into(),
-        }
+        RequestError::disconnected(&self.address, reason)
     }
 
     fn refused(&self, reason: &str) -> RequestError {

@@ -132,7 +132,7 @@ impl Task {
                 reason = ending.called() => break reason.to_owned(),
             }
         };
-        (self.disconnected(&reason), None)
+        (RequestError::disconnected(&self.address, reason), None)
     }
 
     fn send(&mut self, outgoing: Outgoing) {
@@ -161,7 +161,7 @@ impl Task {
         let logging_in = async {
             self.wait_for_answers()
                 .await
-                .map_err(|reason| self.disconnected(&reason))?;
+                .map_err(|reason| RequestError::disconnected(&self.address, reason))?;
             match (outgoing, &mut self.session) {
                 (Outgoing::LogIn { session, .. }, _) => session.log_in(&mut self.connection).await,
                 (_, Some(session)) => session.renew(&mut self.connection).await,
@@ -172,7 +172,7 @@ impl Task {
             done = logging_in => return done,
             reason = ending.called() => reason,
         };
-        Err(self.disconnected(reason))
+        Err(RequestError::disconnected(&self.address, reason))
     }
 
     async fn wait_for_answers(&mut self) -> Result<(), String> {
@@ -183,13 +183,6 @@ impl Task {
             self.answer(frame.map_err(|error| error.to_string())?)?;
         }
         Ok(())
-    }
-
-    fn disconnected(&self, reason: &str) -> RequestError {
-        RequestError::Disconnected {
-            address: self.address.clone(),
-            reason: reason.into(),
-        }
     }
 
     fn answer(&mut self, frame: Bytes) -> Result<(), String> {
