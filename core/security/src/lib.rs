@@ -3,10 +3,12 @@
 //! Time and entropy are arguments. No secret is shown by `Debug`, or stands in an error.
 
 pub mod classes;
+pub mod counted;
 pub mod credential;
 pub mod der;
 mod exchange;
 pub mod jaas;
+pub mod mapping;
 pub mod plain;
 mod protocol;
 pub mod scram;

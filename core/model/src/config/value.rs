@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::key::{ConfigKey, Kind, Valid};
+use crate::java_double;
 
 /// A value of the type its key declares.
 #[derive(Clone, Debug, PartialEq)]
@@ -72,6 +73,15 @@ impl ConfigError {
             ConfigError::Missing { key, .. } => Some(key),
             ConfigError::Unknown { .. } => None,
         }
+    }
+}
+
+/// A value that its key does not take.
+pub(super) fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
+    ConfigError::Invalid {
+        key: key.to_owned(),
+        value: value.to_owned(),
+        expected: expected.to_owned(),
     }
 }
 
@@ -155,15 +165,8 @@ impl ConfigKey {
     }
 
     fn invalid(&self, text: &str) -> ConfigError {
-        ConfigError::Invalid {
-            key: self.name.to_owned(),
-            value: if self.is_sensitive() {
-                "***".to_owned()
-            } else {
-                text.to_owned()
-            },
-            expected: format!("it must be {}", self.expected()),
-        }
+        let shown = if self.is_sensitive() { "***" } else { text };
+        invalid(self.name, shown, &format!("it must be {}", self.expected()))
     }
 
     /// What the key takes, in words.
@@ -223,18 +226,5 @@ impl fmt::Display for Value {
             Value::Text(text) => f.write_str(text),
             Value::List(items) => f.write_str(&items.join(",")),
         }
-    }
-}
-
-/// As Java prints a double: always with a fraction, with an exponent from ten million on.
-fn java_double(number: f64) -> String {
-    if number != 0.0 && !(1e-3..1e7).contains(&number.abs()) {
-        let text = format!("{number:E}");
-        match text.split_once('E') {
-            Some((digits, exponent)) if !digits.contains('.') => format!("{digits}.0E{exponent}"),
-            _ => text,
-        }
-    } else {
-        format!("{number:?}")
     }
 }
