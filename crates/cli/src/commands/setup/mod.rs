@@ -86,6 +86,9 @@ impl SetupArgs {
             .find_map(|key| given.get(key));
         let first = named.and_then(|dirs| dirs.split(',').next());
         let own = identity(first.map_or(folder.as_path(), |dir| Path::new(dir.trim())));
+        if own.is_none() {
+            check_none_was_used(&given)?;
+        }
         let joined = match (&self.join, &own) {
             (Some(server), None) => Some(with_runtime(Joined::ask(server, self))?),
             _ => None,
@@ -152,6 +155,30 @@ impl SetupArgs {
     }
 }
 
+/// Where the metadata directory is not formatted and another one has served, a disk is missing rather than the node new. A
+/// format that was cut short has left nothing in the others but their marks.
+fn check_none_was_used(given: &Given) -> Result<(), Usage> {
+    const MARKS: [&str; 3] = ["meta.properties", ".lock", "lost+found"];
+    let was_used = |dir: &&Path| {
+        let mut entries = dir.read_dir().into_iter().flatten().flatten();
+        dir.join("meta.properties").exists()
+            && entries.any(|entry| !MARKS.iter().any(|mark| entry.file_name() == *mark))
+    };
+    let named = given.get("log.dirs").or(given.get("log.dir")).unwrap_or_default();
+    let mut dirs = named
+        .split(',')
+        .filter(|dir| !dir.is_empty())
+        .map(|dir| Path::new(dir.trim()));
+    match dirs.find(was_used) {
+        Some(dir) => Err(Usage(format!(
+            "{} is of a node that has run, and the directory of its metadata is not formatted: mount that disk; if it is a \
+             new one, format it with `gracchus storage format --ignore-formatted` (docs/operations/disks.md)",
+            dir.display()
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// The node that the settings describe once they are changed.
 fn changed(mut given: Given, changes: &Changes) -> Result<NodeConfig, Usage> {
     for (key, value) in changes {
@@ -175,4 +202,37 @@ fn write(file: &Path, changes: &Changes) -> anyhow::Result<()> {
         replace(&file, &rewrite(&read_file(&file)?, changes, "gracchus server"))?;
     }
     Ok(File::open(folder)?.sync_all()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_metadata_directory_that_is_not_mounted_is_not_formatted_anew() {
+        let folder = tempfile::tempdir().unwrap();
+        let (bare, other) = (folder.path().join("bare"), folder.path().join("other"));
+        std::fs::create_dir(&other).unwrap();
+        std::fs::write(other.join("meta.properties"), "").unwrap();
+        let file = folder.path().join("server.properties");
+        std::fs::write(
+            &file,
+            format!("log.dirs={},{}\n", bare.display(), other.display()),
+        )
+        .unwrap();
+        let given = Given::in_file(&file).unwrap();
+        assert!(
+            check_none_was_used(&given).is_ok(),
+            "a format that was cut short goes on"
+        );
+
+        std::fs::create_dir(other.join("orders-0")).unwrap();
+        let args = SetupArgs {
+            join: Some("localhost:1".to_owned()),
+            ..SetupArgs::default()
+        };
+        let refused = args.prepare(Some(&file), &[]).unwrap_err().to_string();
+        assert!(refused.contains("mount that disk"), "{refused}");
+        assert!(!bare.exists());
+    }
 }
