@@ -83,6 +83,8 @@ pub struct BrokerRegistration {
     pub log_dirs: Vec<Uuid>,
     /// What they still have.
     pub kept: KeptLogs,
+    /// The registration that this only amends (ADR 0055); `None` from a process that starts, or that does not tell.
+    pub amends: Option<BrokerEpoch>,
 }
 
 /// A controller that wants to join.
@@ -149,6 +151,19 @@ impl Context<'_> {
         }
     }
 
+    /// In the order of Apache Kafka, whose brokers are told one thing at a time.
+    fn check_registration(&self, registration: &BrokerRegistration) -> Result<(), BrokerError> {
+        let features = &registration.features;
+        check_size(&registration.endpoints, features, &registration.log_dirs)?;
+        if self.names_directories() {
+            self.check_directories(registration)?;
+        }
+        if !features.contains_key(METADATA_VERSION) {
+            return Err(BrokerError::WithoutLevels);
+        }
+        self.check_features(features)
+    }
+
     fn names_directories(&self) -> bool {
         let level = self.image.features.metadata_version();
         level.is_none_or(|level| level >= DIRECTORY_ASSIGNMENT)
@@ -186,6 +201,10 @@ pub fn register_broker(
     let id = registration.id;
     let existing = context.image.cluster.broker(id);
     let is_same = existing.is_some_and(|existing| existing.incarnation_id == registration.incarnation_id);
+    // It may come late, from a process that has ended: as a registration it would put its successor out.
+    if let Some(epoch) = registration.amends.filter(|_| !is_same) {
+        return Decision::without_records(Err(BrokerError::StaleEpoch { id, epoch }));
+    }
     let has_its_lock = |existing: &Broker| {
         let mut dirs = existing.log_dirs.iter();
         dirs.any(|dir| registration.log_dirs.contains(dir))
@@ -195,24 +214,7 @@ pub fn register_broker(
     if !is_same && is_taken {
         return Decision::without_records(Err(BrokerError::Duplicate(id)));
     }
-    // In the order of Apache Kafka, whose brokers are told one thing at a time.
-    let directories = match context.names_directories() {
-        true => context.check_directories(registration),
-        false => Ok(()),
-    };
-    let levels = || match registration.features.contains_key(METADATA_VERSION) {
-        true => Ok(()),
-        false => Err(BrokerError::WithoutLevels),
-    };
-    let checked = check_size(
-        &registration.endpoints,
-        &registration.features,
-        &registration.log_dirs,
-    )
-    .and(directories)
-    .and_then(|()| levels())
-    .and_then(|()| context.check_features(&registration.features));
-    if let Err(error) = checked {
+    if let Err(error) = context.check_registration(registration) {
         return Decision::without_records(Err(error));
     }
     let amended = existing.filter(|_| is_same);

@@ -540,6 +540,7 @@ mod tests {
                 rack: None,
                 log_dirs: vec![Uuid([8 + id as u8; 16])],
                 kept: KeptLogs::default(),
+                amends: None,
             };
             let joined = alone.decide(0, |turn| {
                 register_broker(&turn.context, turn.sessions, 0, &broker)

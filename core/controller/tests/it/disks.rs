@@ -1,6 +1,8 @@
 //! Log directories that fail and come back while their broker runs.
 
-use controller::{BrokerRegistration, CreateTopic, KeptLogs, Mode, create_topics, leave_log_dirs};
+use controller::{
+    BrokerError, BrokerRegistration, CreateTopic, KeptLogs, Mode, create_topics, leave_log_dirs,
+};
 use model::BrokerId;
 
 use super::stage::check;
@@ -94,4 +96,23 @@ fn without_a_new_leader_epoch_a_doubtful_replica_would_be_proposed_by_the_end_it
     let after = cluster.image().topics.by_name("t").unwrap().partition(0).unwrap();
     assert_eq!((after.leader, &after.isr), (before.leader, &before.isr));
     assert!(after.leader_epoch > before.leader_epoch);
+}
+
+#[test]
+fn a_late_amendment_of_a_process_that_has_ended_does_not_put_its_successor_out() {
+    let mut cluster = Cluster::empty();
+    let first = registration(1);
+    let epoch = cluster.join(&first).unwrap();
+    let amendment = BrokerRegistration {
+        amends: Some(epoch),
+        ..first
+    };
+    assert_eq!(cluster.join(&amendment), Ok(epoch));
+    let successor = cluster.join(&registration(1)).unwrap();
+    let id = BrokerId(1);
+    assert_eq!(
+        cluster.join(&amendment),
+        Err(BrokerError::StaleEpoch { id, epoch })
+    );
+    assert_eq!(cluster.image().cluster.broker(id).unwrap().epoch, successor);
 }

@@ -187,5 +187,6 @@ pub(crate) fn registration(id: i32) -> BrokerRegistration {
         rack: None,
         log_dirs: vec![directory(id)],
         kept: KeptLogs::default(),
+        amends: None,
     }
 }

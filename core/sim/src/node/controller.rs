@@ -79,6 +79,7 @@ impl Node {
             rack: None,
             log_dirs: vec![DIRECTORY_ID],
             kept,
+            amends: None,
         };
         let mut sessions = BrokerSessions::new(i64::MAX);
         if let Some(before) = before {

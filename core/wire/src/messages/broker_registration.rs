@@ -28,6 +28,9 @@ pub struct BrokerRegistrationRequest {
     /// Ours alone: the logs that may lack something.
     #[wire(tag = 1001)]
     pub doubtful: Vec<DoubtfulTopic>,
+    /// Ours alone: the registration that this one only amends.
+    #[wire(tag = 1002, default = -1)]
+    pub amended_broker_epoch: i64,
 }
 
 /// An element of [`BrokerRegistrationRequest::doubtful`].

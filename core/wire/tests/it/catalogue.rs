@@ -127,6 +127,7 @@ const OURS: &[&str] = &[
     "committed_end",
     "durable_end_offset",
     "kept_broker_epoch",
+    "amended_broker_epoch",
     "doubtful",
     "trouble",
 ];

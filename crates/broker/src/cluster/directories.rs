@@ -73,7 +73,7 @@ impl Amendments {
         let has_doubts = !doubts.is_empty() && !self.doubted.as_ref().is_some_and(is_told);
         if has_doubts || !back.is_empty() {
             self.returned.extend(back);
-            let request = registration::amended(&self.registration, working, &doubts);
+            let request = registration::amended(&self.registration, epoch, working, &doubts);
             match ask_controller::<BrokerRegistration>(node, QUESTION, |_| request).await {
                 Ok(response) if response.error_code == 0 => self.doubted = Some((doubts, Instant::now())),
                 Ok(response) => tell_failure(&format!("error {}", response.error_code)),

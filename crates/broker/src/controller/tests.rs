@@ -95,6 +95,7 @@ impl Fixture {
             rack: None,
             log_dirs: vec![Uuid([8; 16])],
             kept: KeptLogs::default(),
+            amends: None,
         };
         let epoch = thread.controller.ask_for_node(move |context, sessions, now_ms| {
             register_broker(context, sessions, now_ms, &broker)

@@ -73,9 +73,10 @@ pub(crate) fn broker(
 }
 
 /// The registration of the same process once more, with the directories that work now, and replicas of other ones that have
-/// less than they had. Taken for a new registration, it vouches for nothing.
+/// less than they had. Apache Kafka's controller may take it for a new registration: it vouches for nothing.
 pub(crate) fn amended(
     first: &BrokerRegistrationRequest,
+    epoch: BrokerEpoch,
     log_dirs: Vec<Uuid>,
     doubts: &[(Uuid, i32)],
 ) -> BrokerRegistrationRequest {
@@ -83,6 +84,7 @@ pub(crate) fn amended(
         log_dirs,
         previous_broker_epoch: -1,
         kept_broker_epoch: -1,
+        amended_broker_epoch: epoch.0,
         doubtful: doubtful(doubts),
         ..first.clone()
     }

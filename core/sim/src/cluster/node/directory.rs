@@ -222,10 +222,11 @@ impl Node {
         }
         let doubtful = self.doubts();
         if broker.log_dirs.len() < working.len() || !doubtful.is_empty() {
-            let amended = self.registration(KeptLogs {
+            let mut amended = self.registration(KeptLogs {
                 doubtful,
                 ..KeptLogs::default()
             });
+            amended.amends = Some(epoch);
             self.ask_controller(Flight::Client, Question::Register(amended));
         }
     }

@@ -131,6 +131,7 @@ impl Node {
             rack: None,
             log_dirs: self.log_dirs(),
             kept,
+            amends: None,
         })
     }
 

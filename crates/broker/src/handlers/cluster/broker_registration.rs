@@ -102,5 +102,6 @@ fn registration(request: &BrokerRegistrationRequest) -> Registration {
         rack: request.rack.as_deref().map(Arc::from),
         log_dirs: request.log_dirs.clone(),
         kept,
+        amends: epoch(request.amended_broker_epoch),
     }
 }
