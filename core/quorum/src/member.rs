@@ -108,6 +108,11 @@ impl Member {
         }
     }
 
+    /// See [`Raft::be_wary`].
+    pub fn be_wary(&mut self) {
+        self.raft.be_wary();
+    }
+
     /// A fault for the simulator to find: the voters are changed without waiting for their last change.
     pub fn plant_overlapping_changes(&mut self) {
         self.lets_changes_overlap = true;

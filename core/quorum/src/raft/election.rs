@@ -97,7 +97,7 @@ impl Raft {
         let has_all = candidacy.end >= scene.log.end();
         let is_free = match &self.role {
             // A leader that is heard is not voted out (KIP-996); one that was never heard may be gone.
-            Role::Follower(following) => candidacy.is_pre_vote && !following.has_heard,
+            Role::Follower(following) => candidacy.is_pre_vote && following.heard_since.is_none(),
             Role::Leader(_) => false,
             Role::Candidate(_) => candidacy.is_pre_vote,
             Role::Unattached { .. } | Role::Prospective(_) => {

@@ -9,8 +9,8 @@ use super::{Body, Fetch, LogPoint, Node, Output, Raft, Refusal, Request, Respons
 pub(super) struct Following {
     /// When the leader last answered; or when this node began to follow.
     pub(super) silent_since: i64,
-    /// Whether it ever did.
-    pub(super) has_heard: bool,
+    /// When it first did.
+    pub(super) heard_since: Option<i64>,
     /// The watermark it told of last, once it knows it.
     pub(super) told: Option<Offset>,
     /// The snapshot that is fetched, and how much of it is there.
@@ -21,7 +21,7 @@ impl Following {
     pub(super) fn new(now_ms: i64) -> Following {
         Following {
             silent_since: now_ms,
-            has_heard: false,
+            heard_since: None,
             told: None,
             snapshot: None,
         }
@@ -97,6 +97,7 @@ impl Raft {
     /// The leader has answered.
     pub(super) fn fetched(&mut self, scene: &mut Scene<'_>, from: BrokerId, response: Response) {
         let is_leader = self.leader.as_ref().is_some_and(|leader| leader.id == from);
+        let deposed_for_ms = self.patience_ms() + self.config.fetch_max_wait_ms;
         let Role::Follower(following) = &mut self.role else {
             return;
         };
@@ -113,13 +114,14 @@ impl Raft {
             }
         }
         following.silent_since = scene.now_ms;
-        following.has_heard = true;
+        let heard_since = *following.heard_since.get_or_insert(scene.now_ms);
+        self.is_wary &= scene.now_ms - heard_since <= deposed_for_ms;
         match response.body {
             Body::Records {
                 high_watermark,
                 records,
             } => {
-                following.told = (high_watermark >= Offset::ZERO).then_some(high_watermark);
+                following.told = (high_watermark >= Offset::ZERO && !self.is_wary).then_some(high_watermark);
                 let end = scene.log.end().offset;
                 if !records.is_empty() {
                     self.is_writing = true;

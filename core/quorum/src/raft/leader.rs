@@ -147,7 +147,7 @@ impl Leading {
 
 impl Raft {
     /// For how long a leader goes on without a majority.
-    fn patience_ms(&self) -> i64 {
+    pub(super) fn patience_ms(&self) -> i64 {
         self.config.fetch_timeout_ms + self.config.fetch_timeout_ms / 2
     }
 

@@ -215,6 +215,8 @@ pub struct Raft {
     /// After `quorum-state` was lost: the voters that have not told their epoch since. Any of them may have had this node's
     /// vote, so it neither votes nor stands until all have, or it follows a leader.
     unheard: BTreeSet<BrokerId>,
+    /// See [`Raft::be_wary`].
+    is_wary: bool,
     leader: Option<Node>,
     role: Role,
     voters: VoterHistory,
@@ -273,6 +275,7 @@ impl Raft {
             config: start.config,
             remembered: start.remembered,
             unheard: BTreeSet::new(),
+            is_wary: false,
             leader: None,
             role: Role::Unattached { until: now_ms },
             voters: start.voters,
@@ -300,6 +303,12 @@ impl Raft {
     pub fn has_forgotten(&mut self) {
         let voters = self.voters.latest().0.iter().map(|voter| voter.key.id);
         self.unheard = voters.filter(|id| *id != self.key.id).collect();
+    }
+
+    /// This node has acted on a log that it has lost, and with it on epochs that a deposed leader has not heard of. It is not
+    /// caught up by the word of a leader before that has led on for longer than it would without a majority.
+    pub fn be_wary(&mut self) {
+        self.is_wary = true;
     }
 
     /// Lets something happen, and says what is to be done about it.

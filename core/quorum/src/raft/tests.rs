@@ -378,3 +378,23 @@ fn a_node_that_has_always_voted_alone_halts_when_another_says_that_it_leads() {
     shrunk.raft.voters_changed(Offset(2), only);
     assert!(matches!(shrunk.follow(1, 2)[..], [Output::Reply(..)]));
 }
+
+#[test]
+fn who_lost_its_log_is_not_caught_up_by_a_leader_that_may_be_deposed() {
+    let mut stage = Stage::new(&[]);
+    stage.raft.be_wary();
+    let mut out = stage.follow(1, 2);
+    // Without a majority a leader goes on for three seconds, and keeps a fetch for half of one.
+    for now_ms in (0..=4_000).step_by(500) {
+        stage.now_ms = now_ms;
+        let response = Response {
+            standing: stage.raft.standing(None),
+            body: Body::Records {
+                high_watermark: Offset::ZERO,
+                records: Bytes::new(),
+            },
+        };
+        out = stage.step(Input::Response(fetch(&out).unwrap().0, response));
+        assert_eq!(stage.raft.is_caught_up(), now_ms > 3_500, "at {now_ms}");
+    }
+}

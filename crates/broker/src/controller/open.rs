@@ -128,7 +128,7 @@ impl OpenController<'_> {
             ..
         } = &self.dirs.metadata_dir;
         let config = &self.config;
-        let opened = OpenMember {
+        let mut opened = OpenMember {
             disk: self.disk.clone(),
             log_dir: config.metadata_log_dir.clone(),
             voter: registration::voter(config, self.endpoints, *directory_id),
@@ -139,6 +139,10 @@ impl OpenController<'_> {
             random: Random::new(getrandom::u64()?),
         }
         .open(quorum_ms())?;
+        // By metadata that are older than they are, partitions would be set aside as nobody's.
+        if opened.member.next_offset().0 == 0 && !matches!(self.dir_with_partitions(), Ok(None)) {
+            opened.member.be_wary();
+        }
         for warning in &opened.warnings {
             tracing::warn!("{warning}");
         }
@@ -195,27 +199,42 @@ impl OpenController<'_> {
 
     /// The metadata log is durable before the first partition is made.
     fn check_log_is_there(&self) -> Result<(), OpenControllerError> {
-        let metadata = TopicPartition::new(CLUSTER_METADATA, 0);
-        let log = self.dirs.metadata_dir.log_dir.partition_path(&metadata);
-        let disk_error = |path: &Path| {
-            let path = path.to_owned();
-            move |error| OpenControllerError::Disk { path, error }
-        };
+        let log = self.log();
         // A broker gets the log from its controllers.
         if !self.config.roles.is_controller() || self.disk.exists(&log).map_err(disk_error(&log))? {
             return Ok(());
         }
+        match self.dir_with_partitions()? {
+            Some(dir) => Err(OpenControllerError::LogGone { log, dir }),
+            None => Ok(()),
+        }
+    }
+
+    /// The folder of the metadata log.
+    fn log(&self) -> PathBuf {
+        let metadata = TopicPartition::new(CLUSTER_METADATA, 0);
+        self.dirs.metadata_dir.log_dir.partition_path(&metadata)
+    }
+
+    /// A log directory that holds another log than that.
+    fn dir_with_partitions(&self) -> Result<Option<PathBuf>, OpenControllerError> {
+        let log = self.log();
         for opened in &self.dirs.log_dirs {
             let dir = opened.log_dir.path();
             let folders = opened.log_dir.partition_folders().map_err(disk_error(dir))?;
-            let is_partition = |folder: &PartitionFolder| folder.kind == FolderKind::Live;
+            let is_partition =
+                |folder: &PartitionFolder| folder.kind == FolderKind::Live && folder.path != log;
             if folders.iter().any(is_partition) {
-                let dir = dir.to_owned();
-                return Err(OpenControllerError::LogGone { log, dir });
+                return Ok(Some(dir.to_owned()));
             }
         }
-        Ok(())
+        Ok(None)
     }
+}
+
+fn disk_error(path: &Path) -> impl FnOnce(std::io::Error) -> OpenControllerError + use<> {
+    let path = path.to_owned();
+    move |error| OpenControllerError::Disk { path, error }
 }
 
 impl ControllerThread {
