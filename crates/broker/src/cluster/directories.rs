@@ -113,8 +113,8 @@ async fn ask_for_leaders(node: &Arc<Node>, epoch: BrokerEpoch, image: &Image, di
     answer.is_ok_and(|response| response.error_code == 0)
 }
 
-/// Waits until the controller places replicas by the cordons that hold here, but not for long.
-pub(crate) async fn cordons_known(node: &Node) {
+/// Waits until the controller places replicas by the cordons that hold here, but not for long; whether it does.
+pub(crate) async fn cordons_known(node: &Node) -> bool {
     let is_known = |image: &Image| {
         let registered = image.cluster.broker(node.config.node_id);
         let cordoned = node.replicas().cordoned_dirs();
@@ -125,6 +125,5 @@ pub(crate) async fn cordons_known(node: &Node) {
                 broker.log_dirs.iter().all(agrees)
             })
     };
-    // The next heartbeat tells it all the same.
-    let _ = timeout(CORDONS, node.metadata.wait_for(is_known)).await;
+    timeout(CORDONS, node.metadata.wait_for(is_known)).await.is_ok()
 }

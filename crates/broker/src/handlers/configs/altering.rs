@@ -97,10 +97,8 @@ where
     let (node, context) = (node.clone(), context.clone());
     let answer = async move {
         let answered = forward_rest::<A>(&node, &context, request).await;
-        if changes.iter().any(|change| change.kind == ConfigKind::BROKER) {
-            // Who makes a topic next finds it placed by what was cordoned.
-            cordons_known(&node).await;
-        }
+        // Who makes a topic next finds it placed by what was cordoned.
+        let is_late = mode == Mode::Commit && changes.iter().any(may_cordon) && !cordons_known(&node).await;
         let mut by_resource = BTreeMap::new();
         let lost = match answered {
             Ok(response) => {
@@ -115,14 +113,34 @@ where
             Err(error) => (ErrorCode::RequestTimedOut, error.to_string()),
         };
         for (change, result) in changes.iter().zip(&mut results) {
-            result.get_or_insert_with(|| {
+            let result = result.get_or_insert_with(|| {
                 let known = by_resource.remove(&(change.kind.0, (&*change.name).into()));
                 known.unwrap_or_else(|| Answered::new(change, Err(lost.clone())))
             });
+            if is_late {
+                tell_of_late_cordons(change, result);
+            }
         }
         Reply::Now(A::response(results.into_iter().flatten().collect()))
     };
     Reply::of_future(answer, Keeps::Request)
+}
+
+/// Whether a change may set cordons, or lift them.
+fn may_cordon(change: &AlterConfigs) -> bool {
+    change.kind == ConfigKind::BROKER
+        && match &change.change {
+            ConfigChange::Replace(_) => true,
+            ConfigChange::Amend(amendments) => amendments.iter().any(|it| &*it.name == CORDONED),
+        }
+}
+
+/// A cordon that is answered as done holds: one that the controller does not go by yet is not answered so.
+fn tell_of_late_cordons(change: &AlterConfigs, result: &mut Answered) {
+    if result.error_code == 0 && may_cordon(change) {
+        let why = "The settings are made, but the controller does not place replicas by these cordons yet: ask again.";
+        *result = Answered::new(change, Err((ErrorCode::RequestTimedOut, why.to_owned())));
+    }
 }
 
 /// Has this node decide, as the active controller.
@@ -376,4 +394,30 @@ fn set_levels(
             .for_each(|(part, level)| log_levels::set(part, level));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cordon_that_the_controller_does_not_know_in_time_is_not_answered_as_done() {
+        let told = |key: &str, result: Result<(), Refusal>| {
+            let change = AlterConfigs {
+                kind: ConfigKind::BROKER,
+                name: "1".into(),
+                change: ConfigChange::Amend(vec![Amendment {
+                    name: key.into(),
+                    operation: ConfigOperation::Set,
+                    value: Some("*".into()),
+                }]),
+            };
+            let mut answered = Answered::new(&change, result);
+            tell_of_late_cordons(&change, &mut answered);
+            answered.error_code
+        };
+        assert_eq!(told(CORDONED, Ok(())), ErrorCode::RequestTimedOut.code());
+        assert_eq!(told(CORDONED, Err(wrong("no"))), ErrorCode::InvalidRequest.code());
+        assert_eq!(told("log.retention.ms", Ok(())), 0);
+    }
 }
