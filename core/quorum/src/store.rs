@@ -399,3 +399,80 @@ impl LogView for Store {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use metadata::batch::BatchWriter;
+    use metadata::{LogPosition, MetadataRecord, RecordVersions};
+    use model::{CLUSTER_METADATA, TopicPartition, Uuid};
+    use storage::{LogPlace, SimDisk};
+    use wire::internal::metadata_log::NoOpRecord;
+
+    use super::*;
+
+    /// Two batches of three records, durable and noted so.
+    fn store() -> Store {
+        let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(1));
+        let (dir, config) = (
+            Path::new("/data").join(crate::format::folder()),
+            QuorumConfig::default(),
+        );
+        disk.create_dir_all(Path::new("/data")).unwrap();
+        let place = LogPlace {
+            disk: disk.clone(),
+            dir: dir.clone(),
+            topic_partition: TopicPartition::new(CLUSTER_METADATA, 0),
+        };
+        let contents = Contents {
+            log: Log::create(place, Uuid::METADATA_TOPIC, Arc::new(config.log_config()), 0).unwrap(),
+            snapshots: Vec::new(),
+            latest_snapshot: None,
+            latest_snapshot_ms: 0,
+            bytes_since_snapshot: 0,
+        };
+        let mut store = Store::new(disk, dir, config, contents, 0);
+        let mut writer = BatchWriter::new(Offset::ZERO, LeaderEpoch(1), 0);
+        let records = vec![MetadataRecord::from(NoOpRecord); 3];
+        for _ in 0..2 {
+            let batches = writer.records(&records, RecordVersions::at(30), 1 << 20).unwrap();
+            store.append(&batches[0], LeaderEpoch(1), 0).unwrap();
+        }
+        store.sync().unwrap();
+        store.note_synced(0).unwrap();
+        assert_eq!(noted(&store), Offset(6));
+        store
+    }
+
+    fn noted(store: &Store) -> Offset {
+        synced::read(&*store.disk, &store.dir).unwrap()
+    }
+
+    #[test]
+    fn a_cut_within_a_batch_leaves_no_more_noted_than_there_is() {
+        let mut store = store();
+        store.truncate(Offset(4), 0).unwrap();
+        assert_eq!((store.next_offset(), noted(&store)), (Offset(3), Offset(3)));
+    }
+
+    #[test]
+    fn a_snapshot_that_ends_before_a_log_that_has_strayed_leaves_no_more_noted_than_there_is() {
+        let mut store = store();
+        let image = Image {
+            position: LogPosition {
+                offset: Offset(1),
+                epoch: LeaderEpoch(2),
+                timestamp_ms: 0,
+            },
+            ..Image::default()
+        };
+        let id = SnapshotId::at(image.position);
+        let written = snapshots::write(&*store.disk, &store.dir, id, &mut |out| {
+            snapshot::write_image(&image, Vec::new(), 0, out)
+        });
+        written.unwrap();
+        store.restore(id, 0).unwrap();
+        assert_eq!((store.next_offset(), noted(&store)), (Offset(2), Offset(2)));
+    }
+}
