@@ -48,6 +48,9 @@ pub enum TopicError {
     /// More partitions than this cluster takes.
     #[error("{0}")]
     Limit(String),
+    /// More than the client's quota allows by now (KIP-599).
+    #[error("{0}")]
+    Quota(String),
 }
 
 impl TopicError {
@@ -64,6 +67,7 @@ impl TopicError {
             TopicError::Partitions(_) => ErrorCode::InvalidPartitions,
             TopicError::Assignment(_) => ErrorCode::InvalidReplicaAssignment,
             TopicError::Limit(_) => ErrorCode::PolicyViolation,
+            TopicError::Quota(_) => ErrorCode::ThrottlingQuotaExceeded,
         }
     }
 

@@ -116,6 +116,29 @@ fn changes_beyond_a_quota_are_refused_until_they_are_paid() {
 }
 
 #[test]
+fn the_topics_of_one_request_are_refused_from_where_the_quota_is_used_up() {
+    let node = Node::start(&[]);
+    let mut client = node.connect();
+    bound(&mut client, "controller_mutation_rate", 0.01);
+    let topic = |name: &str| CreatableTopic {
+        name: name.into(),
+        num_partitions: 20,
+        replication_factor: 1,
+        ..CreatableTopic::default()
+    };
+    let request = CreateTopicsRequest {
+        topics: vec![topic("first"), topic("second")],
+        timeout_ms: 10_000,
+        ..CreateTopicsRequest::default()
+    };
+    let answer = client.call(7, &request);
+    let errors: Vec<i16> = answer.topics.iter().map(|topic| topic.error_code).collect();
+    assert_eq!(errors, [0, ErrorCode::ThrottlingQuotaExceeded.code()]);
+    assert!(answer.throttle_time_ms > 0);
+    assert_eq!(create_at(5, &mut client, "second", 1).0, 0, "it was not made");
+}
+
+#[test]
 fn quotas_are_shown_by_whom_they_bound() {
     let node = Node::start(&[]);
     let mut client = node.connect();
