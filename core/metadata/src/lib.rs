@@ -1,5 +1,5 @@
-//! The metadata of the cluster: the records of its log, the image they make, what changed between two images, snapshots,
-//! and the trait of the logs that can carry it.
+//! The metadata of the cluster: the records of its log, the image they make, what changed between two images, and
+//! snapshots.
 //!
 //! Nothing here decides: what may be written is the business of `controller`. Nothing here does I/O.
 
@@ -7,13 +7,11 @@ pub mod batch;
 mod between;
 mod delta;
 pub mod image;
-mod log;
 mod record;
 mod replay;
 pub mod snapshot;
 
 pub use delta::{ConfigResource, Delta, TopicChange, TopicFate};
 pub use image::{ApplyError, Image, LogPosition};
-pub use log::MetadataLog;
 pub use record::{MetadataRecord, RecordError, RecordVersions};
 pub use replay::Replay;

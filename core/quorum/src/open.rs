@@ -16,7 +16,6 @@ use wire::records::Batch;
 use crate::error::{Fault, OpenError, disk};
 use crate::format::{Bootstrap, folder};
 use crate::member::Member;
-use crate::of_one::QuorumOfOne;
 use crate::raft::{
     History, Input, LogView as _, Node, Raft, RaftConfig, Remembered, Start, VoterNode, VoterSet,
 };
@@ -47,8 +46,8 @@ pub struct OpenQuorum {
 /// The metadata log of a node that leads it.
 #[derive(Debug)]
 pub struct Opened {
-    /// The log.
-    pub quorum: QuorumOfOne,
+    /// The node. Alone, it has committed what it has synced.
+    pub quorum: Member,
     /// What it says, with what changed since the beginning as delta.
     pub replay: Replay,
     /// What a format left, when the log is empty and has to begin with it.
@@ -164,7 +163,7 @@ impl OpenQuorum {
         let is_new = replay.image().features.metadata_version().is_none();
         let bootstrap = is_new.then(|| member.bootstrap()).transpose()?;
         Ok(Opened {
-            quorum: QuorumOfOne(member),
+            quorum: member,
             replay,
             bootstrap,
             warnings,

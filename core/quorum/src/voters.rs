@@ -68,6 +68,14 @@ pub(crate) fn keeps_its_voters() -> ControlRecord {
     })
 }
 
+fn not_the_voter(only: ReplicaKey, me: &Voter) -> OpenError {
+    OpenError::Voters(format!(
+        "the one voter of this quorum is node {} with directory {}, but this is node {} with directory {}: check node.id and \
+         metadata.log.dir",
+        only.id, only.directory_id, me.id, me.directory_id
+    ))
+}
+
 /// What the log says about the quorum so far.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Known {
@@ -137,15 +145,19 @@ impl Known {
         }
     }
 
+    fn check_version(&self) -> Result<(), OpenError> {
+        match self.kraft_version {
+            ..=1 => Ok(()),
+            level => Err(OpenError::Voters(format!(
+                "the quorum uses kraft.version {level}, this version knows 0 and 1"
+            ))),
+        }
+    }
+
     /// Whether this node is the one voter. With static voters the configuration says so, which its reader has checked.
     pub(crate) fn check(&self, me: &Voter, configured: bool) -> Result<(), OpenError> {
         let wrong = |text: String| Err(OpenError::Voters(text));
-        if self.kraft_version > 1 {
-            return wrong(format!(
-                "the quorum uses kraft.version {}, this version knows 0 and 1",
-                self.kraft_version
-            ));
-        }
+        self.check_version()?;
         let Some(voters) = self.kept() else {
             let hint = "format the directory with --standalone, or set controller.quorum.voters=ID@HOST:PORT";
             return if configured {
@@ -155,12 +167,8 @@ impl Known {
             };
         };
         match voters.voters.as_slice() {
-            [only] if only.voter_id == me.id && only.voter_directory_id == me.directory_id => Ok(()),
-            [only] => wrong(format!(
-                "the one voter of this quorum is node {} with directory {}, but this is node {} with directory {}: check \
-                 node.id and metadata.log.dir",
-                only.voter_id, only.voter_directory_id, me.id, me.directory_id
-            )),
+            [only] if key_of(only) == me.key() => Ok(()),
+            [only] => Err(not_the_voter(key_of(only), me)),
             several => wrong(format!(
                 "the quorum has {} voters, this version runs quorums of one: start this directory with Apache Kafka",
                 several.len()
@@ -175,12 +183,7 @@ impl Known {
         configured: &VoterSet,
         bootstrap: &[Node],
     ) -> Result<(), OpenError> {
-        if self.kraft_version > 1 {
-            return Err(OpenError::Voters(format!(
-                "the quorum uses kraft.version {}, this version knows 0 and 1",
-                self.kraft_version
-            )));
-        }
+        self.check_version()?;
         let voters = self.voters();
         let voters = voters.as_ref().unwrap_or(configured);
         // Who knows other controllers may have a new disk, and no more of the log yet than its beginning.
@@ -189,11 +192,7 @@ impl Known {
             && only.key.id.0 == me.id
             && !only.key.is_same(me.key())
         {
-            return Err(OpenError::Voters(format!(
-                "the one voter of this quorum is node {} with directory {}, but this is node {} with directory {}: check \
-                 node.id and metadata.log.dir",
-                only.key.id, only.key.directory_id, me.id, me.directory_id
-            )));
+            return Err(not_the_voter(only.key, me));
         }
         if voters.0.is_empty() && bootstrap.is_empty() {
             return Err(OpenError::Voters(

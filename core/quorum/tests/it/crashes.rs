@@ -144,14 +144,13 @@ fn a_cut_at_any_step_loses_nothing_that_was_committed() {
 
 #[test]
 fn epochs_and_offsets_are_never_used_twice() {
-    use metadata::MetadataLog as _;
     let disk = SimDisk::new(7);
     format(&disk).unwrap();
     let mut last = (0, -1);
     for life in 0..20_u64 {
         let cut = CutDisk::new(disk.clone(), if life % 2 == 0 { UNCUT } else { 3 + life });
         if let Ok(mut node) = Node::start(Arc::new(cut), busy()) {
-            let now = (node.log.leader_epoch().0, node.log.next_offset().0);
+            let now = (node.log.raft().epoch().0, node.log.next_offset().0);
             assert!(now.0 > last.0 && now.1 > last.1, "{now:?} after {last:?}");
             last = now;
             let _ = node.write(&topic(life as u32, 1));

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use controller::{ChosenLevels, default_levels, format_records};
-use metadata::MetadataLog as _;
 use metadata::snapshot::SnapshotId;
 use quorum::{
     Bootstrap, FirstVoters, OpenError, OpenQuorum, Opened, QuorumConfig, first_snapshot, write_first_snapshot,
@@ -183,9 +182,8 @@ fn a_quorum_state_that_names_no_epoch_is_not_guessed_at() {
     disk.restart();
     disk.remove_file(&path).unwrap();
     let opened = try_open(Arc::new(disk), QuorumConfig::default()).unwrap();
-    use metadata::MetadataLog as _;
     assert_eq!(
-        opened.quorum.leader_epoch().0,
+        opened.quorum.raft().epoch().0,
         2,
         "the log knows the last epoch too"
     );
@@ -392,11 +390,11 @@ fn a_process_without_descriptors_goes_on_once_it_has_some() {
         node.now_ms += 61_000;
         let records = topic(number, 3);
         let versions = metadata::RecordVersions::of(&node.image().features);
-        match node.log.append(&records, versions, node.now_ms) {
+        match node.log.propose(&records, versions, node.now_ms) {
             Err(error) => is_wanting(error),
             Ok(position) => {
                 node.replay.apply_batch(&records, position).unwrap();
-                while let Err(error) = node.log.commit() {
+                while let Err(error) = node.log.sync(0) {
                     is_wanting(error);
                     disk.set_faults(SimFaults::default());
                 }

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use metadata::Replay;
 use metadata::snapshot::{self, SnapshotError};
-use metadata::{MetadataLog, Replay};
 use model::{LeaderEpoch, Offset};
 use quorum::{
     Bootstrap, FirstVoters, OpenQuorum, Opened, QuorumConfig, Voter, first_snapshot, write_first_snapshot,
@@ -75,7 +75,7 @@ fn a_log_with_static_voters_opens_and_goes_on() {
     let opened = open(dir.path(), 1, "Jtflsnh6DUEpc2Xx0hyhLw", true);
     assert_eq!(opened.replay.image().topics.len(), 11);
     assert_eq!(opened.bootstrap, None);
-    assert_eq!(opened.quorum.leader_epoch(), LeaderEpoch(2));
+    assert_eq!(opened.quorum.raft().epoch(), LeaderEpoch(2));
     assert_eq!(opened.quorum.next_offset(), Offset(118 + 1));
     let state = std::fs::read_to_string(dir.path().join("__cluster_metadata-0/quorum-state")).unwrap();
     assert_eq!(

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use metadata::MetadataRecord;
 use metadata::batch::BATCH_BYTES_MAX;
 use metadata::image::{METADATA_VERSION, METADATA_VERSION_MAX};
 use metadata::snapshot::SnapshotId;
-use metadata::{MetadataLog, MetadataRecord};
 use model::{LeaderEpoch, Offset, Uuid};
 use quorum::{Bootstrap, FirstVoters, OpenError, OpenQuorum, QuorumConfig, Voter, write_first_snapshot};
 use storage::{Disk, SimDisk};
@@ -37,7 +37,7 @@ fn a_new_log_begins_as_that_of_apache_kafka() {
     let node = Node::start(Arc::new(disk.clone()), QuorumConfig::default()).unwrap();
     // The leader's epoch, the level of kraft.version, the voters; then the first records in one transaction.
     assert_eq!(node.log.next_offset(), Offset(3 + 9));
-    assert_eq!(node.log.leader_epoch(), LeaderEpoch(1));
+    assert_eq!(node.log.raft().epoch(), LeaderEpoch(1));
     let state = read(&disk, "quorum-state");
     assert!(
         state.starts_with("{\"leaderId\":1,\"leaderEpoch\":1,\"votedId\":-1,\"votedDirectoryId\""),
@@ -56,7 +56,7 @@ fn every_start_leads_in_a_new_epoch_and_finds_everything() {
     disk.restart();
     for epoch in 2..5 {
         let node = Node::start(Arc::new(disk.clone()), QuorumConfig::default()).unwrap();
-        assert_eq!(node.log.leader_epoch(), LeaderEpoch(epoch));
+        assert_eq!(node.log.raft().epoch(), LeaderEpoch(epoch));
         assert_eq!(node.image().topics, image.topics);
         assert_eq!(node.image().features, image.features);
         // One control record for the epoch: the voters stand in the log already.
@@ -188,8 +188,8 @@ fn a_decision_too_large_for_a_batch_counts_whole_or_not_at_all() {
         topic(3, 0).remove(0),
     ];
     let versions = metadata::RecordVersions::at(METADATA_VERSION_MAX);
-    node.log.append(&half, versions, NOW).unwrap();
-    node.log.commit().unwrap();
+    node.log.propose(&half, versions, NOW).unwrap();
+    node.log.sync(0).unwrap();
     disk.crash();
     let node = Node::start(Arc::new(disk), QuorumConfig::default()).unwrap();
     assert_eq!(node.image().topics.len(), 2);
@@ -279,12 +279,12 @@ fn an_append_is_not_committed_before_it_is_synced() {
     let mut node = Node::start(Arc::new(disk.clone()), QuorumConfig::default()).unwrap();
     let syncs = disk.sync_count();
     let versions = metadata::RecordVersions::at(METADATA_VERSION_MAX);
-    node.log.append(&[NoOpRecord.into()], versions, NOW).unwrap();
+    node.log.propose(&[NoOpRecord.into()], versions, NOW).unwrap();
     assert_eq!(disk.sync_count(), syncs);
-    node.log.commit().unwrap();
+    node.log.sync(0).unwrap();
     assert!(disk.sync_count() > syncs);
     let synced = disk.sync_count();
-    node.log.commit().unwrap();
+    node.log.sync(0).unwrap();
     assert_eq!(disk.sync_count(), synced, "nothing to do");
 }
 

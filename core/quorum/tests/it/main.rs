@@ -15,10 +15,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use controller::{ChosenLevels, bootstrap_records, default_levels, format_records};
-use metadata::{Image, MetadataLog, MetadataRecord, RecordVersions, Replay};
+use metadata::{Image, MetadataRecord, RecordVersions, Replay};
 use model::Uuid;
 use quorum::{
-    Bootstrap, FirstVoters, LogError, OpenError, OpenQuorum, Opened, QuorumConfig, QuorumOfOne, Voter,
+    Bootstrap, FirstVoters, LogError, Member, OpenError, OpenQuorum, Opened, QuorumConfig, Voter,
     VoterEndpoint, write_first_snapshot,
 };
 use storage::Disk;
@@ -82,7 +82,7 @@ pub(crate) fn try_open(disk: Arc<dyn Disk>, config: QuorumConfig) -> Result<Open
 
 /// A node's use of its log: the loop of the broker's controller, without its thread.
 pub(crate) struct Node {
-    pub(crate) log: QuorumOfOne,
+    pub(crate) log: Member,
     pub(crate) replay: Replay,
     pub(crate) now_ms: i64,
 }
@@ -112,9 +112,9 @@ impl Node {
     /// Appends, applies and commits one decision.
     pub(crate) fn write(&mut self, records: &[MetadataRecord]) -> Result<(), LogError> {
         let versions = RecordVersions::of(&self.image().features);
-        let position = self.log.append(records, versions, self.now_ms)?;
+        let position = self.log.propose(records, versions, self.now_ms)?;
         self.replay.apply_batch(records, position).unwrap();
-        self.log.commit()
+        self.log.sync(0).map(drop)
     }
 
     /// Upkeep, with snapshots written at once.

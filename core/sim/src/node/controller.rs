@@ -9,7 +9,7 @@ use ::controller::{
     delete_topics, register_broker, start_broker, stop_broker,
 };
 use metadata::image::supported_features;
-use metadata::{MetadataLog as _, MetadataRecord, RecordVersions};
+use metadata::{MetadataRecord, RecordVersions};
 use model::{CONSUMER_OFFSETS, ProducerId, Uuid};
 use quorum::{Bootstrap, OpenQuorum, Opened, QuorumConfig, Voter};
 use storage::{Disk, LastShutdown};
@@ -217,8 +217,8 @@ impl Node {
             return Ok(());
         }
         let versions = RecordVersions::of(&self.replay.image().features);
-        let position = self.quorum.append(records, versions, now_ms).map_err(halt)?;
+        let position = self.quorum.propose(records, versions, now_ms).map_err(halt)?;
         self.replay.apply_batch(records, position).map_err(halt)?;
-        self.quorum.commit().map_err(halt)
+        self.quorum.sync(0).map(drop).map_err(halt)
     }
 }

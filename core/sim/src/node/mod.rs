@@ -13,9 +13,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use coordinator::{Answer, GroupShard};
-use metadata::{MetadataLog as _, Replay};
+use metadata::Replay;
 use model::{BrokerEpoch, BrokerId, Uuid};
-use quorum::{FirstVoters, QuorumOfOne};
+use quorum::{FirstVoters, Member};
 use replication::ProduceOutcome;
 use storage::{Disk, LastShutdown, LogConfig, LogDir, MetaProperties, Random, Shutdown, SimDisk};
 
@@ -39,7 +39,7 @@ pub(crate) enum Effect {
 /// A running node.
 pub(crate) struct Node {
     pub(crate) logs: Logs,
-    quorum: QuorumOfOne,
+    quorum: Member,
     replay: Replay,
     settings: ::controller::Settings,
     epoch: BrokerEpoch,
