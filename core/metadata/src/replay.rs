@@ -2,6 +2,7 @@
 
 use wire::internal::metadata_log::{AbortTransactionRecord, EndTransactionRecord};
 
+use crate::batch::Contents;
 use crate::delta::Delta;
 use crate::image::{ApplyError, Image, LogPosition};
 use crate::record::MetadataRecord;
@@ -38,6 +39,14 @@ impl Replay {
         }
         self.advance(position);
         Ok(())
+    }
+
+    /// The same for a batch of either kind.
+    pub fn follow(&mut self, contents: &Contents, position: LogPosition) -> Result<(), ApplyError> {
+        match contents {
+            Contents::Records(records) => self.apply_batch(records, position),
+            Contents::Control(_) => self.apply_batch(&[], position),
+        }
     }
 
     fn apply(&mut self, record: &MetadataRecord) -> Result<(), ApplyError> {

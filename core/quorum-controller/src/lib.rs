@@ -13,7 +13,6 @@ use controller::{
     BrokerSessions, Context, Decision, Settings, balance_leaders, fence_expired_brokers,
     remove_expired_tokens, unclean_elections,
 };
-use metadata::batch::Contents;
 use metadata::{Delta, Image, Replay};
 use model::{LeaderEpoch, Offset};
 use quorum::raft::{Flight, Input, Node, Raft, Request, Response, Ticket};
@@ -178,21 +177,16 @@ impl QuorumController {
                 reply: None,
             });
         };
-        let turn = Turn {
-            context: Context {
-                image: active.decided.image(),
-                settings: &self.settings,
-                next_offset: self.member.next_offset(),
-            },
-            sessions: &mut active.sessions,
-            now_ms,
-        };
-        let Decision { records, reply } = decide(turn);
         let context = Context {
             image: active.decided.image(),
             settings: &self.settings,
             next_offset: self.member.next_offset(),
         };
+        let Decision { records, reply } = decide(Turn {
+            context,
+            sessions: &mut active.sessions,
+            now_ms,
+        });
         if let Err(broken) = context.check_records(&records) {
             return Err(Refused {
                 why: Undecided::Wrong(broken),
@@ -335,13 +329,8 @@ impl QuorumController {
                 return Err(Broken::Gap { from: self.next, end });
             }
             for (position, contents) in batches {
-                match contents {
-                    Contents::Records(records) => {
-                        let applied = self.committed.apply_batch(&records, position);
-                        applied.map_err(|error| Broken::Apply(position.offset, error))?;
-                    }
-                    Contents::Control(_) => self.committed.advance(position),
-                }
+                let applied = self.committed.follow(&contents, position);
+                applied.map_err(|error| Broken::Apply(position.offset, error))?;
                 self.next = Offset(position.offset.0.saturating_add(1));
             }
         }

@@ -501,13 +501,10 @@ impl Member {
 
     /// Voters count from the record on that names them.
     fn note(&mut self, offset: Offset, control: &[ControlRecord]) {
-        let mut known = self.known.latest().clone();
-        known.note(control, true);
-        if known != *self.known.latest() {
-            if let Some(voters) = known.voters() {
-                self.raft.voters_changed(offset, voters);
-            }
-            self.known.changed(offset, known);
+        if self.known.note(offset, control)
+            && let Some(voters) = self.known.latest().voters()
+        {
+            self.raft.voters_changed(offset, voters);
         }
     }
 

@@ -6,20 +6,19 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use metadata::batch::{Contents as BatchContents, read_batch};
 use metadata::snapshot::SnapshotId;
 use metadata::{Image, RecordVersions, Replay};
 use model::{CLUSTER_METADATA, Offset, TopicPartition, Uuid};
 use storage::{Disk, Log, LogCheckpoint, LogPlace, PartitionMetadata, Random, Shutdown};
 use wire::records::Batch;
 
-use crate::error::{Fault, OpenError, disk};
+use crate::error::{OpenError, disk};
 use crate::format::{Bootstrap, folder};
 use crate::member::Member;
 use crate::raft::{
     History, Input, LogView as _, Node, Raft, RaftConfig, Remembered, Start, VoterNode, VoterSet,
 };
-use crate::segments::{SoundEnd, read_sound};
+use crate::segments::{SoundEnd, read_sound, replay_batch};
 use crate::snapshots::{list, read_newest, remove_leftovers};
 use crate::store::{Contents, Store};
 use crate::voters::{Known, Voter};
@@ -91,6 +90,7 @@ pub struct OpenedMember {
 }
 
 /// What the files say.
+#[derive(Default)]
 struct Loaded {
     ids: Vec<SnapshotId>,
     latest: Option<SnapshotId>,
@@ -212,11 +212,7 @@ impl OpenMember {
         let newest = store.end().epoch;
         let is_forgotten = newest > remembered.epoch;
         if is_forgotten {
-            remembered = Remembered {
-                epoch: newest,
-                leader: None,
-                voted: None,
-            };
+            remembered = Remembered::of(newest);
         }
         let voters = loaded
             .known
@@ -253,7 +249,7 @@ impl OpenMember {
     fn load(&self) -> Result<Loaded, OpenError> {
         let dir = &self.dir();
         if !self.disk.exists(dir).map_err(disk(dir))? {
-            return Ok(Loaded::nothing());
+            return Ok(Loaded::default());
         }
         remove_leftovers(&*self.disk, dir)?;
         let ids = list(&*self.disk, dir).map_err(disk(dir))?;
@@ -261,7 +257,7 @@ impl OpenMember {
         let mut loaded = Loaded {
             warnings: newest.damaged.clone(),
             ids,
-            ..Loaded::nothing()
+            ..Loaded::default()
         };
         if let Some((id, image, frame)) = newest.snapshot {
             let mut known = Known::default();
@@ -279,20 +275,13 @@ impl OpenMember {
             loaded.replay = Replay::from_image(image);
         }
         loaded.ids.retain(|id| Some(*id) <= loaded.latest);
-        let from = loaded.latest.map_or(Offset::ZERO, |id| id.end_offset);
-        let mut replayed = Replayed {
-            dir,
-            from,
-            loaded: &mut loaded,
-        };
-        let sound = read_sound(&*self.disk, dir, &mut |batch| replayed.take(&batch))?;
-        loaded.sound = sound;
+        loaded.sound = read_sound(&*self.disk, dir, &mut |batch| loaded.take(&batch, dir))?;
         self.check_nothing_lost(dir, &loaded, newest.damaged)?;
         Ok(loaded)
     }
 
     fn check_nothing_lost(&self, dir: &Path, loaded: &Loaded, damaged: Vec<String>) -> Result<(), OpenError> {
-        let from = loaded.latest.map_or(Offset::ZERO, |id| id.end_offset);
+        let from = loaded.snapshot_end();
         let readable = loaded.sound.end.max(from);
         let noted = synced::read(&*self.disk, dir)?;
         if readable < noted {
@@ -383,67 +372,25 @@ impl OpenMember {
 }
 
 impl Loaded {
-    fn nothing() -> Loaded {
-        Loaded {
-            ids: Vec::new(),
-            latest: None,
-            latest_timestamp_ms: 0,
-            bytes_since: 0,
-            image: Image::default(),
-            replay: Replay::default(),
-            known: History::default(),
-            sound: SoundEnd {
-                start: None,
-                end: Offset::ZERO,
-                fault: Fault::default(),
-            },
-            warnings: Vec::new(),
-        }
+    /// Where the newest snapshot ends.
+    fn snapshot_end(&self) -> Offset {
+        self.latest.map_or(Offset::ZERO, |id| id.end_offset)
     }
-}
 
-/// Takes the batches that a snapshot does not hold.
-struct Replayed<'a> {
-    dir: &'a Path,
-    from: Offset,
-    loaded: &'a mut Loaded,
-}
-
-impl Replayed<'_> {
-    fn take(&mut self, batch: &Batch) -> Result<(), OpenError> {
-        if batch.header().last_offset() < self.from {
+    /// Takes a batch that the snapshot does not hold.
+    fn take(&mut self, batch: &Batch, dir: &Path) -> Result<(), OpenError> {
+        if batch.header().last_offset() < self.snapshot_end() {
             return Ok(());
         }
-        let path = || self.dir.to_owned();
-        let (position, contents) =
-            read_batch(batch).map_err(|error| OpenError::Read { path: path(), error })?;
-        self.loaded.bytes_since += batch.bytes().len() as u64;
-        match contents {
-            BatchContents::Control(records) => {
-                let mut known = self.loaded.known.latest().clone();
-                known.note(&records, true);
-                if known != *self.loaded.known.latest() {
-                    self.loaded.known.changed(batch.header().base_offset, known);
-                }
-                self.loaded.replay.advance(position);
-                Ok(())
-            }
-            BatchContents::Records(records) => {
-                self.loaded
-                    .replay
-                    .apply_batch(&records, position)
-                    .map_err(|error| OpenError::Apply {
-                        path: path(),
-                        offset: position.offset,
-                        error,
-                    })
-            }
-        }
+        self.bytes_since += batch.bytes().len() as u64;
+        let control = replay_batch(&mut self.replay, batch, dir)?;
+        self.known.note(batch.header().base_offset, &control);
+        Ok(())
     }
 }
 
 /// A level from a later time means records from a later time: they must not be met half-way.
-fn check_levels(dir: &Path, image: &Image) -> Result<(), OpenError> {
+pub(crate) fn check_levels(dir: &Path, image: &Image) -> Result<(), OpenError> {
     match image.features.beyond_this_version() {
         Some((feature, level, max)) => Err(OpenError::Level {
             path: dir.to_owned(),

@@ -24,11 +24,7 @@ pub(crate) enum Form {
 pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Remembered, OpenError> {
     let path = dir.join(QUORUM_STATE);
     let Some(content) = disk.read_if_there(&path).map_err(crate::error::disk(&path))? else {
-        return Ok(Remembered {
-            epoch: LeaderEpoch(0),
-            leader: None,
-            voted: None,
-        });
+        return Ok(Remembered::of(LeaderEpoch(0)));
     };
     parse(&content).ok_or_else(|| OpenError::File {
         path,

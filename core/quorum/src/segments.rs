@@ -3,6 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
+use metadata::Replay;
+use metadata::batch::{Contents, ControlRecord, read_batch};
 use model::Offset;
 use storage::{Disk, SegmentFault, SegmentReader, StoredEntry};
 use wire::records::{Batch, Entry};
@@ -10,7 +12,7 @@ use wire::records::{Batch, Entry};
 use crate::error::{Fault, OpenError, disk};
 
 /// Where the sound part of the log ends.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SoundEnd {
     /// Where the first segment begins; `None` without segments.
     pub(crate) start: Option<Offset>,
@@ -44,6 +46,26 @@ pub(crate) fn read_sound(
         }
     }
     Ok(sound)
+}
+
+/// Has an image follow a batch of the log in a folder. Yields what the batch says of the quorum itself.
+pub(crate) fn replay_batch(
+    replay: &mut Replay,
+    batch: &Batch,
+    dir: &Path,
+) -> Result<Vec<ControlRecord>, OpenError> {
+    let path = || dir.to_owned();
+    let (position, contents) = read_batch(batch).map_err(|error| OpenError::Read { path: path(), error })?;
+    let applied = replay.follow(&contents, position);
+    applied.map_err(|error| OpenError::Apply {
+        path: path(),
+        offset: position.offset,
+        error,
+    })?;
+    Ok(match contents {
+        Contents::Control(records) => records,
+        Contents::Records(_) => Vec::new(),
+    })
 }
 
 fn segments(disk: &dyn Disk, dir: &Path) -> Result<Vec<(Offset, PathBuf)>, OpenError> {

@@ -45,16 +45,14 @@ pub(crate) fn list(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<SnapshotId>> {
 }
 
 /// The newest snapshot that can be read whole, and what is wrong with newer ones.
+#[derive(Default)]
 pub(crate) struct Newest {
     pub(crate) snapshot: Option<(SnapshotId, Image, SnapshotFrame)>,
     pub(crate) damaged: Vec<String>,
 }
 
 pub(crate) fn read_newest(disk_of: &dyn Disk, dir: &Path, ids: &[SnapshotId]) -> Result<Newest, OpenError> {
-    let mut newest = Newest {
-        snapshot: None,
-        damaged: Vec::new(),
-    };
+    let mut newest = Newest::default();
     for id in ids.iter().rev() {
         let path = dir.join(id.file_name());
         let bytes = Bytes::from(disk_of.read(&path).map_err(disk(&path))?);

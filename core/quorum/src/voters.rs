@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use metadata::batch::ControlRecord;
-use model::{BrokerId, Uuid};
+use model::{BrokerId, Offset, Uuid};
 use wire::internal::raft::{Endpoint, KRaftVersionRecord, VotersRecord, VotersRecordVoter};
 
 use crate::changes::{Applicant, KRAFT_VERSIONS};
 use crate::error::OpenError;
 use crate::quorum_state::Form;
-use crate::raft::{Node, ReplicaKey, VoterNode, VoterSet};
+use crate::raft::{History, Node, ReplicaKey, VoterNode, VoterSet};
 
 /// This node as a voter.
 #[derive(Clone, Debug, PartialEq)]
@@ -83,6 +83,22 @@ pub(crate) struct Known {
     voters: Option<VotersRecord>,
     /// Whether the voters stand in the log, not only in the snapshot that a format left.
     in_log: bool,
+}
+
+impl History<Known> {
+    /// Takes note of control records that stand in the log at an offset; whether they change anything.
+    pub(crate) fn note(&mut self, offset: Offset, records: &[ControlRecord]) -> bool {
+        if records.is_empty() {
+            return false;
+        }
+        let mut known = self.latest().clone();
+        known.note(records, true);
+        let is_news = known != *self.latest();
+        if is_news {
+            self.changed(offset, known);
+        }
+        is_news
+    }
 }
 
 impl Known {

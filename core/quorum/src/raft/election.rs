@@ -25,12 +25,7 @@ impl Raft {
     /// A newer epoch, and nobody known who leads in it.
     pub(super) fn detach(&mut self, scene: &mut Scene<'_>, epoch: LeaderEpoch) {
         if epoch > self.remembered.epoch {
-            let remembered = Remembered {
-                epoch,
-                leader: None,
-                voted: None,
-            };
-            self.remember(scene, remembered);
+            self.remember(scene, Remembered::of(epoch));
         }
         self.leave(scene);
     }
@@ -75,14 +70,7 @@ impl Raft {
         };
         let is_granted = refusal.is_none() && self.grants(scene, candidacy);
         if is_granted && !candidacy.is_pre_vote {
-            let voted = Some(candidacy.candidate);
-            self.remember(
-                scene,
-                Remembered {
-                    voted,
-                    ..self.remembered
-                },
-            );
+            self.give_vote(scene, candidacy.candidate);
             // Who was elected gets its time, or every vote would be followed by another election.
             let until = scene.now_ms + self.election_timeout(scene.random);
             self.role = Role::Unattached { until };

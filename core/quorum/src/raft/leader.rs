@@ -101,21 +101,12 @@ impl Leading {
                 .progress(key)
                 .map_or(self.since, |progress| progress.heard_at),
         };
-        let voters = raft.voters.latest();
-        let mut times: Vec<i64> = voters.0.iter().map(|voter| heard(voter.key)).collect();
-        times.sort_unstable_by(|a, b| b.cmp(a));
-        times.get(voters.majority() - 1).copied().unwrap_or(now_ms)
+        raft.voters.latest().of_majority(heard).unwrap_or(now_ms)
     }
 
     pub(super) fn next_deadline(&self, raft: &Raft) -> i64 {
         let parked = self.parked.iter().map(|parked| parked.until);
-        let silent = raft
-            .voters
-            .latest()
-            .0
-            .iter()
-            .filter(|voter| !voter.key.is_same(raft.key));
-        let begins = silent.map(|voter| {
+        let begins = raft.other_voters().map(|voter| {
             let heard_at = self
                 .progress(voter.key)
                 .map_or(i64::MIN, |progress| progress.heard_at);
@@ -130,9 +121,8 @@ impl Leading {
 
     /// The voters by what they have, the most first.
     pub(super) fn successors(&self, raft: &Raft) -> Vec<BrokerId> {
-        let voters = raft.voters.latest().0.iter();
-        let mut others: Vec<(Offset, BrokerId)> = voters
-            .filter(|voter| !voter.key.is_same(raft.key))
+        let mut others: Vec<(Offset, BrokerId)> = raft
+            .other_voters()
             .map(|voter| {
                 let end = self
                     .progress(voter.key)
@@ -304,21 +294,16 @@ impl Raft {
         let Role::Leader(leading) = &self.role else {
             return;
         };
-        let voters = self.voters.latest();
         let end = |key: ReplicaKey| match key.is_same(self.key) {
             true => self.durable_end,
             false => leading
                 .progress(key)
                 .map_or(Offset::ZERO, |progress| progress.end),
         };
-        let mut ends: Vec<Offset> = voters.0.iter().map(|voter| end(voter.key)).collect();
-        ends.sort_unstable_by(|a, b| b.cmp(a));
-        let Some(held) = ends.get(voters.majority() - 1).copied() else {
+        let held = self.voters.latest().of_majority(end);
+        let Some(held) = held.filter(|held| *held > leading.epoch_start) else {
             return;
         };
-        if held <= leading.epoch_start {
-            return;
-        }
         self.committed(scene, held);
         if let Role::Leader(leading) = &mut self.role
             && !leading.has_told
@@ -349,11 +334,8 @@ impl Raft {
             let progress = leading.progress(key);
             progress.is_none_or(|progress| progress.heard_at + silence_ms <= scene.now_ms)
         };
-        let voters = self.voters.latest().0.iter();
-        let silent: Vec<_> = voters
-            .filter(|voter| !voter.key.is_same(self.key) && is_silent(voter.key))
-            .map(|voter| voter.node.clone())
-            .collect();
+        let silent = self.other_voters().filter(|voter| is_silent(voter.key));
+        let silent: Vec<_> = silent.map(|voter| voter.node.clone()).collect();
         for node in silent {
             if self.may_ask(node.id) {
                 let request = Request::Begin {

@@ -74,6 +74,14 @@ pub struct Remembered {
     pub voted: Option<ReplicaKey>,
 }
 
+impl Remembered {
+    /// An epoch of which nothing else is known.
+    pub(crate) fn of(epoch: LeaderEpoch) -> Remembered {
+        let (leader, voted) = (None, None);
+        Remembered { epoch, leader, voted }
+    }
+}
+
 /// What the machine has to know of the log. The host keeps it, and nobody else changes it.
 pub trait LogView {
     /// Where the log begins: zero, or the end of the oldest snapshot that it can be continued from.
@@ -530,14 +538,7 @@ impl Raft {
         self.catch_up(scene, sent.to, standing);
         if self.unheard.remove(&sent.to) && self.unheard.is_empty() {
             // No vote that is forgotten can be of a later epoch than this one, in which nobody gets another.
-            let voted = Some(self.key);
-            self.remember(
-                scene,
-                Remembered {
-                    voted,
-                    ..self.remembered
-                },
-            );
+            self.give_vote(scene, self.key);
         }
         // What was asked in another epoch is answered to somebody this node no longer is.
         if asked_in != self.remembered.epoch || response.standing.epoch != self.remembered.epoch {
@@ -627,6 +628,18 @@ impl Raft {
                 scene.out.push(Output::Persist(remembered));
             }
         }
+    }
+
+    fn give_vote(&mut self, scene: &mut Scene<'_>, to: ReplicaKey) {
+        let mut remembered = self.remembered;
+        remembered.voted = Some(to);
+        self.remember(scene, remembered);
+    }
+
+    /// The voters but this node.
+    fn other_voters(&self) -> impl Iterator<Item = &VoterNode> {
+        let voters = self.voters.latest().0.iter();
+        voters.filter(|voter| !voter.key.is_same(self.key))
     }
 
     fn election_timeout(&self, random: &mut Random) -> i64 {

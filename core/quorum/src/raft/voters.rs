@@ -28,6 +28,13 @@ impl VoterSet {
         self.0.len() / 2 + 1
     }
 
+    /// The most that a majority has reached, each voter by its own measure; `None` without voters.
+    pub(super) fn of_majority<T: Copy + Ord>(&self, of: impl Fn(ReplicaKey) -> T) -> Option<T> {
+        let mut reached: Vec<T> = self.0.iter().map(|voter| of(voter.key)).collect();
+        reached.sort_unstable_by(|a, b| b.cmp(a));
+        reached.get(self.majority() - 1).copied()
+    }
+
     /// The voter with this id.
     pub fn get(&self, id: BrokerId) -> Option<&VoterNode> {
         self.0.iter().find(|voter| voter.key.id == id)

@@ -3,22 +3,22 @@
 
 use std::path::Path;
 
-use metadata::batch::{Contents, ControlRecord, read_batch};
+use metadata::batch::ControlRecord;
 use metadata::snapshot::SnapshotId;
 use metadata::{Image, Replay};
 use model::{BrokerId, LeaderEpoch, Offset};
 use storage::Disk;
-use wire::records::Batch;
 
 use super::exchange::newest_folder;
 use crate::error::{OpenError, disk};
+use crate::open::check_levels;
 use crate::raft::LogPoint;
-use crate::segments::read_sound;
+use crate::segments::{read_sound, replay_batch};
 use crate::snapshots::{list, read_newest};
 use crate::{Marks, Voter, quorum_state, synced};
 
 /// One node's copy of the metadata log.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct LogCopy {
     /// Whose it is.
     pub node: BrokerId,
@@ -47,27 +47,14 @@ impl LogCopy {
         let mut copy = LogCopy {
             node,
             marks: Marks::in_folder(disk_of, dir)?,
-            epoch: LeaderEpoch(0),
-            end: LogPoint::default(),
-            snapshot: None,
-            voters: Vec::new(),
-            image: Image::default(),
-            damage: Vec::new(),
-            is_stopped_in_order: false,
+            ..LogCopy::default()
         };
         if !disk_of.exists(dir).map_err(disk(dir))? {
             return Ok(copy);
         }
         copy.read_snapshot(disk_of, dir)?;
         copy.read_log(disk_of, dir)?;
-        if let Some((feature, level, max)) = copy.image.features.beyond_this_version() {
-            return Err(OpenError::Level {
-                path: dir.clone(),
-                feature: feature.to_string(),
-                level,
-                max,
-            });
-        }
+        check_levels(dir, &copy.image)?;
         let remembered = quorum_state::read(disk_of, dir).map(|remembered| remembered.epoch);
         copy.epoch = remembered.unwrap_or_default().max(copy.end.epoch);
         let durable = synced::read(disk_of, dir)?;
@@ -107,10 +94,11 @@ impl LogCopy {
                 return Ok(());
             }
             goes_on &= header.base_offset == self.end.offset;
-            match goes_on {
-                true => self.take(&mut replay, &batch, dir),
-                false => Ok(()),
+            if goes_on {
+                self.note_voters(&replay_batch(&mut replay, &batch, dir)?);
+                (self.end.epoch, self.end.offset) = (header.leader_epoch, header.next_offset());
             }
+            Ok(())
         })?;
         if !goes_on {
             let what = format!("its records do not go on from offset {}", self.end.offset);
@@ -118,28 +106,6 @@ impl LogCopy {
         }
         self.damage.extend(sound.fault.0);
         self.image = replay.image().clone();
-        Ok(())
-    }
-
-    fn take(&mut self, replay: &mut Replay, batch: &Batch, dir: &Path) -> Result<(), OpenError> {
-        let path = || dir.to_owned();
-        let read = read_batch(batch).map_err(|error| OpenError::Read { path: path(), error });
-        let (position, contents) = read?;
-        match contents {
-            Contents::Control(records) => {
-                self.note_voters(&records);
-                replay.advance(position);
-            }
-            Contents::Records(records) => {
-                let applied = replay.apply_batch(&records, position);
-                applied.map_err(|error| OpenError::Apply {
-                    path: path(),
-                    offset: position.offset,
-                    error,
-                })?;
-            }
-        }
-        (self.end.epoch, self.end.offset) = (position.epoch, batch.header().next_offset());
         Ok(())
     }
 
