@@ -252,12 +252,7 @@ impl Context<'_> {
             if !is_news && (change.kind != ConfigKind::BROKER || value.is_none()) {
                 continue;
             }
-            let record = ConfigRecord {
-                resource_type: change.kind.0,
-                resource_name: (&*change.name).into(),
-                name: name.into(),
-                value: value.map(Into::into),
-            };
+            let record = change.kind.record(&change.name, name, value.as_deref());
             self.check_min_insync_replicas(&record)?;
             records.push(record);
         }

@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 
 use metadata::MetadataRecord;
 use metadata::image::{
-    ConfigKind, ELR_NEEDS, ELR_VERSION, FEATURES, FORMAT, FORMAT_MAX, KRAFT_VERSION, METADATA_VERSION,
-    METADATA_VERSION_MAX, METADATA_VERSIONS,
+    ConfigKind, ELR_NEEDS, ELR_VERSION, FEATURES, FORMAT, FORMAT_MAX, Features, KRAFT_VERSION,
+    METADATA_VERSION, METADATA_VERSION_MAX, METADATA_VERSIONS,
 };
-use wire::internal::metadata_log::{
-    BeginTransactionRecord, ConfigRecord, EndTransactionRecord, FeatureLevelRecord,
-};
+use wire::internal::metadata_log::{BeginTransactionRecord, EndTransactionRecord};
 
 use crate::formats::FORMAT_NEEDS;
+use crate::min_insync_replicas::MIN_INSYNC_REPLICAS;
 
 /// The level of `metadata.version` from which on the log has transactions (KIP-868).
 const TRANSACTIONS: i16 = 13;
@@ -170,15 +169,9 @@ pub fn format_records(levels: &BTreeMap<&'static str, i16>) -> Vec<MetadataRecor
     let rest = levels
         .iter()
         .filter(|(name, level)| !matches!(**name, METADATA_VERSION | KRAFT_VERSION) && **level > 0);
-    first
-        .chain(rest)
-        .map(|(name, level)| {
-            FeatureLevelRecord {
-                name: (*name).into(),
-                feature_level: *level,
-            }
-            .into()
-        })
+    let levels = first.chain(rest);
+    levels
+        .map(|(name, level)| Features::record(name, *level))
         .collect()
 }
 
@@ -194,14 +187,11 @@ pub fn bootstrap_records(left_by_format: &[MetadataRecord], min_insync_replicas:
     };
     let mut records = left_by_format.to_vec();
     if level_of(ELR_VERSION).is_some_and(|level| level > 0) {
+        let minimum = min_insync_replicas.to_string();
         records.push(
-            ConfigRecord {
-                resource_type: ConfigKind::BROKER.0,
-                resource_name: wire::Str::new(),
-                name: "min.insync.replicas".into(),
-                value: Some(min_insync_replicas.to_string().into()),
-            }
-            .into(),
+            ConfigKind::BROKER
+                .record("", MIN_INSYNC_REPLICAS, Some(&minimum))
+                .into(),
         );
     }
     if level_of(METADATA_VERSION).is_some_and(|level| level >= TRANSACTIONS) {

@@ -5,8 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use metadata::MetadataRecord;
-use metadata::image::QuotaEntity;
-use wire::internal::metadata_log::{ClientQuotaRecord, EntityData};
+use metadata::image::{ClientQuotas, QuotaEntity};
 
 use crate::alter_configs::{BYTES_MAX, ENTRY_BYTES, HELD_BYTES_MAX, NAME_BYTES_MAX, RECORDS_MAX};
 use crate::{Context, Decision, Mode};
@@ -211,18 +210,8 @@ fn changed(
         }
     }
     let differs = |(key, value): &(&Arc<str>, Option<f64>)| present.get(*key).copied() != *value;
-    let records = wanted.into_iter().filter(differs).map(|(key, value)| {
-        let part = |(kind, name): (&Arc<str>, &Option<Arc<str>>)| EntityData {
-            entity_type: (&**kind).into(),
-            entity_name: name.as_deref().map(Into::into),
-        };
-        MetadataRecord::ClientQuota(ClientQuotaRecord {
-            entity: entity.iter().map(part).collect(),
-            key: (&**key).into(),
-            value: value.unwrap_or_default(),
-            remove: value.is_none(),
-        })
-    });
+    let changed = wanted.into_iter().filter(differs);
+    let records = changed.map(|(key, value)| ClientQuotas::record(entity, key, value));
     Ok(records.collect())
 }
 

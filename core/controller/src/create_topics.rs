@@ -10,7 +10,7 @@ use metadata::MetadataRecord;
 use metadata::image::{ConfigKind, Partition};
 use model::config::{topic_key, validate_topic_configs};
 use model::{BrokerId, CLUSTER_METADATA, Uuid, metric_name, validate_topic_name};
-use wire::internal::metadata_log::{ConfigRecord, TopicRecord};
+use wire::internal::metadata_log::TopicRecord;
 
 use crate::assignment::{Directories, check_manual, check_not_cordoned, new_partition, partition_records};
 use crate::error::TopicError;
@@ -156,15 +156,9 @@ impl Request<'_, '_> {
             .into(),
         );
         for (key, value) in &topic.configs {
-            self.records.push(
-                ConfigRecord {
-                    resource_type: ConfigKind::TOPIC.0,
-                    resource_name: name.into(),
-                    name: key.as_ref().into(),
-                    value: value.as_deref().map(|text| canonical(key, text)),
-                }
-                .into(),
-            );
+            let value = value.as_deref().map(|text| canonical(key, text));
+            self.records
+                .push(ConfigKind::TOPIC.record(name, key, value.as_deref()).into());
         }
         self.records.extend(partition_records(id, 0, &partitions));
         self.accepted.insert(metric_name(name), topic.name.clone());
@@ -287,7 +281,7 @@ fn check_configs(topic: &CreateTopic) -> Result<(), TopicError> {
 }
 
 /// A setting that was checked, as it is kept.
-fn canonical(key: &str, text: &str) -> wire::Str {
+fn canonical(key: &str, text: &str) -> String {
     let kept = topic_key(key).and_then(|key| key.canonical(text).ok());
-    kept.map_or_else(|| text.into(), Into::into)
+    kept.unwrap_or_else(|| text.to_owned())
 }

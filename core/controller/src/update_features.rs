@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use metadata::MetadataRecord;
 use metadata::image::{
-    ConfigKind, ELR_NEEDS, ELR_VERSION, KRAFT_VERSION, LeaderRecovery, LevelRange, METADATA_VERSION,
+    ConfigKind, ELR_NEEDS, ELR_VERSION, Features, KRAFT_VERSION, LeaderRecovery, LevelRange, METADATA_VERSION,
 };
 use model::{BrokerId, ErrorCode};
-use wire::internal::metadata_log::{ConfigRecord, FeatureLevelRecord, PartitionChangeRecord};
+use wire::internal::metadata_log::PartitionChangeRecord;
 
 use crate::formats::features_of_node;
 use crate::min_insync_replicas::MIN_INSYNC_REPLICAS;
@@ -212,15 +212,8 @@ impl Context<'_> {
         let changed = wanted
             .values()
             .filter(|update| &*update.feature != KRAFT_VERSION && update.level != level(&update.feature));
-        let mut records: Vec<MetadataRecord> = changed
-            .map(|update| {
-                let record = FeatureLevelRecord {
-                    name: (&*update.feature).into(),
-                    feature_level: update.level,
-                };
-                record.into()
-            })
-            .collect();
+        let changed = changed.map(|update| Features::record(&update.feature, update.level));
+        let mut records: Vec<MetadataRecord> = changed.collect();
         let elr = wanted.get(ELR_VERSION).map(|update| update.level);
         match (level(ELR_VERSION), elr) {
             (0, Some(1..)) => records.extend(self.make_minimum_explicit()),
@@ -232,19 +225,15 @@ impl Context<'_> {
 
     /// Before replicas can be eligible, the cluster has one opinion about how many must be in sync.
     fn make_minimum_explicit(&self) -> Vec<MetadataRecord> {
-        let setting = |resource: &str, value: Option<String>| {
-            MetadataRecord::from(ConfigRecord {
-                resource_type: ConfigKind::BROKER.0,
-                resource_name: resource.into(),
-                name: MIN_INSYNC_REPLICAS.into(),
-                value: value.map(Into::into),
-            })
+        let setting = |resource: &str, value: Option<&str>| {
+            MetadataRecord::from(ConfigKind::BROKER.record(resource, MIN_INSYNC_REPLICAS, value))
         };
         let configs = &self.image.configs;
         let is_set = configs
             .of(ConfigKind::BROKER, "")
             .contains_key(MIN_INSYNC_REPLICAS);
-        let of_cluster = (!is_set).then(|| setting("", Some(self.settings.min_insync_replicas.to_string())));
+        let of_cluster =
+            (!is_set).then(|| setting("", Some(self.settings.min_insync_replicas.to_string().as_str())));
         let of_one = configs
             .resources(ConfigKind::BROKER)
             .filter(|(broker, settings)| !broker.is_empty() && settings.contains_key(MIN_INSYNC_REPLICAS));

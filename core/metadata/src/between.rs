@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::Uuid;
+use model::{BrokerId, Uuid};
 
 use crate::delta::{ConfigResource, Delta, TopicChange, TopicFate};
-use crate::image::{Configs, Image, Topic};
+use crate::image::{Broker, Configs, Controller, Image, ScramCredential, Topic};
 
 /// The keys under which there is another value now, or none any more.
 fn differing<K: Ord, V: PartialEq>(
@@ -72,32 +72,21 @@ impl Delta {
     /// What an image has, lacks or has otherwise than an older one: everything a reader of the old one must act on,
     /// what vanished included.
     pub fn between(old: &Image, new: &Image) -> Delta {
-        let brokers = |image: &'_ Image| -> Vec<_> {
-            let all = image.cluster.brokers();
-            all.map(|broker| (broker.id, broker.clone())).collect()
-        };
-        let controllers = |image: &'_ Image| -> Vec<_> {
-            let all = image.cluster.controllers();
-            all.map(|controller| (controller.id, controller.clone()))
-                .collect()
-        };
-        let users = differing(
-            old.scram
-                .iter()
-                .map(|(kind, user, secret)| ((user, kind), secret)),
-            new.scram
-                .iter()
-                .map(|(kind, user, secret)| ((user, kind), secret)),
-        );
+        fn brokers(image: &Image) -> impl Iterator<Item = (&BrokerId, &Broker)> {
+            image.cluster.brokers().map(|broker| (&broker.id, broker))
+        }
+        fn controllers(image: &Image) -> impl Iterator<Item = (&i32, &Controller)> {
+            image.cluster.controllers().map(|it| (&it.id, it))
+        }
+        fn users(image: &Image) -> impl Iterator<Item = ((&Arc<str>, i8), &ScramCredential)> {
+            image.scram.iter().map(|(kind, user, it)| ((user, kind), it))
+        }
+        let users = differing(users(old), users(new));
         Delta {
             topics: topics(old, new),
             configs: configs(&old.configs, &new.configs).collect(),
-            brokers: differing(brokers(old).into_iter(), brokers(new).into_iter())
-                .into_iter()
-                .collect(),
-            controllers: differing(controllers(old).into_iter(), controllers(new).into_iter())
-                .into_iter()
-                .collect(),
+            brokers: cloned(differing(brokers(old), brokers(new))),
+            controllers: cloned(differing(controllers(old), controllers(new))),
             features: cloned(differing(old.features.iter(), new.features.iter())),
             quotas: cloned(differing(old.quotas.iter(), new.quotas.iter())),
             acls: differing(old.acls.iter(), new.acls.iter()).into_iter().collect(),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use model::{BrokerId, Uuid};
 
-use crate::image::{ConfigKind, QuotaEntity};
+use crate::image::{ConfigKind, Image, QuotaEntity};
 
 /// A resource whose settings changed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,43 +100,11 @@ impl Delta {
     }
 
     /// Everything an image holds, as if it had all just been made: what a reader that starts from nothing acts on.
-    pub fn of_whole(image: &crate::image::Image) -> Delta {
-        let mut delta = Delta {
+    pub fn of_whole(image: &Image) -> Delta {
+        Delta {
             producer_ids: true,
-            ..Delta::default()
-        };
-        for topic in image.topics.iter() {
-            let mut change = TopicChange::created(topic.name.clone());
-            change.partitions.extend(topic.partitions.keys().copied());
-            delta.topics.insert(topic.id, change);
+            ..Delta::between(&Image::default(), image)
         }
-        for kind in ConfigResource::KINDS {
-            let named = image.configs.resources(kind).map(|(name, _)| ConfigResource {
-                kind,
-                name: name.clone(),
-            });
-            delta.configs.extend(named);
-        }
-        delta
-            .brokers
-            .extend(image.cluster.brokers().map(|broker| broker.id));
-        delta
-            .controllers
-            .extend(image.cluster.controllers().map(|controller| controller.id));
-        delta
-            .features
-            .extend(image.features.iter().map(|(name, _)| name.clone()));
-        delta
-            .quotas
-            .extend(image.quotas.iter().map(|(entity, _)| entity.clone()));
-        delta.acls.extend(image.acls.iter().map(|(id, _)| id));
-        delta
-            .scram_users
-            .extend(image.scram.iter().map(|(_, user, _)| user.clone()));
-        delta
-            .delegation_tokens
-            .extend(image.delegation_tokens.iter().map(|(id, _)| id.clone()));
-        delta
     }
 
     /// A partition was made or changed.

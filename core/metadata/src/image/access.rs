@@ -214,6 +214,20 @@ impl ClientQuotas {
         self.by_entity.get(entity).unwrap_or(&NONE)
     }
 
+    /// The record that gives an entity a quota, or without a value takes it away.
+    pub fn record(entity: &QuotaEntity, key: &str, value: Option<f64>) -> MetadataRecord {
+        let parts = entity.iter().map(|(kind, name)| EntityData {
+            entity_type: (&**kind).into(),
+            entity_name: name.as_deref().map(Into::into),
+        });
+        MetadataRecord::ClientQuota(ClientQuotaRecord {
+            entity: parts.collect(),
+            key: key.into(),
+            value: value.unwrap_or_default(),
+            remove: value.is_none(),
+        })
+    }
+
     pub(super) fn set(&mut self, record: &ClientQuotaRecord, delta: &mut Delta) {
         let entity: QuotaEntity = record
             .entity
@@ -242,18 +256,7 @@ impl ClientQuotas {
     pub(super) fn write(&self, out: &mut dyn FnMut(MetadataRecord)) {
         for (entity, quotas) in &self.by_entity {
             for (key, value) in quotas {
-                out(MetadataRecord::ClientQuota(ClientQuotaRecord {
-                    entity: entity
-                        .iter()
-                        .map(|(kind, name)| EntityData {
-                            entity_type: kind.as_ref().into(),
-                            entity_name: name.as_deref().map(Into::into),
-                        })
-                        .collect(),
-                    key: key.as_ref().into(),
-                    value: *value,
-                    remove: false,
-                }));
+                out(ClientQuotas::record(entity, key, Some(*value)));
             }
         }
     }

@@ -22,6 +22,16 @@ impl ConfigKind {
     pub const CLIENT_METRICS: ConfigKind = ConfigKind(16);
     /// A group.
     pub const GROUP: ConfigKind = ConfigKind(32);
+
+    /// The record that gives a resource of this kind a setting, or without a value takes it away.
+    pub fn record(self, resource: &str, name: &str, value: Option<&str>) -> ConfigRecord {
+        ConfigRecord {
+            resource_type: self.0,
+            resource_name: resource.into(),
+            name: name.into(),
+            value: value.map(Into::into),
+        }
+    }
 }
 
 /// The settings of one resource by name.
@@ -112,12 +122,7 @@ impl Configs {
         for (kind, resources) in &self.by_kind {
             for (resource, settings) in resources.iter() {
                 for (name, value) in &**settings {
-                    out(MetadataRecord::Config(ConfigRecord {
-                        resource_type: kind.0,
-                        resource_name: resource.as_ref().into(),
-                        name: name.as_ref().into(),
-                        value: Some(value.as_ref().into()),
-                    }));
+                    out(kind.record(resource, name, Some(&**value)).into());
                 }
             }
         }

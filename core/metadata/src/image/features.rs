@@ -164,6 +164,12 @@ impl Features {
         self.levels.iter().map(|(name, level)| (name, *level))
     }
 
+    /// The record that gives a feature a level.
+    pub fn record(name: &str, feature_level: i16) -> MetadataRecord {
+        let name = name.into();
+        FeatureLevelRecord { name, feature_level }.into()
+    }
+
     pub(super) fn set(&mut self, record: &FeatureLevelRecord, delta: &mut Delta) {
         let name: Arc<str> = Arc::from(&*record.name);
         delta.features.insert(name.clone());
@@ -177,12 +183,8 @@ impl Features {
     /// `metadata.version` comes first: it says how the rest is written.
     pub(super) fn write(&self, out: &mut dyn FnMut(MetadataRecord)) {
         let (first, rest): (Vec<_>, Vec<_>) = self.iter().partition(|(name, _)| &***name == METADATA_VERSION);
-        for (name, feature_level) in first.into_iter().chain(rest) {
-            let name = name.as_ref().into();
-            out(MetadataRecord::FeatureLevel(FeatureLevelRecord {
-                name,
-                feature_level,
-            }));
+        for (name, level) in first.into_iter().chain(rest) {
+            out(Features::record(name, level));
         }
     }
 }

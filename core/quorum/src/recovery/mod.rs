@@ -10,11 +10,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use metadata::image::{FORMAT, Format, RECOVERED};
+use metadata::image::{FORMAT, Features, Format, RECOVERED};
 use metadata::{ApplyError, Delta, Image, LogPosition, MetadataRecord};
 use model::{BrokerId, LeaderEpoch, Offset, Uuid};
 use storage::Disk;
-use wire::internal::metadata_log::{FeatureLevelRecord, PartitionRecord};
+use wire::internal::metadata_log::PartitionRecord;
 
 use crate::error::LogError;
 use crate::{Generation, Voter};
@@ -183,10 +183,7 @@ fn begun_anew(old: &Image, whole: &[i32]) -> Result<Image, RecoveryError> {
     let mut records = Vec::new();
     old.write(&mut |record| records.push(record));
     let level = old.features.level(FORMAT).max(Format::Generations.level());
-    for (name, feature_level) in [(FORMAT, level), (RECOVERED, 1)] {
-        let name = name.into();
-        records.push(FeatureLevelRecord { name, feature_level }.into());
-    }
+    records.extend([Features::record(FORMAT, level), Features::record(RECOVERED, 1)]);
     let mut image = Image::default();
     for mut record in records {
         match &mut record {
