@@ -8,6 +8,7 @@ use model::{BrokerId, LeaderEpoch, Uuid};
 
 use crate::Context;
 use crate::error::TopicError;
+use crate::placement::place;
 
 /// Chooses the log directory of each new replica: the one of its broker that holds the fewest (KIP-858). Left to the
 /// broker, the choice would not stand in the log from the first moment; and a replica of which nobody knows where it
@@ -63,8 +64,37 @@ fn held(image: &Image) -> BTreeMap<Uuid, usize> {
     held
 }
 
+/// So many partitions on brokers that are chosen here, beside `added` ones that the request makes already.
+pub(crate) fn automatic_partitions(
+    directories: &mut Directories<'_>,
+    added: usize,
+    count: usize,
+    replication_factor: usize,
+) -> Result<Vec<Partition>, TopicError> {
+    let image = directories.image;
+    let (draining, present) = (image.draining_brokers(), image.topics.partition_count() + added);
+    let placed = place(&image.cluster, &draining, present, count, replication_factor)?;
+    let partitions = placed
+        .into_iter()
+        .map(|replicas| new_partition(directories, replicas));
+    let partitions: Option<Vec<Partition>> = partitions.collect();
+    partitions.ok_or_else(|| TopicError::all_inactive(replication_factor))
+}
+
+/// The partition of an index on brokers that somebody chose, as many as the other partitions have.
+pub(crate) fn manual_partition(
+    directories: &mut Directories<'_>,
+    index: i32,
+    replicas: &[BrokerId],
+    replication_factor: Option<usize>,
+) -> Result<Partition, TopicError> {
+    check_manual(&directories.image.cluster, replicas, replication_factor)?;
+    check_not_cordoned(&directories.image.cluster, replicas)?;
+    new_partition(directories, replicas.to_vec()).ok_or_else(|| TopicError::inactive_assignment(index))
+}
+
 /// A partition that is led by the first of its replicas that is active; `None` when none is.
-pub(crate) fn new_partition(directories: &mut Directories<'_>, replicas: Vec<BrokerId>) -> Option<Partition> {
+fn new_partition(directories: &mut Directories<'_>, replicas: Vec<BrokerId>) -> Option<Partition> {
     let cluster = &directories.image.cluster;
     let isr: Vec<BrokerId> = replicas
         .iter()

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use metadata::image::{Partition, Topic};
 use model::BrokerId;
 
-use crate::assignment::{Directories, check_manual, check_not_cordoned, new_partition, partition_records};
+use crate::assignment::{Directories, automatic_partitions, manual_partition, partition_records};
 use crate::error::TopicError;
-use crate::placement::place;
 use crate::{Context, Decision, Mode};
 
 /// A topic that somebody wants to have more partitions.
@@ -74,41 +73,35 @@ fn new_partitions<'a>(
         .ok_or(TopicError::UnknownName)?;
     let present = known.partition_count();
     let additional = additional(topic, present)?;
-    check_limits(context, &topic.name, additional, added)?;
+    context.check_request_size(added.saturating_add(additional))?;
+    context.check_room(&topic.name, added, additional)?;
     let replication_factor = known
         .partitions
         .values()
         .next()
         .map_or(1, |partition| partition.target_replicas().count());
-    let partitions: Result<Vec<Partition>, TopicError> = match &topic.assignments {
-        Some(assignments) => {
-            if assignments.len() != additional {
-                return Err(TopicError::Assignment(format!(
-                    "Attempted to add {additional} additional partition(s), but only {} assignment(s) were specified.",
-                    assignments.len()
-                )));
-            }
-            let first = i32::try_from(present).unwrap_or(i32::MAX);
-            (first..)
-                .zip(assignments)
-                .map(|(index, replicas)| {
-                    check_manual(&context.image.cluster, replicas, Some(replication_factor))?;
-                    check_not_cordoned(&context.image.cluster, replicas)?;
-                    new_partition(directories, replicas.clone()).ok_or(TopicError::inactive_assignment(index))
-                })
-                .collect()
-        }
-        None => {
-            let in_cluster = context.image.topics.partition_count() + added;
-            let (cluster, draining) = (&context.image.cluster, context.image.draining_brokers());
-            let placed = place(cluster, &draining, in_cluster, additional, replication_factor)?;
-            let partitions = placed.into_iter().map(|replicas| {
-                new_partition(directories, replicas).ok_or(TopicError::all_inactive(replication_factor))
-            });
-            partitions.collect()
-        }
+    let Some(assignments) = &topic.assignments else {
+        return Ok((
+            known,
+            automatic_partitions(directories, added, additional, replication_factor)?,
+        ));
     };
-    Ok((known, partitions?))
+    if assignments.len() != additional {
+        return Err(TopicError::Assignment(format!(
+            "Attempted to add {additional} additional partition(s), but only {} assignment(s) were specified.",
+            assignments.len()
+        )));
+    }
+    let mut partitions = Vec::new();
+    for (index, replicas) in (i32::try_from(present).unwrap_or(i32::MAX)..).zip(assignments) {
+        partitions.push(manual_partition(
+            directories,
+            index,
+            replicas,
+            Some(replication_factor),
+        )?);
+    }
+    Ok((known, partitions))
 }
 
 fn additional(topic: &CreatePartitions, present: usize) -> Result<usize, TopicError> {
@@ -124,19 +117,4 @@ fn additional(topic: &CreatePartitions, present: usize) -> Result<usize, TopicEr
             topic.name, topic.count
         ))
     })
-}
-
-fn check_limits(
-    context: &Context<'_>,
-    name: &str,
-    additional: usize,
-    added: usize,
-) -> Result<(), TopicError> {
-    let per_request = context.settings.partitions_per_request_max;
-    if added.saturating_add(additional) > per_request {
-        return Err(TopicError::Limit(format!(
-            "Excessively large number of partitions per request: at most {per_request} can be created at once."
-        )));
-    }
-    context.check_room(name, added, additional)
 }

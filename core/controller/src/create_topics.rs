@@ -12,9 +12,8 @@ use model::config::{topic_key, validate_topic_configs};
 use model::{BrokerId, CLUSTER_METADATA, Uuid, metric_name, validate_topic_name};
 use wire::internal::metadata_log::TopicRecord;
 
-use crate::assignment::{Directories, check_manual, check_not_cordoned, new_partition, partition_records};
+use crate::assignment::{Directories, automatic_partitions, manual_partition, partition_records};
 use crate::error::TopicError;
-use crate::placement::place;
 use crate::{Context, Decision, Entropy, Mode, random_uuid};
 
 /// A topic somebody wants.
@@ -53,7 +52,9 @@ pub fn create_topics(
     mode: Mode,
     entropy: Entropy<'_>,
 ) -> Decision<CreateTopicsReply> {
-    if let Err(error) = check_request_size(context, topics) {
+    // The partitions of all topics together, before any is looked at by itself.
+    let wanted = topics.iter().map(|topic| partition_count(context, topic));
+    if let Err(error) = context.check_request_size(wanted.fold(0, usize::saturating_add)) {
         let refused = topics
             .iter()
             .map(|topic| (topic.name.clone(), Err(error.clone())))
@@ -99,28 +100,13 @@ pub fn create_topics(
     Decision::without_records(reply)
 }
 
-/// The partitions of all topics together, before any is looked at by itself.
-fn check_request_size(context: &Context<'_>, topics: &[CreateTopic]) -> Result<(), TopicError> {
-    let wanted = topics.iter().map(|topic| {
-        let count = if topic.num_partitions == -1 {
-            context.settings.num_partitions
-        } else {
-            topic.num_partitions
-        };
-        let count = usize::try_from(count).unwrap_or(0);
-        if topic.assignments.is_empty() {
-            count
-        } else {
-            topic.assignments.len()
-        }
-    });
-    let limit = context.settings.partitions_per_request_max;
-    if wanted.fold(0, usize::saturating_add) > limit {
-        return Err(TopicError::Limit(format!(
-            "Excessively large number of partitions per request: at most {limit} can be created at once."
-        )));
+/// How many partitions a topic is to have; 0 for a number that is none.
+fn partition_count(context: &Context<'_>, topic: &CreateTopic) -> usize {
+    match topic.num_partitions {
+        _ if !topic.assignments.is_empty() => topic.assignments.len(),
+        -1 => usize::try_from(context.settings.num_partitions).unwrap_or(0),
+        count => usize::try_from(count).unwrap_or(0),
     }
-    Ok(())
 }
 
 /// The topics of one request as far as they are decided.
@@ -191,40 +177,20 @@ impl Request<'_, '_> {
     }
 
     fn automatic(&mut self, topic: &CreateTopic) -> Result<Vec<Partition>, TopicError> {
-        let settings = self.context.settings;
         let replication_factor = match topic.replication_factor {
-            -1 => settings.default_replication_factor,
+            -1 => self.context.settings.default_replication_factor,
             count => count,
         };
-        let replication_factor = usize::try_from(replication_factor)
-            .ok()
-            .filter(|count| *count > 0);
-        let replication_factor = replication_factor.ok_or_else(|| {
+        let Ok(replication_factor @ 1..) = usize::try_from(replication_factor) else {
             let text = "Replication factor must be larger than 0, or -1 to use the default value.";
-            TopicError::ReplicationFactor(text.to_owned())
-        })?;
-        let count = if topic.num_partitions == -1 {
-            settings.num_partitions
-        } else {
-            topic.num_partitions
+            return Err(TopicError::ReplicationFactor(text.to_owned()));
         };
-        let count = usize::try_from(count)
-            .ok()
-            .filter(|count| *count > 0)
-            .ok_or_else(|| {
-                TopicError::Partitions(
-                    "Number of partitions was set to an invalid non-positive value.".to_owned(),
-                )
-            })?;
-        let present = self.context.image.topics.partition_count() + self.partitions;
-        let (cluster, draining) = (&self.context.image.cluster, self.context.image.draining_brokers());
-        let placed = place(cluster, &draining, present, count, replication_factor)?;
-        let partitions = placed
-            .into_iter()
-            .map(|replicas| new_partition(&mut self.directories, replicas));
-        partitions
-            .map(|partition| partition.ok_or(TopicError::all_inactive(replication_factor)))
-            .collect()
+        let count = partition_count(self.context, topic);
+        if count == 0 {
+            let text = "Number of partitions was set to an invalid non-positive value.";
+            return Err(TopicError::Partitions(text.to_owned()));
+        }
+        automatic_partitions(&mut self.directories, self.partitions, count, replication_factor)
     }
 
     fn manual(&mut self, topic: &CreateTopic) -> Result<Vec<Partition>, TopicError> {
@@ -244,11 +210,9 @@ impl Request<'_, '_> {
                 let text = format!("Found multiple manual partition assignments for partition {index}");
                 return Err(TopicError::Assignment(text));
             }
-            check_manual(&self.context.image.cluster, replicas, replication_factor)?;
-            check_not_cordoned(&self.context.image.cluster, replicas)?;
+            let partition = manual_partition(&mut self.directories, *index, replicas, replication_factor)?;
+            by_index.insert(*index, partition);
             replication_factor = Some(replicas.len());
-            let partition = new_partition(&mut self.directories, replicas.clone());
-            by_index.insert(*index, partition.ok_or(TopicError::inactive_assignment(*index))?);
         }
         if by_index
             .keys()

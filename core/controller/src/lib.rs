@@ -134,6 +134,17 @@ pub struct Context<'a> {
 const INTERNAL_PARTITIONS: usize = 100;
 
 impl Context<'_> {
+    /// Whether one request may make so many partitions.
+    pub(crate) fn check_request_size(&self, partitions: usize) -> Result<(), TopicError> {
+        let limit = self.settings.partitions_per_request_max;
+        if partitions > limit {
+            return Err(TopicError::Limit(format!(
+                "Excessively large number of partitions per request: at most {limit} can be created at once."
+            )));
+        }
+        Ok(())
+    }
+
     /// Whether there may be `additional` partitions of a topic, beside `added` ones that this request makes already.
     /// Some of internal topics have a place among the files that are kept for the rest: without them there are no groups.
     pub(crate) fn check_room(&self, topic: &str, added: usize, additional: usize) -> Result<(), TopicError> {
