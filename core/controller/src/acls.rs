@@ -147,17 +147,14 @@ pub fn delete_acls(context: &Context<'_>, filters: &[Filter]) -> Decision<Result
                 fitting.push(acl.clone());
             }
             if removed.len() > ACLS_PER_REQUEST_MAX {
-                return Decision::without_records(Err(AclError::TooManyRemoved));
+                return Decision::refused(AclError::TooManyRemoved);
             }
             if comparisons > COMPARISONS_MAX || listed > LISTED_BYTES_MAX {
-                return Decision::without_records(Err(AclError::TooManyFilters));
+                return Decision::refused(AclError::TooManyFilters);
             }
         }
         reply.push(fitting);
     }
     let removal = |id| MetadataRecord::RemoveAccessControlEntry(RemoveAccessControlEntryRecord { id });
-    Decision {
-        records: removed.into_iter().map(removal).collect(),
-        reply: Ok(reply),
-    }
+    Decision::granted(removed.into_iter().map(removal).collect(), reply)
 }

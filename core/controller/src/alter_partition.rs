@@ -89,8 +89,8 @@ pub fn alter_partition(
     epoch: BrokerEpoch,
     proposals: &[ProposedPartition],
 ) -> Decision<Result<AlterPartitionReply, BrokerError>> {
-    if let Err(error) = context.check_broker_epoch(id, epoch) {
-        return Decision::without_records(Err(error));
+    if let Err(error) = context.registered(id, epoch) {
+        return Decision::refused(error);
     }
     let mut records = Vec::new();
     let mut seen = BTreeSet::new();
@@ -125,10 +125,7 @@ pub fn alter_partition(
         }
     };
     let reply = proposals.iter().map(&mut decide).collect();
-    Decision {
-        records,
-        reply: Ok(reply),
-    }
+    Decision::granted(records, reply)
 }
 
 impl Context<'_> {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use metadata::MetadataRecord;
 use metadata::image::{
     ConfigKind, ELR_NEEDS, ELR_VERSION, FEATURES, FORMAT, FORMAT_MAX, Features, KRAFT_VERSION,
-    METADATA_VERSION, METADATA_VERSION_MAX, METADATA_VERSIONS,
+    METADATA_VERSION, METADATA_VERSION_MAX, METADATA_VERSION_MIN, METADATA_VERSIONS,
 };
 use wire::internal::metadata_log::{BeginTransactionRecord, EndTransactionRecord};
 
@@ -91,15 +91,12 @@ pub fn default_levels(
         (None, Some(level)) => level,
         (None, None) => METADATA_VERSION_MAX,
     };
-    let (min, max) = (metadata::image::METADATA_VERSION_MIN, METADATA_VERSION_MAX);
-    if !(min..=max).contains(&metadata_version) {
-        return Err(FeatureError::Level {
-            name: METADATA_VERSION,
-            level: metadata_version,
-            min,
-            max,
-        });
-    }
+    check_range(
+        METADATA_VERSION,
+        metadata_version,
+        METADATA_VERSION_MIN,
+        METADATA_VERSION_MAX,
+    )?;
     let mut levels = BTreeMap::from([(METADATA_VERSION, metadata_version)]);
     for feature in FEATURES {
         let default = feature
@@ -113,25 +110,17 @@ pub fn default_levels(
             i16::try_from(default).unwrap_or(0)
         };
         let level = chosen.get(feature.name).copied().unwrap_or(default);
-        if !(feature.min..=feature.max).contains(&level) {
-            return Err(FeatureError::Level {
-                name: feature.name,
-                level,
-                min: feature.min,
-                max: feature.max,
-            });
-        }
-        if feature.name == ELR_VERSION && level > 0 && metadata_version < ELR_NEEDS {
-            return Err(FeatureError::Needs {
-                name: feature.name,
-                level,
-                needs: ELR_NEEDS,
-            });
+        check_range(feature.name, level, feature.min, feature.max)?;
+        if feature.name == ELR_VERSION {
+            check_needs(ELR_VERSION, level, metadata_version, ELR_NEEDS)?;
         }
         levels.insert(feature.name, level);
     }
-    if let Some(level) = chosen.get(FORMAT) {
-        levels.insert(FORMAT, checked_format(*level, metadata_version)?);
+    // The level of our own formats is 0 unless it is chosen: so far Apache Kafka can take a directory over.
+    if let Some(level) = chosen.get(FORMAT).copied() {
+        check_range(FORMAT, level, 0, FORMAT_MAX)?;
+        check_needs(FORMAT, level, metadata_version, FORMAT_NEEDS)?;
+        levels.insert(FORMAT, level);
     }
     match chosen.keys().find(|name| !levels.contains_key(name.as_str())) {
         Some(name) => {
@@ -145,21 +134,27 @@ pub fn default_levels(
     }
 }
 
-/// The level of our own formats is 0 unless it is chosen: so far Apache Kafka can take a directory over.
-fn checked_format(level: i16, metadata_version: i16) -> Result<i16, FeatureError> {
-    let (name, min, max, needs) = (FORMAT, 0, FORMAT_MAX, FORMAT_NEEDS);
-    if !(min..=max).contains(&level) {
-        return Err(FeatureError::Level {
-            name,
-            level,
-            min,
-            max,
-        });
-    }
+fn check_range(name: &'static str, level: i16, min: i16, max: i16) -> Result<(), FeatureError> {
+    let wrong = FeatureError::Level {
+        name,
+        level,
+        min,
+        max,
+    };
+    (min..=max).contains(&level).then_some(()).ok_or(wrong)
+}
+
+/// A feature that is on may need a level of `metadata.version`.
+fn check_needs(
+    name: &'static str,
+    level: i16,
+    metadata_version: i16,
+    needs: i16,
+) -> Result<(), FeatureError> {
     if level > 0 && metadata_version < needs {
         return Err(FeatureError::Needs { name, level, needs });
     }
-    Ok(level)
+    Ok(())
 }
 
 /// The records that a format leaves for the first start: the levels, `metadata.version` first. The level of

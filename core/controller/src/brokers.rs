@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use metadata::MetadataRecord;
-use metadata::image::LevelRange;
+use metadata::image::{Broker, LevelRange};
 use model::{BrokerEpoch, BrokerId, ErrorCode};
 use wire::internal::metadata_log::{BrokerRegistrationChangeRecord, UnregisterBrokerRecord};
 
@@ -84,11 +84,13 @@ impl BrokerError {
 
 impl Context<'_> {
     /// Only the incarnation that registered last may act (rule 81).
-    pub(crate) fn check_broker_epoch(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<(), BrokerError> {
-        match self.image.cluster.broker(id) {
-            Some(broker) if broker.epoch == epoch => Ok(()),
-            _ => Err(BrokerError::StaleEpoch { id, epoch }),
-        }
+    pub(crate) fn registered(&self, id: BrokerId, epoch: BrokerEpoch) -> Result<&Broker, BrokerError> {
+        let broker = self
+            .image
+            .cluster
+            .broker(id)
+            .filter(|broker| broker.epoch == epoch);
+        broker.ok_or(BrokerError::StaleEpoch { id, epoch })
     }
 }
 
@@ -107,8 +109,8 @@ pub fn start_broker(
     id: BrokerId,
     epoch: BrokerEpoch,
 ) -> Decision<Result<(), BrokerError>> {
-    if let Err(error) = context.check_broker_epoch(id, epoch) {
-        return Decision::without_records(Err(error));
+    if let Err(error) = context.registered(id, epoch) {
+        return Decision::refused(error);
     }
     let unfence = BrokerRegistrationChangeRecord {
         fenced: -1,
@@ -120,10 +122,7 @@ pub fn start_broker(
     };
     let mut records = vec![unfence.into()];
     records.extend(context.partition_changes(presence, NO_DOUBT));
-    Decision {
-        records,
-        reply: Ok(()),
-    }
+    Decision::granted(records, ())
 }
 
 /// Decides that a broker stops in order and at once: it leads nothing any more, and is fenced (rule 84).
@@ -132,8 +131,8 @@ pub fn stop_broker(
     id: BrokerId,
     epoch: BrokerEpoch,
 ) -> Decision<Result<(), BrokerError>> {
-    if let Err(error) = context.check_broker_epoch(id, epoch) {
-        return Decision::without_records(Err(error));
+    if let Err(error) = context.registered(id, epoch) {
+        return Decision::refused(error);
     }
     let change = registration_change(id, epoch);
     let stopping = BrokerRegistrationChangeRecord {
@@ -143,10 +142,7 @@ pub fn stop_broker(
     let mut records = vec![stopping.into()];
     records.extend(context.departures(&[id]));
     records.push(BrokerRegistrationChangeRecord { fenced: 1, ..change }.into());
-    Decision {
-        records,
-        reply: Ok(()),
-    }
+    Decision::granted(records, ())
 }
 
 impl Context<'_> {
@@ -196,7 +192,7 @@ pub fn unregister_broker(
     id: BrokerId,
 ) -> Decision<Result<(), BrokerError>> {
     let Some(broker) = context.image.cluster.broker(id) else {
-        return Decision::without_records(Err(BrokerError::Unknown(id)));
+        return Decision::refused(BrokerError::Unknown(id));
     };
     let presence = Presence {
         gone: &[id],
@@ -209,8 +205,5 @@ pub fn unregister_broker(
     };
     records.push(unregister.into());
     sessions.end(id, broker.epoch);
-    Decision {
-        records,
-        reply: Ok(()),
-    }
+    Decision::granted(records, ())
 }

@@ -159,11 +159,8 @@ pub fn remove_expired_tokens(context: &Context<'_>, now_ms: i64) -> Decision<boo
 
 fn decided<R>(result: Result<(MetadataRecord, R), TokenError>) -> Decision<Result<R, TokenError>> {
     match result {
-        Ok((record, reply)) => Decision {
-            records: vec![record],
-            reply: Ok(reply),
-        },
-        Err(error) => Decision::without_records(Err(error)),
+        Ok((record, reply)) => Decision::granted(vec![record], reply),
+        Err(error) => Decision::refused(error),
     }
 }
 

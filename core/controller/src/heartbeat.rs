@@ -72,13 +72,9 @@ pub fn heartbeat(
     heartbeat: &BrokerHeartbeat,
 ) -> Decision<Result<HeartbeatReply, BrokerError>> {
     let (id, epoch) = (heartbeat.id, heartbeat.epoch);
-    let known = context
-        .image
-        .cluster
-        .broker(id)
-        .filter(|broker| broker.epoch == epoch);
-    let Some(broker) = known else {
-        return Decision::without_records(Err(BrokerError::StaleEpoch { id, epoch }));
+    let broker = match context.registered(id, epoch) {
+        Ok(broker) => broker,
+        Err(error) => return Decision::refused(error),
     };
     sessions.heard(id, epoch, heartbeat.applied, now_ms);
     let is_caught_up = heartbeat.applied.0 >= epoch.0;
@@ -110,10 +106,7 @@ pub fn heartbeat(
         is_fenced: matches!(next, Next::Fenced | Next::Stopped),
         should_shut_down: next == Next::Stopped,
     };
-    Decision {
-        records,
-        reply: Ok(reply),
-    }
+    Decision::granted(records, reply)
 }
 
 impl Context<'_> {
@@ -184,7 +177,7 @@ fn without(dirs: &[Uuid], failed: &[Uuid]) -> Vec<Uuid> {
 
 /// The registered directories among those that have failed. None when none is left: a broker whose last directory fails
 /// is about to halt, and a registration always names one.
-pub(crate) fn failed_dirs(broker: &Broker, offline: &[Uuid]) -> Vec<Uuid> {
+fn failed_dirs(broker: &Broker, offline: &[Uuid]) -> Vec<Uuid> {
     let failed: Vec<Uuid> = broker
         .log_dirs
         .iter()

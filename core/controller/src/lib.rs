@@ -64,9 +64,7 @@ pub use formats::features_of_node;
 pub use heartbeat::{BrokerHeartbeat, BrokerWish, HeartbeatReply, heartbeat};
 pub use invariants::BrokenInvariant;
 pub use leadership::unclean_elections;
-pub use log_dirs::{
-    PlacedReplica, PlacedReplicaError, PlacedReplicasReply, assign_replicas_to_dirs, leave_log_dirs,
-};
+pub use log_dirs::{PlacedReplica, PlacedReplicaError, PlacedReplicasReply, assign_replicas_to_dirs};
 pub use min_insync_replicas::MinInsyncError;
 pub use producer_ids::{PRODUCER_ID_BLOCK, ProducerIdBlock, ProducerIdError, allocate_producer_ids};
 pub use reassignments::{
@@ -190,6 +188,19 @@ impl<R> Decision<R> {
             records: Vec::new(),
             reply,
         }
+    }
+}
+
+impl<R, E> Decision<Result<R, E>> {
+    /// What was asked for is done, by these records.
+    fn granted(records: Vec<MetadataRecord>, reply: R) -> Decision<Result<R, E>> {
+        let reply = Ok(reply);
+        Decision { records, reply }
+    }
+
+    /// It is not, and nothing is written.
+    fn refused(error: E) -> Decision<Result<R, E>> {
+        Decision::without_records(Err(error))
     }
 }
 

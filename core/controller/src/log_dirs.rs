@@ -1,51 +1,14 @@
-//! Log directories that fail, and replicas that say where they lie (KIP-858).
+//! Replicas that say where they lie (KIP-858). That a directory has failed is said by a heartbeat.
 
 use std::collections::BTreeMap;
 
 use metadata::MetadataRecord;
 use metadata::image::{Broker, DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition, Topic};
 use model::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
-use wire::internal::metadata_log::BrokerRegistrationChangeRecord;
 
-use crate::brokers::{BrokerError, registration_change};
-use crate::heartbeat::failed_dirs;
-use crate::leadership::{Change, NO_DOUBT, Presence};
+use crate::brokers::BrokerError;
+use crate::leadership::{Change, Presence};
 use crate::{Context, Decision};
-
-/// Decides on log directories of a broker that have failed: nothing new is placed in them, and what lies there is led by
-/// nobody until the broker registers them again.
-pub fn leave_log_dirs(
-    context: &Context<'_>,
-    id: BrokerId,
-    epoch: BrokerEpoch,
-    offline: &[Uuid],
-) -> Decision<()> {
-    let broker = context
-        .image
-        .cluster
-        .broker(id)
-        .filter(|broker| broker.epoch == epoch);
-    let failed = broker.map_or_else(Vec::new, |broker| failed_dirs(broker, offline));
-    let Some(broker) = broker.filter(|_| !failed.is_empty()) else {
-        return Decision::without_records(());
-    };
-    let left = broker
-        .log_dirs
-        .iter()
-        .copied()
-        .filter(|dir| !failed.contains(dir));
-    let change = BrokerRegistrationChangeRecord {
-        log_dirs: left.collect(),
-        ..registration_change(id, epoch)
-    };
-    let mut records = vec![change.into()];
-    let presence = Presence {
-        failed_dirs: &failed,
-        ..Presence::default()
-    };
-    records.extend(context.partition_changes(presence, NO_DOUBT));
-    Decision { records, reply: () }
-}
 
 /// A replica and the directory of its broker that it lies in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,13 +56,9 @@ pub fn assign_replicas_to_dirs(
     epoch: BrokerEpoch,
     replicas: &[PlacedReplica],
 ) -> Decision<Result<PlacedReplicasReply, BrokerError>> {
-    let known = context
-        .image
-        .cluster
-        .broker(id)
-        .filter(|broker| broker.epoch == epoch);
-    let Some(broker) = known else {
-        return Decision::without_records(Err(BrokerError::StaleEpoch { id, epoch }));
+    let broker = match context.registered(id, epoch) {
+        Ok(broker) => broker,
+        Err(error) => return Decision::refused(error),
     };
     // A replica that is named twice lies where it was named last.
     let mut places = BTreeMap::new();
@@ -121,10 +80,7 @@ pub fn assign_replicas_to_dirs(
     let changes = places
         .into_values()
         .filter_map(|(partition, directory)| context.place(broker, partition, directory));
-    Decision {
-        records: changes.collect(),
-        reply: Ok(reply),
-    }
+    Decision::granted(changes.collect(), reply)
 }
 
 impl Context<'_> {

@@ -45,12 +45,12 @@ pub fn allocate_producer_ids(
     broker: BrokerId,
     epoch: BrokerEpoch,
 ) -> Decision<Result<ProducerIdBlock, ProducerIdError>> {
-    if let Err(error) = context.check_broker_epoch(broker, epoch) {
-        return Decision::without_records(Err(error.into()));
+    if let Err(error) = context.registered(broker, epoch) {
+        return Decision::refused(error.into());
     }
     let first = context.image.next_producer_id;
     let Some(next_producer_id) = first.checked_add(PRODUCER_ID_BLOCK.into()) else {
-        return Decision::without_records(Err(ProducerIdError::Exhausted));
+        return Decision::refused(ProducerIdError::Exhausted);
     };
     let record = ProducerIdsRecord {
         broker_id: broker.0,
@@ -61,8 +61,5 @@ pub fn allocate_producer_ids(
         first: ProducerId(first),
         count: PRODUCER_ID_BLOCK,
     };
-    Decision {
-        records: vec![record.into()],
-        reply: Ok(block),
-    }
+    Decision::granted(vec![record.into()], block)
 }

@@ -203,7 +203,7 @@ pub fn register_broker(
     let is_same = existing.is_some_and(|existing| existing.incarnation_id == registration.incarnation_id);
     // It may come late, from a process that has ended: as a registration it would put its successor out.
     if let Some(epoch) = registration.amends.filter(|_| !is_same) {
-        return Decision::without_records(Err(BrokerError::StaleEpoch { id, epoch }));
+        return Decision::refused(BrokerError::StaleEpoch { id, epoch });
     }
     let has_its_lock = |existing: &Broker| {
         let mut dirs = existing.log_dirs.iter();
@@ -212,10 +212,10 @@ pub fn register_broker(
     let is_taken =
         existing.is_some_and(|existing| !has_its_lock(existing) && sessions.is_live(existing, now_ms));
     if !is_same && is_taken {
-        return Decision::without_records(Err(BrokerError::Duplicate(id)));
+        return Decision::refused(BrokerError::Duplicate(id));
     }
     if let Err(error) = context.check_registration(registration) {
-        return Decision::without_records(Err(error));
+        return Decision::refused(error);
     }
     let amended = existing.filter(|_| is_same);
     let epoch = amended.map_or(BrokerEpoch(context.next_offset.0), |existing| existing.epoch);
@@ -237,21 +237,15 @@ pub fn register_broker(
         cordoned_log_dirs: amended.map_or_else(Vec::new, |existing| existing.cordoned_log_dirs.clone()),
     };
     if let Some(existing) = amended {
-        return Decision {
-            records: context.amend(existing, &broker, &registration.kept),
-            reply: Ok(epoch),
-        };
+        return Decision::granted(context.amend(existing, &broker, &registration.kept), epoch);
     }
     let mut records = match context.ended_with(sessions, id) {
         Ok(others) => context.leave_in_sync_sets(registration, existing, &others),
-        Err(error) => return Decision::without_records(Err(error)),
+        Err(error) => return Decision::refused(error),
     };
     sessions.heard(id, epoch, Offset::NONE, now_ms);
     records.push(broker.to_record().into());
-    Decision {
-        records,
-        reply: Ok(epoch),
-    }
+    Decision::granted(records, epoch)
 }
 
 /// In the order in which the image has them.
@@ -335,10 +329,10 @@ pub fn register_controller(
     let level = context.image.features.metadata_version();
     if let Some(level) = level.filter(|level| *level < CONTROLLER_REGISTRATION) {
         let needs = CONTROLLER_REGISTRATION;
-        return Decision::without_records(Err(BrokerError::Level { level, needs }));
+        return Decision::refused(BrokerError::Level { level, needs });
     }
     if let Err(error) = check_size(&registration.endpoints, &registration.features, &[]) {
-        return Decision::without_records(Err(error));
+        return Decision::refused(error);
     }
     let controller = Controller {
         id: registration.id,
@@ -352,8 +346,5 @@ pub fn register_controller(
     } else {
         vec![controller.to_record().into()]
     };
-    Decision {
-        records,
-        reply: Ok(()),
-    }
+    Decision::granted(records, ())
 }

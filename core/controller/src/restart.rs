@@ -214,7 +214,6 @@ fn judge_partition(
     let counts = |id: &&BrokerId| partition.isr.contains(id) && life(id) == Life::Serves;
     let left = others().filter(counts).count();
     let is_needed = partition.isr.contains(&node) && left < minimum;
-    let is_moving = !partition.adding_replicas.is_empty() || !partition.removing_replicas.is_empty();
     let is_whole = left == others().count();
     if is_needed && !is_whole {
         return Some(if left == 0 {
@@ -223,7 +222,7 @@ fn judge_partition(
             Reason::UnderMinimum
         });
     }
-    if is_moving {
+    if partition.is_moving() {
         return Some(Reason::Moving);
     }
     if is_needed {

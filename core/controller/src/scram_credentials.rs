@@ -97,7 +97,7 @@ pub fn alter_scram_credentials(
     changes: &[ScramChange],
 ) -> Decision<Result<ScramResults, ScramError>> {
     if changes.len() > RECORDS_MAX || changes.iter().map(ScramChange::bytes).sum::<usize>() > BYTES_MAX {
-        return Decision::without_records(Err(ScramError::Limit));
+        return Decision::refused(ScramError::Limit);
     }
     let mut by_user: BTreeMap<&Arc<str>, Result<&ScramWish, ScramError>> = BTreeMap::new();
     for change in changes {
@@ -111,10 +111,7 @@ pub fn alter_scram_credentials(
         let record = wish.and_then(|wish| record(context, user, wish, &mut held));
         results.insert(Arc::clone(user), record.map(|record| records.push(record)));
     }
-    Decision {
-        records,
-        reply: Ok(results),
-    }
+    Decision::granted(records, results)
 }
 
 impl ScramChange {

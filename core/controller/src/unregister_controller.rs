@@ -48,10 +48,10 @@ pub fn unregister_controller(
     } else if context.image.cluster.controller(id.0).is_none() {
         UnregisterControllerError::Unknown(id)
     } else {
-        return Decision {
-            records: vec![UnregisterControllerRecord { controller_id: id.0 }.into()],
-            reply: Ok(()),
-        };
+        return Decision::granted(
+            vec![UnregisterControllerRecord { controller_id: id.0 }.into()],
+            (),
+        );
     };
-    Decision::without_records(Err(refusal))
+    Decision::refused(refusal)
 }

@@ -107,21 +107,18 @@ pub fn update_features(
             .or_else(|| refused_kraft_version(update, kraft_version, level_after(METADATA_VERSION)))
             .or_else(|| missing_dependency(update, &level_after));
         if let Some(reason) = refused.or_else(|| context.refused_format(update, &level_after)) {
-            return Decision::without_records(Err(UpdateFeaturesError {
+            return Decision::refused(UpdateFeaturesError {
                 feature: update.feature.clone(),
                 level: update.level,
                 reason,
-            }));
+            });
         }
     }
     let records = match mode {
         Mode::ValidateOnly => Vec::new(),
         Mode::Commit => context.new_levels(&wanted),
     };
-    Decision {
-        records,
-        reply: Ok(()),
-    }
+    Decision::granted(records, ())
 }
 
 /// Replicas can be eligible only where the records of partitions have a field for them.

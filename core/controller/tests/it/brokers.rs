@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use controller::{
     BrokerError, BrokerRegistration, CreateTopic, KeptLogs, Mode, ProducerIdError, allocate_producer_ids,
-    create_topics, leave_log_dirs, register_broker, start_broker, stop_broker,
+    create_topics, register_broker, start_broker, stop_broker,
 };
 use metadata::MetadataRecord;
 use metadata::image::{LeaderRecovery, Partition};
@@ -439,7 +439,7 @@ fn a_failed_directory_leaves_the_registration_with_all_that_it_holds() {
         .iter()
         .for_each(|name| make(&mut cluster, name, &[1], &[]));
     let leave = |cluster: &mut Cluster, epoch, failed: &[model::Uuid]| {
-        cluster.decide(|context, _| leave_log_dirs(context, BrokerId(1), epoch, failed));
+        cluster.fail_dirs(1, epoch, failed);
     };
     let led = |cluster: &Cluster| {
         let places = ["a", "b"].map(|name| partition(cluster, name));

@@ -1,8 +1,6 @@
 //! Log directories that fail and come back while their broker runs.
 
-use controller::{
-    BrokerError, BrokerRegistration, CreateTopic, KeptLogs, Mode, create_topics, leave_log_dirs,
-};
+use controller::{BrokerError, BrokerRegistration, CreateTopic, KeptLogs, Mode, create_topics};
 use model::BrokerId;
 
 use super::stage::check;
@@ -81,7 +79,7 @@ fn without_a_new_leader_epoch_a_doubtful_replica_would_be_proposed_by_the_end_it
         configs: Vec::new(),
     };
     cluster.decide(|context, _| create_topics(context, &[topic], Mode::Commit, &mut || 7));
-    cluster.decide(|context, _| leave_log_dirs(context, BrokerId(2), epoch, &[directory(2)]));
+    cluster.fail_dirs(2, epoch, &[directory(2)]);
     let before = cluster.image().topics.by_name("t").unwrap().clone();
     let doubting = BrokerRegistration {
         log_dirs: vec![directory(72)],

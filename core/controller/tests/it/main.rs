@@ -22,8 +22,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use controller::{
-    BrokerRegistration, BrokerSessions, ChosenLevels, Context, Decision, KeptLogs, Settings,
-    bootstrap_records, default_levels, format_records, register_broker, start_broker,
+    BrokerHeartbeat, BrokerRegistration, BrokerSessions, BrokerWish, ChosenLevels, Context, Decision,
+    KeptLogs, Settings, bootstrap_records, default_levels, format_records, heartbeat, register_broker,
+    start_broker,
 };
 use metadata::image::{Endpoint, Image, LogPosition, supported_features};
 use metadata::{MetadataRecord, Replay};
@@ -156,6 +157,20 @@ impl Cluster {
         let joined = self.decide(|context, _| register_broker(context, &mut sessions, 0, registration));
         self.sessions = sessions;
         joined
+    }
+
+    /// A broker that serves says that directories have failed, whether it is heard or not.
+    pub(crate) fn fail_dirs(&mut self, id: i32, epoch: BrokerEpoch, failed: &[Uuid]) {
+        let beat = BrokerHeartbeat {
+            id: BrokerId(id),
+            epoch,
+            applied: self.image().position.offset,
+            wish: BrokerWish::Serve,
+            offline_log_dirs: failed.to_vec(),
+            cordoned_log_dirs: None,
+        };
+        let mut sessions = self.sessions.clone();
+        let _ = self.decide(|context, _| heartbeat(context, &mut sessions, 0, &beat));
     }
 
     pub(crate) fn start(&mut self, id: i32, epoch: BrokerEpoch) {
