@@ -42,6 +42,14 @@ pub struct Node {
     pub endpoints: Arc<[Endpoint]>,
 }
 
+impl Node {
+    /// Where it listens for who goes by the name of a listener: under that, else wherever it does.
+    pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {
+        let named = self.endpoints.iter().find(|endpoint| &*endpoint.name == listener);
+        named.or_else(|| self.endpoints.first())
+    }
+}
+
 /// A question to another node.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Request {

@@ -7,8 +7,6 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use model::BrokerId;
-use quorum::VoterEndpoint;
-use tokio::sync::oneshot;
 use wire::Request;
 
 use crate::config::ListenerUse;
@@ -94,27 +92,14 @@ async fn ask_there<R: Request<Response: Send> + Send + 'static>(
     timeout: Duration,
     build: impl FnOnce(i16) -> R + Send + 'static,
 ) -> Result<R::Response, Unanswered> {
-    let (sender, receiver) = oneshot::channel();
-    node.peers.ask(address, lane, timeout, build, move |answer| {
-        drop(sender.send(answer))
-    });
-    match receiver.await {
-        Ok(Ok((_, response))) => Ok(response),
-        Ok(Err(error)) => Err(Unanswered::Failed(error.to_string())),
-        Err(_) => Err(Unanswered::Failed("this node stops".to_owned())),
-    }
+    let answer = node.peers.answer(address, lane, timeout, build).await;
+    answer.map_err(|error| Unanswered::Failed(error.to_string()))
 }
 
 /// Where the leader of the quorum listens.
 pub(super) fn controller_address(node: &Node) -> Option<Address> {
     let standing = node.controller.standing().borrow();
-    let endpoints = &standing.leader.as_ref()?.endpoints;
-    let is_ours = |endpoint: &&VoterEndpoint| *endpoint.name == *node.member.listener;
-    let endpoint = endpoints.iter().find(is_ours).or_else(|| endpoints.first())?;
-    Some(Address {
-        host: endpoint.host.to_string(),
-        port: endpoint.port,
-    })
+    node.member.address_of(standing.leader.as_ref()?)
 }
 
 async fn ask_here<H: Handler>(

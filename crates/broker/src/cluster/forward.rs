@@ -11,10 +11,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::{ErrorCode, Offset};
-use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use wire::header::{RequestHeader, ResponseHeader};
-use wire::messages::envelope::{EnvelopeRequest, EnvelopeResponse};
+use wire::messages::envelope::EnvelopeRequest;
 use wire::{ApiKey, EncodeError, Message, Reader, Segment, Writer};
 
 use super::ask::{Unanswered, answer_here, controller_address, on_controller};
@@ -165,15 +164,10 @@ async fn envelope(node: &Arc<Node>, connection: &ConnectionInfo, frame: Bytes) -
             std::net::IpAddr::V6(ip) => Bytes::copy_from_slice(&ip.octets()),
         },
     };
-    let (sender, receiver) = oneshot::channel();
-    node.peers.ask(
-        &address,
-        Lane::Forwarded,
-        PATIENCE,
-        |_| request,
-        move |answer| drop(sender.send(answer)),
-    );
-    let (_, response): (i16, EnvelopeResponse) = receiver.await.ok()?.ok()?;
+    let answer = node
+        .peers
+        .answer(&address, Lane::Forwarded, PATIENCE, |_| request);
+    let response = answer.await.ok()?;
     if response.error_code == ErrorCode::NotController.code() {
         return None;
     }
@@ -182,10 +176,7 @@ async fn envelope(node: &Arc<Node>, connection: &ConnectionInfo, frame: Bytes) -
             "a request that the controller does not take from a broker",
         ));
     };
-    let committed = Offset(response.committed_end);
-    let has_acted = node
-        .metadata
-        .wait_for(|image| image.position.offset.0.saturating_add(1) >= committed.0);
+    let has_acted = node.metadata.has_all_before(Offset(response.committed_end));
     // Late is better than never: the client asks again.
     let _ = timeout(ACTED_ON, has_acted).await;
     Some(Travelled::Answer(data))

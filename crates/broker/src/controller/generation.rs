@@ -203,20 +203,11 @@ async fn knock(me: Member, peers: std::sync::Weak<Peers>, at: Address) {
             cluster_id: Some(me.generations.name(&me.cluster_id)),
             ..FetchRequest::default()
         };
-        let (sender, answered) = tokio::sync::oneshot::channel();
-        match peers.upgrade() {
-            Some(peers) => peers.ask(
-                &at,
-                Lane::Control,
-                4 * KNOCK_EVERY,
-                |_| request,
-                move |_| {
-                    let _ = sender.send(());
-                },
-            ),
+        let answered = match peers.upgrade() {
+            Some(peers) => peers.answer(&at, Lane::Control, 4 * KNOCK_EVERY, |_| request),
             None => return,
-        }
-        let _ = answered.await;
+        };
+        drop(answered.await);
         tokio::time::sleep(KNOCK_EVERY).await;
     }
 }

@@ -7,7 +7,6 @@
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
@@ -31,6 +30,7 @@ use crate::halt::Halt;
 use crate::metadata::Loader;
 use crate::metrics::Metrics;
 use crate::network::LogLimit;
+use crate::peers::Caller;
 
 /// How many commands may wait.
 const QUEUE: usize = 1024;
@@ -70,31 +70,11 @@ pub(crate) type Answer = Box<dyn FnOnce(Reply<()>) + Send>;
 /// Decides, or answers at once when the outcome is known already.
 type Command = Box<dyn FnOnce(Reply<(Turn<'_>, Entropy<'_>)>) -> Option<Decision<Answer>> + Send>;
 
-/// Who waits for what a command comes to. Told in any case: a command that is dropped on its way, with the queue of a
-/// thread that ended for example, has been refused.
-struct Asker<R, F: FnOnce(Reply<R>)>(Option<F>, PhantomData<fn(R)>);
-
-impl<R, F: FnOnce(Reply<R>)> Asker<R, F> {
-    fn tell(mut self, reply: Reply<R>) {
-        if let Some(done) = self.0.take() {
-            done(reply);
-        }
-    }
-}
-
-impl<R, F: FnOnce(Reply<R>)> Drop for Asker<R, F> {
-    fn drop(&mut self) {
-        if let Some(done) = self.0.take() {
-            done(Err(ControllerError::Stopped));
-        }
-    }
-}
-
 pub(super) fn command<R: Send + 'static>(
     decide: impl FnOnce(Turn<'_>, Entropy<'_>) -> Decision<R> + Send + 'static,
     done: impl FnOnce(Reply<R>) + Send + 'static,
 ) -> Command {
-    let asker = Asker(Some(done), PhantomData);
+    let asker = Caller::new(done, || Err(ControllerError::Stopped));
     Box::new(move |turn| match turn {
         Ok((turn, entropy)) => {
             let Decision { records, reply } = decide(turn, entropy);
@@ -332,21 +312,16 @@ impl Running {
 
     pub(super) fn run(mut self) {
         let mut snapshot = SnapshotThread::default();
-        let mut next = self.step(Input::Tick).map(|()| true);
-        loop {
-            match next {
-                Ok(true) => {}
-                Ok(false) => {
-                    snapshot.join();
-                    return self.end();
-                }
-                Err(broken) => {
-                    self.refuse_held(ControllerError::Stopped);
-                    return self.halt.call(broken.to_string());
-                }
-            }
-            next = self.turn(&mut snapshot);
+        let mut goes_on = self.step(Input::Tick).map(|()| true);
+        while let Ok(true) = goes_on {
+            goes_on = self.turn(&mut snapshot);
         }
+        if let Err(broken) = goes_on {
+            self.refuse_held(ControllerError::Stopped);
+            return self.halt.call(broken.to_string());
+        }
+        snapshot.join();
+        self.end();
     }
 
     /// Takes what waits, or what is due. `false` when it is time to stop.

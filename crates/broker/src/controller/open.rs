@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use model::{CLUSTER_METADATA, TopicPartition};
-use quorum::raft::ReplicaKey;
+use quorum::raft::{Node, ReplicaKey};
 use quorum::{Marks, OpenMember, Seat};
 use quorum_controller::QuorumController;
 use storage::{Disk, FolderKind, PartitionFolder, Random};
@@ -23,7 +23,7 @@ use crate::halt::Halt;
 use crate::logins::EarlyUsers;
 use crate::metadata::{Loader, MetadataCache, registration};
 use crate::metrics::Metrics;
-use crate::peers::Peers;
+use crate::peers::{Address, Peers};
 use crate::storage_dirs::{OpenedDir, OpenedDirs};
 
 /// What the start needs.
@@ -87,6 +87,17 @@ pub(crate) struct QuorumMember {
     pub(crate) me: Member,
     /// The name of the listeners by which controllers are reached.
     pub(crate) listener: String,
+}
+
+impl QuorumMember {
+    /// Where this node reaches another one of the quorum.
+    pub(crate) fn address_of(&self, node: &Node) -> Option<Address> {
+        let endpoint = node.endpoint(&self.listener)?;
+        Some(Address {
+            host: endpoint.host.to_string(),
+            port: endpoint.port,
+        })
+    }
 }
 
 /// A node's part in its quorum, at work.
@@ -168,12 +179,11 @@ impl OpenController<'_> {
             metrics: self.metrics,
             dir: log_dir.clone(),
         };
-        let (peers, known_as) = (self.peers, member.clone());
+        let peers = self.peers;
         let request_timeout = Duration::from_millis(config.quorum.request_timeout_ms.unsigned_abs());
         let (running, controller) = Running::new(parts, |controller| Outside {
             peers,
-            me: known_as.me,
-            listener: known_as.listener,
+            member: member.clone(),
             request_timeout,
             controller,
             under_way: Arc::<AtomicUsize>::default(),

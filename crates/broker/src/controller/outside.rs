@@ -9,8 +9,9 @@ use quorum::{Change, Petition};
 use wire::Request as WireRequest;
 
 use super::host::Controller;
-use super::messages::{Member, epochs, fetch, fetch_snapshot, vote, voters};
-use crate::peers::{Address, Lane, Peers};
+use super::messages::{epochs, fetch, fetch_snapshot, vote, voters};
+use super::open::QuorumMember;
+use crate::peers::{Lane, Peers};
 
 /// For how long a node that stops waits until the others have heard of it.
 const LAST_WORDS: Duration = Duration::from_millis(500);
@@ -18,9 +19,7 @@ const LAST_WORDS: Duration = Duration::from_millis(500);
 /// See the module.
 pub(super) struct Outside {
     pub(super) peers: Arc<Peers>,
-    pub(super) me: Member,
-    /// The name of this node's listener for controllers: others listen under the same.
-    pub(super) listener: String,
+    pub(super) member: QuorumMember,
     pub(super) request_timeout: Duration,
     pub(super) controller: Controller,
     pub(super) under_way: Arc<AtomicUsize>,
@@ -29,47 +28,37 @@ pub(super) struct Outside {
 impl Outside {
     /// Sends a request; what comes of it is a task of the controller's thread.
     pub(super) fn send(&self, flight: Flight, to: &Node, request: Request) {
-        let me = self.me.clone();
-        let node = to.clone();
+        let me = &self.member.me;
         match request {
-            Request::Vote(candidacy) => self.ask(
-                flight,
-                to,
-                move |_| vote::request(&me, &node, &candidacy),
-                vote::answered,
-            ),
-            Request::Begin { epoch, leader } => self.ask(
-                flight,
-                to,
-                move |_| epochs::begin_request(&me, &node, epoch, &leader),
-                epochs::begin_answered,
-            ),
+            Request::Vote(candidacy) => {
+                self.ask(flight, to, vote::request(me, to, &candidacy), vote::answered)
+            }
+            Request::Begin { epoch, leader } => {
+                let request = epochs::begin_request(me, to, epoch, &leader);
+                self.ask(flight, to, request, epochs::begin_answered);
+            }
             Request::End {
                 epoch,
                 leader_id,
                 successors,
-            } => self.ask(
-                flight,
-                to,
-                move |_| epochs::end_request(&me, epoch, leader_id, &successors),
-                epochs::end_answered,
-            ),
+            } => {
+                let request = epochs::end_request(me, epoch, leader_id, &successors);
+                self.ask(flight, to, request, epochs::end_answered);
+            }
             Request::Fetch(asked) => {
                 let asker = me.clone();
                 let read = move |response| fetch::answered_to(&asker, response);
-                self.ask(flight, to, move |_| fetch::request(&me, &asked), read)
+                self.ask(flight, to, fetch::request(me, &asked), read);
             }
             Request::FetchSnapshot {
                 epoch,
                 snapshot,
                 position,
                 ..
-            } => self.ask(
-                flight,
-                to,
-                move |_| fetch_snapshot::request(&me, epoch, snapshot, position),
-                fetch_snapshot::answered,
-            ),
+            } => {
+                let request = fetch_snapshot::request(me, epoch, snapshot, position);
+                self.ask(flight, to, request, fetch_snapshot::answered);
+            }
         }
     }
 
@@ -77,20 +66,21 @@ impl Outside {
         &self,
         flight: Flight,
         to: &Node,
-        build: impl FnOnce(i16) -> R + Send + 'static,
+        request: R,
         read: impl FnOnce(R::Response) -> Option<Response> + Send + 'static,
     ) {
-        let Some(address) = self.address(to) else {
+        let Some(address) = self.member.address_of(to) else {
             return self.controller.answered(flight, None);
         };
         let (controller, under_way) = (self.controller.clone(), self.under_way.clone());
-        let (generations, asked_in) = (self.me.generations.clone(), self.me.generations.id());
+        let generations = self.member.me.generations.clone();
+        let asked_in = generations.id();
         under_way.fetch_add(1, Ordering::AcqRel);
         self.peers.ask(
             &address,
             Lane::Quorum,
             self.request_timeout,
-            build,
+            move |_| request,
             move |answer| {
                 under_way.fetch_sub(1, Ordering::AcqRel);
                 let response = answer.ok().and_then(|(_, response)| read(response));
@@ -101,35 +91,23 @@ impl Outside {
         );
     }
 
-    fn address(&self, of: &Node) -> Option<Address> {
-        let named = of
-            .endpoints
-            .iter()
-            .find(|endpoint| *endpoint.name == *self.listener);
-        let endpoint = named.or_else(|| of.endpoints.first())?;
-        Some(Address {
-            host: endpoint.host.to_string(),
-            port: endpoint.port,
-        })
-    }
-
     /// Asks the leader for a change that concerns this node; what comes of it is a task of the controller's thread.
     pub(super) fn petition(&self, petition: Petition) {
         match petition.change.clone() {
             Change::Add(applicant) => {
-                let request = voters::add_request(&self.me, &applicant);
+                let request = voters::add_request(&self.member.me, &applicant);
                 self.ask_leader(petition, request, |it| {
                     voters::answered(it.error_code, it.error_message)
                 });
             }
             Change::Remove(former) => {
-                let request = voters::remove_request(&self.me, former);
+                let request = voters::remove_request(&self.member.me, former);
                 self.ask_leader(petition, request, |it| {
                     voters::answered(it.error_code, it.error_message)
                 });
             }
             Change::Update(applicant) => {
-                let request = voters::update_request(&self.me, petition.epoch, &applicant);
+                let request = voters::update_request(&self.member.me, petition.epoch, &applicant);
                 self.ask_leader(petition, request, |it| voters::answered(it.error_code, None));
             }
             Change::Upgrade => {
@@ -145,7 +123,7 @@ impl Outside {
         request: R,
         read: impl FnOnce(R::Response) -> Result<(), String> + Send + 'static,
     ) {
-        let Some(address) = self.address(&petition.leader) else {
+        let Some(address) = self.member.address_of(&petition.leader) else {
             let why = "it is not known where the leader listens".to_owned();
             return self.controller.petitioned(petition, Err(why));
         };

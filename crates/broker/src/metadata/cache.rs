@@ -90,6 +90,12 @@ impl MetadataCache {
         }
     }
 
+    /// Waits until this node has acted on everything before an offset.
+    pub(crate) async fn has_all_before(&self, end: Offset) -> Arc<Image> {
+        let has_all = |image: &Image| image.position.offset.0.saturating_add(1) >= end.0;
+        self.wait_for(has_all).await
+    }
+
     pub(super) fn publish(&self, image: Arc<Image>, delta: &Delta) {
         let offset = image.position.offset;
         self.has_quotas.store(!image.quotas.is_empty(), Ordering::Relaxed);

@@ -19,8 +19,8 @@ use std::time::Duration;
 use model::partition_for_id;
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, LocalOptions};
-use tokio::sync::Notify;
 use tokio::sync::mpsc::{self, error::TrySendError};
+use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior};
 use transport::{OpenOptions, RequestError};
@@ -123,14 +123,21 @@ type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 type Errand = Box<dyn FnOnce(Rc<Line>) -> Pin<Box<dyn Future<Output = ()>>> + Send>;
 
 /// Who asked: told one way or another, and once.
-struct Caller<T> {
+pub(crate) struct Caller<T> {
     done: Option<Done<T>>,
+    /// What it is told where this is dropped on its way, with the queue of a thread that ended for example.
+    dropped: fn() -> T,
 }
 
-type Done<T> = Box<dyn FnOnce(Result<T, PeerError>) + Send>;
+type Done<T> = Box<dyn FnOnce(T) + Send>;
 
 impl<T> Caller<T> {
-    fn tell(mut self, answer: Result<T, PeerError>) {
+    pub(crate) fn new(done: impl FnOnce(T) + Send + 'static, dropped: fn() -> T) -> Caller<T> {
+        let done: Option<Done<T>> = Some(Box::new(done));
+        Caller { done, dropped }
+    }
+
+    pub(crate) fn tell(mut self, answer: T) {
         if let Some(done) = self.done.take() {
             done(answer);
         }
@@ -140,7 +147,7 @@ impl<T> Caller<T> {
 impl<T> Drop for Caller<T> {
     fn drop(&mut self) {
         if let Some(done) = self.done.take() {
-            done(Err(PeerError::Stopped));
+            done((self.dropped)());
         }
     }
 }
@@ -237,9 +244,7 @@ impl Peers {
         build: impl FnOnce(i16) -> R + Send + 'static,
         done: impl FnOnce(Result<(i16, R::Response), PeerError>) + Send + 'static,
     ) {
-        let caller = Caller {
-            done: Some(Box::new(done)),
-        };
+        let caller = Caller::new(done, || Err(PeerError::Stopped));
         let room = match self.handover.try_reserve() {
             Ok(room) => room,
             Err(TrySendError::Full(())) => return caller.tell(Err(PeerError::Busy)),
@@ -256,6 +261,27 @@ impl Peers {
                 })
             }),
         });
+    }
+
+    /// The same for who can wait for the answer. The request leaves with this call.
+    pub(crate) fn answer<R, B>(
+        &self,
+        to: &Address,
+        lane: Lane,
+        timeout: Duration,
+        build: B,
+    ) -> impl Future<Output = Result<R::Response, PeerError>> + use<R, B>
+    where
+        R: Request<Response: Send> + 'static,
+        B: FnOnce(i16) -> R + Send + 'static,
+    {
+        let (sender, receiver) = oneshot::channel::<Result<(i16, R::Response), PeerError>>();
+        // Who asked may have stopped waiting.
+        self.ask(to, lane, timeout, build, move |answer| drop(sender.send(answer)));
+        async move {
+            let answer = receiver.await.unwrap_or(Err(PeerError::Stopped));
+            answer.map(|(_, response)| response)
+        }
     }
 
     /// Runs what waits for answers of other nodes, on the thread of the peers. For the node's own errands, of which there are

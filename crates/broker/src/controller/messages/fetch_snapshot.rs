@@ -1,7 +1,7 @@
 //! `FetchSnapshot`, API key 59.
 
-use model::{BrokerId, CLUSTER_METADATA, ErrorCode, LeaderEpoch, Offset};
-use quorum::raft::{Body, LogPoint, ReplicaKey, Request, Response};
+use model::{CLUSTER_METADATA, ErrorCode, LeaderEpoch, Offset};
+use quorum::raft::{Body, LogPoint, Request, Response};
 use wire::Records;
 use wire::messages::fetch_snapshot::{
     FetchSnapshotRequest, FetchSnapshotRequestPartitionSnapshot, FetchSnapshotRequestTopicSnapshot,
@@ -9,7 +9,7 @@ use wire::messages::fetch_snapshot::{
     LeaderIdAndEpoch, NodeEndpoint, SnapshotId,
 };
 
-use super::{Member, code, leader_endpoint, leader_id, only, standing};
+use super::{Member, code, leader_endpoint, leader_id, only, replica, standing};
 
 /// The most bytes that are asked for at a time.
 const BYTES_MAX: i32 = 8 << 20;
@@ -53,10 +53,7 @@ pub(crate) fn asked(me: &Member, request: FetchSnapshotRequest) -> Result<(Reque
     Ok((
         Request::FetchSnapshot {
             epoch,
-            replica: ReplicaKey {
-                id: BrokerId(request.replica_id),
-                directory_id: partition.replica_directory_id,
-            },
+            replica: replica(request.replica_id, partition.replica_directory_id),
             snapshot,
             position,
         },

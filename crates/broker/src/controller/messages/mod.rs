@@ -121,31 +121,16 @@ fn code(refusal: Option<Refusal>) -> i16 {
 }
 
 /// What another node's error means. `None` for one that says nothing of its place in the quorum: as if it had not answered.
-fn refusal(code: i16) -> Option<Option<Refusal>> {
-    const FENCED: i16 = ErrorCode::FencedLeaderEpoch.code();
-    const UNKNOWN: i16 = ErrorCode::UnknownLeaderEpoch.code();
-    const NOT_LEADER: i16 = ErrorCode::NotLeaderOrFollower.code();
-    const INVALID: i16 = ErrorCode::InvalidRequest.code();
-    const NO_SNAPSHOT: i16 = ErrorCode::SnapshotNotFound.code();
-    Some(match code {
-        0 => None,
-        FENCED => Some(Refusal::FencedEpoch),
-        UNKNOWN => Some(Refusal::UnknownEpoch),
-        NOT_LEADER => Some(Refusal::NotLeader),
-        INVALID => Some(Refusal::Invalid),
-        NO_SNAPSHOT => Some(Refusal::NoSnapshot),
-        _ => return None,
-    })
+fn refusal(told: i16) -> Option<Option<Refusal>> {
+    use Refusal::{FencedEpoch, Invalid, NoSnapshot, NotLeader, UnknownEpoch};
+    let refusals = [FencedEpoch, UnknownEpoch, NotLeader, Invalid, NoSnapshot].map(Some);
+    refusals.into_iter().chain([None]).find(|it| code(*it) == told)
 }
 
 /// Where the leader listens, for who asked on a listener: by its name, else whatever there is.
 fn leader_endpoint<'a>(standing: &'a Standing, listener: &str) -> Option<(i32, &'a VoterEndpoint)> {
     let leader = standing.leader.as_ref()?;
-    let named = leader
-        .endpoints
-        .iter()
-        .find(|endpoint| &*endpoint.name == listener);
-    Some((leader.id.0, named.or_else(|| leader.endpoints.first())?))
+    Some((leader.id.0, leader.endpoint(listener)?))
 }
 
 fn leader_id(standing: &Standing) -> i32 {
