@@ -105,12 +105,24 @@ async fn ask_for_leaders(node: &Arc<Node>, epoch: BrokerEpoch, image: &Image, di
             places.push(((topic.id, index), dir));
         }
     }
+    tell_places(node, epoch, &places).await.is_ok()
+}
+
+/// Tells in which directories replicas lie, if there are any; why the controller does not know it then.
+pub(super) async fn tell_places(
+    node: &Arc<Node>,
+    epoch: BrokerEpoch,
+    places: &[((Uuid, i32), Uuid)],
+) -> Result<(), String> {
     if places.is_empty() {
-        return true;
+        return Ok(());
     }
-    let request = registration::places(id, epoch, &places);
+    let request = registration::places(node.config.node_id, epoch, places);
     let answer = ask_controller::<AssignReplicasToDirs>(node, QUESTION, |_| request).await;
-    answer.is_ok_and(|response| response.error_code == 0)
+    match answer.map_err(|error| error.to_string())?.error_code {
+        0 => Ok(()),
+        code => Err(format!("error {code}")),
+    }
 }
 
 /// Waits until the controller places replicas by the cordons that hold here, but not for long; whether it does.

@@ -17,15 +17,13 @@ use wire::messages::broker_registration::BrokerRegistrationRequest;
 use wire::messages::controller_registration::ControllerRegistrationRequest;
 
 use super::ask::{Unanswered, ask_controller};
-use super::directories::Amendments;
+use super::directories::{Amendments, tell_places};
 use crate::broker::StartError;
 use crate::config::SessionsConfig;
 use crate::dispatch::{Node, steady_ms};
-use crate::handlers::cluster::assign_replicas_to_dirs::AssignReplicasToDirs;
 use crate::handlers::cluster::broker_heartbeat::BrokerHeartbeat;
 use crate::handlers::cluster::broker_registration::BrokerRegistration;
 use crate::handlers::cluster::controller_registration::ControllerRegistration;
-use crate::metadata::registration;
 use crate::network::LogLimit;
 
 /// How often somebody who waits is told for what.
@@ -102,8 +100,7 @@ pub(crate) fn wait_for_quorum(node: &Arc<Node>) -> Result<Arc<Image>, StartError
                 Err(_) => tell_who_is_missing(node),
             }
         };
-        let has_it = |image: &Image| image.position.offset.0.saturating_add(1) >= caught_up.0;
-        let image = node.metadata.wait_for(has_it).await;
+        let image = node.metadata.has_all_before(caught_up).await;
         node.metadata.note_loaded();
         image
     })
@@ -118,8 +115,7 @@ pub(crate) fn load_in_time(node: &Node) {
             .await
             .map(|now| now.committed_end);
         let Ok(caught_up) = caught_up else { return };
-        let has_it = move |image: &Image| image.position.offset.0.saturating_add(1) >= caught_up.0;
-        metadata.wait_for(has_it).await;
+        metadata.has_all_before(caught_up).await;
         metadata.note_loaded();
     });
 }
@@ -438,17 +434,9 @@ impl Beating {
     async fn tell_places(&self) {
         let replicas = self.node.replicas();
         let places = [replicas.misplaced(), replicas.lost(&self.node.metadata.image())].concat();
-        if places.is_empty() {
-            return;
-        }
-        let request = registration::places(self.node.config.node_id, self.epoch, &places);
-        let answer = ask_controller::<AssignReplicasToDirs>(&self.node, QUESTION, |_| request).await;
-        let failure = match answer {
-            Ok(response) if response.error_code == 0 => return,
-            Ok(response) => format!("error {}", response.error_code),
-            Err(error) => error.to_string(),
-        };
-        if let Some(left_out) = REFUSALS.permit() {
+        if let Err(failure) = tell_places(&self.node, self.epoch, &places).await
+            && let Some(left_out) = REFUSALS.permit()
+        {
             tracing::warn!(
                 left_out,
                 "the controller does not know yet where replicas lie: {failure}"
