@@ -25,6 +25,8 @@ mod secure;
 mod secure_settings;
 mod voters;
 
+use secrets::failed;
+
 pub use recipe::Recipe;
 pub use secure::{ADMIN, Secured, Securing, secure};
 
@@ -241,10 +243,7 @@ fn check_same(
     options: &FormatOptions,
 ) -> Result<(), FormatError> {
     let file = path.join("meta.properties");
-    let content = disk.read(&file).map_err(|error| FormatError::Disk {
-        path: file.clone(),
-        error,
-    })?;
+    let content = disk.read(&file).map_err(failed(&file))?;
     let meta = MetaProperties::parse(&content).map_err(|error| {
         FormatError::Option(format!(
             "{} is damaged: {error}; restore it, or remove the directory",
@@ -273,16 +272,12 @@ fn check_same(
 /// Partitions in a directory that was never formatted belong to somebody: they must not become this node's. The folder
 /// of the metadata log without a log is what a format leaves that lost its power.
 fn check_content(disk: &dyn Disk, path: &Path) -> Result<(), FormatError> {
-    let failed = |error| FormatError::Disk {
-        path: path.to_owned(),
-        error,
-    };
-    if !disk.exists(path).map_err(failed)? {
+    if !disk.exists(path).map_err(failed(path))? {
         return Ok(());
     }
-    for entry in disk.list(path).map_err(failed)? {
+    for entry in disk.list(path).map_err(failed(path))? {
         let files = if entry.is_dir {
-            disk.list(&path.join(&entry.name)).map_err(failed)?
+            disk.list(&path.join(&entry.name)).map_err(failed(path))?
         } else {
             Vec::new()
         };
@@ -380,11 +375,7 @@ impl Plan {
             node_id: config.node_id,
             directory_id: Some(directory_id),
         };
-        let written = log_dir.write_meta_properties(&meta);
-        written.map_err(|error| FormatError::Disk {
-            path: path.to_owned(),
-            error,
-        })?;
+        log_dir.write_meta_properties(&meta).map_err(failed(path))?;
         Ok(kind)
     }
 }

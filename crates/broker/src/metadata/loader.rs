@@ -45,16 +45,10 @@ pub(crate) struct Listeners {
     pub(crate) coordinators: Listener,
 }
 
-/// A broker's parts that are ready to act.
-struct Installation {
-    listeners: Listeners,
-    done: oneshot::Sender<()>,
-}
-
 enum Task {
     Load(Option<Box<Committed>>, Vec<Answer>),
     Watch(Listener),
-    Install(Box<Installation>),
+    Install(Box<Listeners>, oneshot::Sender<()>),
     Stop,
 }
 
@@ -105,8 +99,7 @@ impl Loader {
     /// Has the parts of a broker act from now on: first on everything there is.
     pub(crate) fn install(&self, listeners: Listeners) -> oneshot::Receiver<()> {
         let (done, receiver) = oneshot::channel();
-        let installation = Installation { listeners, done };
-        let _ = self.tasks.send(Task::Install(Box::new(installation)));
+        let _ = self.tasks.send(Task::Install(Box::new(listeners), done));
         self.is_installed.store(true, Ordering::Release);
         receiver
     }
@@ -169,17 +162,15 @@ impl Running {
                     watcher(&image, &Delta::of_whole(&image));
                     self.watcher = Some(watcher);
                 }
-                Ok(Task::Install(installation)) => self.install(*installation),
+                Ok(Task::Install(mut listeners, done)) => {
+                    (listeners.begin)(&self.cache.image());
+                    self.listeners = Some(*listeners);
+                    let _ = done.send(());
+                }
                 Err(RecvTimeoutError::Timeout) => {}
                 Ok(Task::Stop) | Err(RecvTimeoutError::Disconnected) => return,
             }
         }
-    }
-
-    fn install(&mut self, mut installation: Installation) {
-        (installation.listeners.begin)(&self.cache.image());
-        self.listeners = Some(installation.listeners);
-        let _ = installation.done.send(());
     }
 
     /// When this returns, everybody has acted on the image.
