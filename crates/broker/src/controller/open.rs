@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use model::{CLUSTER_METADATA, TopicPartition};
 use quorum::raft::{Node, ReplicaKey};
-use quorum::{Marks, OpenMember, Seat};
+use quorum::{Marks, OpenMember, OpenedMember, Seat};
 use quorum_controller::QuorumController;
 use storage::{Disk, FolderKind, PartitionFolder, Random};
 
@@ -132,31 +132,13 @@ impl OpenController<'_> {
     }
 
     fn start_in(self, generations: Arc<Generations>) -> Result<ControllerThread, OpenControllerError> {
-        self.check_log_is_there()?;
         let OpenedDir {
             log_dir,
             directory_id,
             ..
         } = &self.dirs.metadata_dir;
         let config = &self.config;
-        let mut opened = OpenMember {
-            disk: self.disk.clone(),
-            log_dir: config.metadata_log_dir.clone(),
-            voter: registration::voter(config, self.endpoints, *directory_id),
-            configured: settings::voters(config),
-            bootstrap: settings::bootstrap(config),
-            times: settings::times(config),
-            config: settings::of_log(config),
-            random: Random::new(getrandom::u64()?),
-        }
-        .open(quorum_ms())?;
-        // By metadata that are older than they are, partitions would be set aside as nobody's.
-        if opened.member.next_offset().0 == 0 && !matches!(self.dir_with_partitions(), Ok(None)) {
-            opened.member.be_wary();
-        }
-        for warning in &opened.warnings {
-            tracing::warn!("{warning}");
-        }
+        let opened = self.open_log()?;
         let member = QuorumMember {
             me: Member {
                 cluster_id: self.dirs.cluster_id.clone(),
@@ -205,6 +187,30 @@ impl OpenController<'_> {
             early_users,
             thread,
         })
+    }
+
+    fn open_log(&self) -> Result<OpenedMember, OpenControllerError> {
+        self.check_log_is_there()?;
+        let config = &self.config;
+        let mut opened = OpenMember {
+            disk: self.disk.clone(),
+            log_dir: config.metadata_log_dir.clone(),
+            voter: registration::voter(config, self.endpoints, self.dirs.metadata_dir.directory_id),
+            configured: settings::voters(config),
+            bootstrap: settings::bootstrap(config),
+            times: settings::times(config),
+            config: settings::of_log(config),
+            random: Random::new(getrandom::u64()?),
+        }
+        .open(quorum_ms())?;
+        // By metadata that are older than they are, partitions would be set aside as nobody's.
+        if opened.member.next_offset().0 == 0 && !matches!(self.dir_with_partitions(), Ok(None)) {
+            opened.member.be_wary();
+        }
+        for warning in &opened.warnings {
+            tracing::warn!("{warning}");
+        }
+        Ok(opened)
     }
 
     /// The metadata log is durable before the first partition is made.
