@@ -64,9 +64,7 @@ pub use formats::features_of_node;
 pub use heartbeat::{BrokerHeartbeat, BrokerWish, HeartbeatReply, heartbeat};
 pub use invariants::BrokenInvariant;
 pub use leadership::unclean_elections;
-pub use log_dirs::{
-    PlacedReplica, PlacedReplicaError, PlacedReplicasReply, assign_replicas_to_dirs, leave_log_dirs,
-};
+pub use log_dirs::{PlacedReplica, PlacedReplicaError, PlacedReplicasReply, assign_replicas_to_dirs};
 pub use min_insync_replicas::MinInsyncError;
 pub use producer_ids::{PRODUCER_ID_BLOCK, ProducerIdBlock, ProducerIdError, allocate_producer_ids};
 pub use reassignments::{
@@ -134,6 +132,17 @@ pub struct Context<'a> {
 const INTERNAL_PARTITIONS: usize = 100;
 
 impl Context<'_> {
+    /// Whether one request may make so many partitions.
+    pub(crate) fn check_request_size(&self, partitions: usize) -> Result<(), TopicError> {
+        let limit = self.settings.partitions_per_request_max;
+        if partitions > limit {
+            return Err(TopicError::Limit(format!(
+                "Excessively large number of partitions per request: at most {limit} can be created at once."
+            )));
+        }
+        Ok(())
+    }
+
     /// Whether there may be `additional` partitions of a topic, beside `added` ones that this request makes already.
     /// Some of internal topics have a place among the files that are kept for the rest: without them there are no groups.
     pub(crate) fn check_room(&self, topic: &str, added: usize, additional: usize) -> Result<(), TopicError> {
@@ -179,6 +188,19 @@ impl<R> Decision<R> {
             records: Vec::new(),
             reply,
         }
+    }
+}
+
+impl<R, E> Decision<Result<R, E>> {
+    /// What was asked for is done, by these records.
+    fn granted(records: Vec<MetadataRecord>, reply: R) -> Decision<Result<R, E>> {
+        let reply = Ok(reply);
+        Decision { records, reply }
+    }
+
+    /// It is not, and nothing is written.
+    fn refused(error: E) -> Decision<Result<R, E>> {
+        Decision::without_records(Err(error))
     }
 }
 

@@ -108,6 +108,11 @@ impl Member {
         }
     }
 
+    /// See [`Raft::be_wary`].
+    pub fn be_wary(&mut self) {
+        self.raft.be_wary();
+    }
+
     /// A fault for the simulator to find: the voters are changed without waiting for their last change.
     pub fn plant_overlapping_changes(&mut self) {
         self.lets_changes_overlap = true;
@@ -496,13 +501,10 @@ impl Member {
 
     /// Voters count from the record on that names them.
     fn note(&mut self, offset: Offset, control: &[ControlRecord]) {
-        let mut known = self.known.latest().clone();
-        known.note(control, true);
-        if known != *self.known.latest() {
-            if let Some(voters) = known.voters() {
-                self.raft.voters_changed(offset, voters);
-            }
-            self.known.changed(offset, known);
+        if self.known.note(offset, control)
+            && let Some(voters) = self.known.latest().voters()
+        {
+            self.raft.voters_changed(offset, voters);
         }
     }
 

@@ -74,6 +74,14 @@ pub struct Remembered {
     pub voted: Option<ReplicaKey>,
 }
 
+impl Remembered {
+    /// An epoch of which nothing else is known.
+    pub(crate) fn of(epoch: LeaderEpoch) -> Remembered {
+        let (leader, voted) = (None, None);
+        Remembered { epoch, leader, voted }
+    }
+}
+
 /// What the machine has to know of the log. The host keeps it, and nobody else changes it.
 pub trait LogView {
     /// Where the log begins: zero, or the end of the oldest snapshot that it can be continued from.
@@ -215,6 +223,8 @@ pub struct Raft {
     /// After `quorum-state` was lost: the voters that have not told their epoch since. Any of them may have had this node's
     /// vote, so it neither votes nor stands until all have, or it follows a leader.
     unheard: BTreeSet<BrokerId>,
+    /// See [`Raft::be_wary`].
+    is_wary: bool,
     leader: Option<Node>,
     role: Role,
     voters: VoterHistory,
@@ -273,6 +283,7 @@ impl Raft {
             config: start.config,
             remembered: start.remembered,
             unheard: BTreeSet::new(),
+            is_wary: false,
             leader: None,
             role: Role::Unattached { until: now_ms },
             voters: start.voters,
@@ -300,6 +311,12 @@ impl Raft {
     pub fn has_forgotten(&mut self) {
         let voters = self.voters.latest().0.iter().map(|voter| voter.key.id);
         self.unheard = voters.filter(|id| *id != self.key.id).collect();
+    }
+
+    /// This node has acted on a log that it has lost, and with it on epochs that a deposed leader has not heard of. It is not
+    /// caught up by the word of a leader before that has led on for longer than it would without a majority.
+    pub fn be_wary(&mut self) {
+        self.is_wary = true;
     }
 
     /// Lets something happen, and says what is to be done about it.
@@ -521,14 +538,7 @@ impl Raft {
         self.catch_up(scene, sent.to, standing);
         if self.unheard.remove(&sent.to) && self.unheard.is_empty() {
             // No vote that is forgotten can be of a later epoch than this one, in which nobody gets another.
-            let voted = Some(self.key);
-            self.remember(
-                scene,
-                Remembered {
-                    voted,
-                    ..self.remembered
-                },
-            );
+            self.give_vote(scene, self.key);
         }
         // What was asked in another epoch is answered to somebody this node no longer is.
         if asked_in != self.remembered.epoch || response.standing.epoch != self.remembered.epoch {
@@ -618,6 +628,18 @@ impl Raft {
                 scene.out.push(Output::Persist(remembered));
             }
         }
+    }
+
+    fn give_vote(&mut self, scene: &mut Scene<'_>, to: ReplicaKey) {
+        let mut remembered = self.remembered;
+        remembered.voted = Some(to);
+        self.remember(scene, remembered);
+    }
+
+    /// The voters but this node.
+    fn other_voters(&self) -> impl Iterator<Item = &VoterNode> {
+        let voters = self.voters.latest().0.iter();
+        voters.filter(|voter| !voter.key.is_same(self.key))
     }
 
     fn election_timeout(&self, random: &mut Random) -> i64 {

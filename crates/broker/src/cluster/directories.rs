@@ -73,7 +73,7 @@ impl Amendments {
         let has_doubts = !doubts.is_empty() && !self.doubted.as_ref().is_some_and(is_told);
         if has_doubts || !back.is_empty() {
             self.returned.extend(back);
-            let request = registration::amended(&self.registration, working, &doubts);
+            let request = registration::amended(&self.registration, epoch, working, &doubts);
             match ask_controller::<BrokerRegistration>(node, QUESTION, |_| request).await {
                 Ok(response) if response.error_code == 0 => self.doubted = Some((doubts, Instant::now())),
                 Ok(response) => tell_failure(&format!("error {}", response.error_code)),
@@ -105,16 +105,28 @@ async fn ask_for_leaders(node: &Arc<Node>, epoch: BrokerEpoch, image: &Image, di
             places.push(((topic.id, index), dir));
         }
     }
-    if places.is_empty() {
-        return true;
-    }
-    let request = registration::places(id, epoch, &places);
-    let answer = ask_controller::<AssignReplicasToDirs>(node, QUESTION, |_| request).await;
-    answer.is_ok_and(|response| response.error_code == 0)
+    tell_places(node, epoch, &places).await.is_ok()
 }
 
-/// Waits until the controller places replicas by the cordons that hold here, but not for long.
-pub(crate) async fn cordons_known(node: &Node) {
+/// Tells in which directories replicas lie, if there are any; why the controller does not know it then.
+pub(super) async fn tell_places(
+    node: &Arc<Node>,
+    epoch: BrokerEpoch,
+    places: &[((Uuid, i32), Uuid)],
+) -> Result<(), String> {
+    if places.is_empty() {
+        return Ok(());
+    }
+    let request = registration::places(node.config.node_id, epoch, places);
+    let answer = ask_controller::<AssignReplicasToDirs>(node, QUESTION, |_| request).await;
+    match answer.map_err(|error| error.to_string())?.error_code {
+        0 => Ok(()),
+        code => Err(format!("error {code}")),
+    }
+}
+
+/// Waits until the controller places replicas by the cordons that hold here, but not for long; whether it does.
+pub(crate) async fn cordons_known(node: &Node) -> bool {
     let is_known = |image: &Image| {
         let registered = image.cluster.broker(node.config.node_id);
         let cordoned = node.replicas().cordoned_dirs();
@@ -125,6 +137,5 @@ pub(crate) async fn cordons_known(node: &Node) {
                 broker.log_dirs.iter().all(agrees)
             })
     };
-    // The next heartbeat tells it all the same.
-    let _ = timeout(CORDONS, node.metadata.wait_for(is_known)).await;
+    timeout(CORDONS, node.metadata.wait_for(is_known)).await.is_ok()
 }

@@ -7,8 +7,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use model::{CLUSTER_METADATA, TopicPartition};
-use quorum::raft::ReplicaKey;
-use quorum::{Marks, OpenMember, Seat};
+use quorum::raft::{Node, ReplicaKey};
+use quorum::{Marks, OpenMember, OpenedMember, Seat};
 use quorum_controller::QuorumController;
 use storage::{Disk, FolderKind, PartitionFolder, Random};
 
@@ -23,7 +23,7 @@ use crate::halt::Halt;
 use crate::logins::EarlyUsers;
 use crate::metadata::{Loader, MetadataCache, registration};
 use crate::metrics::Metrics;
-use crate::peers::Peers;
+use crate::peers::{Address, Peers};
 use crate::storage_dirs::{OpenedDir, OpenedDirs};
 
 /// What the start needs.
@@ -89,6 +89,17 @@ pub(crate) struct QuorumMember {
     pub(crate) listener: String,
 }
 
+impl QuorumMember {
+    /// Where this node reaches another one of the quorum.
+    pub(crate) fn address_of(&self, node: &Node) -> Option<Address> {
+        let endpoint = node.endpoint(&self.listener)?;
+        Some(Address {
+            host: endpoint.host.to_string(),
+            port: endpoint.port,
+        })
+    }
+}
+
 /// A node's part in its quorum, at work.
 pub(crate) struct ControllerThread {
     pub(crate) controller: Controller,
@@ -121,27 +132,13 @@ impl OpenController<'_> {
     }
 
     fn start_in(self, generations: Arc<Generations>) -> Result<ControllerThread, OpenControllerError> {
-        self.check_log_is_there()?;
         let OpenedDir {
             log_dir,
             directory_id,
             ..
         } = &self.dirs.metadata_dir;
         let config = &self.config;
-        let opened = OpenMember {
-            disk: self.disk.clone(),
-            log_dir: config.metadata_log_dir.clone(),
-            voter: registration::voter(config, self.endpoints, *directory_id),
-            configured: settings::voters(config),
-            bootstrap: settings::bootstrap(config),
-            times: settings::times(config),
-            config: settings::of_log(config),
-            random: Random::new(getrandom::u64()?),
-        }
-        .open(quorum_ms())?;
-        for warning in &opened.warnings {
-            tracing::warn!("{warning}");
-        }
+        let opened = self.open_log()?;
         let member = QuorumMember {
             me: Member {
                 cluster_id: self.dirs.cluster_id.clone(),
@@ -164,12 +161,11 @@ impl OpenController<'_> {
             metrics: self.metrics,
             dir: log_dir.clone(),
         };
-        let (peers, known_as) = (self.peers, member.clone());
+        let peers = self.peers;
         let request_timeout = Duration::from_millis(config.quorum.request_timeout_ms.unsigned_abs());
         let (running, controller) = Running::new(parts, |controller| Outside {
             peers,
-            me: known_as.me,
-            listener: known_as.listener,
+            member: member.clone(),
             request_timeout,
             controller,
             under_way: Arc::<AtomicUsize>::default(),
@@ -193,29 +189,68 @@ impl OpenController<'_> {
         })
     }
 
+    fn open_log(&self) -> Result<OpenedMember, OpenControllerError> {
+        self.check_log_is_there()?;
+        let config = &self.config;
+        let mut opened = OpenMember {
+            disk: self.disk.clone(),
+            log_dir: config.metadata_log_dir.clone(),
+            voter: registration::voter(config, self.endpoints, self.dirs.metadata_dir.directory_id),
+            configured: settings::voters(config),
+            bootstrap: settings::bootstrap(config),
+            times: settings::times(config),
+            config: settings::of_log(config),
+            random: Random::new(getrandom::u64()?),
+        }
+        .open(quorum_ms())?;
+        // By metadata that are older than they are, partitions would be set aside as nobody's.
+        if opened.member.next_offset().0 == 0 && !matches!(self.dir_with_partitions(), Ok(None)) {
+            opened.member.be_wary();
+        }
+        for warning in &opened.warnings {
+            tracing::warn!("{warning}");
+        }
+        Ok(opened)
+    }
+
     /// The metadata log is durable before the first partition is made.
     fn check_log_is_there(&self) -> Result<(), OpenControllerError> {
-        let metadata = TopicPartition::new(CLUSTER_METADATA, 0);
-        let log = self.dirs.metadata_dir.log_dir.partition_path(&metadata);
-        let disk_error = |path: &Path| {
-            let path = path.to_owned();
-            move |error| OpenControllerError::Disk { path, error }
-        };
+        let log = self.log();
         // A broker gets the log from its controllers.
         if !self.config.roles.is_controller() || self.disk.exists(&log).map_err(disk_error(&log))? {
             return Ok(());
         }
+        match self.dir_with_partitions()? {
+            Some(dir) => Err(OpenControllerError::LogGone { log, dir }),
+            None => Ok(()),
+        }
+    }
+
+    /// The folder of the metadata log.
+    fn log(&self) -> PathBuf {
+        let metadata = TopicPartition::new(CLUSTER_METADATA, 0);
+        self.dirs.metadata_dir.log_dir.partition_path(&metadata)
+    }
+
+    /// A log directory that holds another log than that.
+    fn dir_with_partitions(&self) -> Result<Option<PathBuf>, OpenControllerError> {
+        let log = self.log();
         for opened in &self.dirs.log_dirs {
             let dir = opened.log_dir.path();
             let folders = opened.log_dir.partition_folders().map_err(disk_error(dir))?;
-            let is_partition = |folder: &PartitionFolder| folder.kind == FolderKind::Live;
+            let is_partition =
+                |folder: &PartitionFolder| folder.kind == FolderKind::Live && folder.path != log;
             if folders.iter().any(is_partition) {
-                let dir = dir.to_owned();
-                return Err(OpenControllerError::LogGone { log, dir });
+                return Ok(Some(dir.to_owned()));
             }
         }
-        Ok(())
+        Ok(None)
     }
+}
+
+fn disk_error(path: &Path) -> impl FnOnce(std::io::Error) -> OpenControllerError + use<> {
+    let path = path.to_owned();
+    move |error| OpenControllerError::Disk { path, error }
 }
 
 impl ControllerThread {
