@@ -598,8 +598,13 @@ impl SessionState {
                     preferred_read_replica: None,
                 },
                 Ok(partition) => {
-                    let watch = self.watches.remove(&slot).map(|(_, watch)| watch);
-                    round.read_partition(partition, fetch, bytes, watch)
+                    // The key may name another replica by now, where a watch of that number is somebody else's. The one
+                    // before has ended all its watches when it went.
+                    let watch = self
+                        .watches
+                        .remove(&slot)
+                        .filter(|(watched, _)| Arc::ptr_eq(watched, partition));
+                    round.read_partition(partition, fetch, bytes, watch.map(|(_, watch)| watch))
                 }
             };
             bytes = bytes.saturating_add(found.bytes());
@@ -751,5 +756,69 @@ fn find<'t>(topics: &'t Topics, key: &FetchKey) -> Result<&'t Arc<HostedPartitio
         Some(Hosted::Online(partition)) => Ok(partition),
         Some(Hosted::Offline) => Err(PartitionError::Offline),
         None => Err(PartitionError::Unknown),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use replication::SessionRequest;
+
+    use super::super::FetchParts;
+    use super::super::fixture::Fixture;
+    use super::super::tests::commit;
+    use super::*;
+
+    /// A round that waits for nothing; the one that opens a session asks for `orders-0`.
+    fn round(fixture: &Fixture, id: i32, epoch: i32) -> FetchAnswer {
+        let key = FetchKey {
+            topic: TopicKey::Name("orders".into()),
+            partition: 0,
+        };
+        let asked = PartitionFetch {
+            offset: Offset::ZERO,
+            max_bytes: 1 << 20,
+            current_leader_epoch: None,
+            last_fetched_epoch: None,
+            log_start_offset: Offset::NONE,
+            durable_end_offset: None,
+        };
+        let parts = FetchParts {
+            session: SessionRequest::new(id, epoch),
+            naming: TopicNaming::ByName,
+            partitions: Vec::from_iter((epoch == 0).then_some((key, asked))),
+            forgotten: Vec::new(),
+            limits: FetchLimits {
+                max_wait_ms: 0,
+                min_bytes: 1,
+                max_bytes: 1 << 20,
+                first_batch: FirstBatch::Whole,
+                isolation: Isolation::ReadUncommitted,
+            },
+            asker: Asker::Consumer {
+                rack: None,
+                source: Source::Leader,
+            },
+            owner: SessionOwner {
+                principal: "User:reader".into(),
+                follows: false,
+            },
+            rights: Rights::all(),
+        };
+        fixture.replicas().prepare_fetch(parts).unwrap().start().unwrap()
+    }
+
+    #[test]
+    fn a_session_that_watched_the_partition_before_ends_no_watch_of_another() {
+        let mut fixture = Fixture::new();
+        let id = fixture.topic("orders", 1, &[]);
+        let old = round(&fixture, 0, 0).session_id;
+        fixture.delete_topic(id);
+        fixture.topic("orders", 1, &[]);
+        let new = round(&fixture, 0, 0).session_id;
+        round(&fixture, old, 1);
+        commit(&fixture.replicas().partition("orders", 0).unwrap(), b"x");
+        let told = round(&fixture, new, 1).partitions;
+        assert_eq!(told.len(), 1);
+        assert!(!told[0].result.as_ref().unwrap().records.is_empty());
     }
 }
