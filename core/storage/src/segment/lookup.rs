@@ -172,7 +172,9 @@ impl Segment {
             return Ok(false);
         };
         let named = self.scan_for(&*file, located.position, size, |_| true)?;
-        let last = self.start_of_scan(absolute(self.base_offset(), i32::MAX.unsigned_abs()), None)?;
+        // From the last entry of the index: that for the last offset which a segment can hold.
+        let last = self.start_of_scan(absolute(self.base_offset(), (i32::MAX - 1).unsigned_abs()), None)?;
+        let last = if last < size { last } else { 0 };
         let is_later = |entry: &Scanned| entry.max_timestamp > timestamp;
         Ok(named.is_some_and(|entry| entry.max_timestamp == timestamp)
             && self.scan_for(&*file, last, size, is_later)?.is_none())

@@ -61,6 +61,27 @@ fn a_damaged_time_index_makes_no_segment_older_than_it_is() {
 }
 
 #[test]
+fn the_age_of_a_sound_segment_is_known_without_reading_all_of_it() {
+    let config = LogConfig {
+        segment_bytes: 1 << 20,
+        index_interval_bytes: 4096,
+        ..config()
+    };
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, config.clone());
+    for time in NOW..NOW + 2000 {
+        append(&mut log, &timed(&[time], Compression::NONE));
+    }
+    log.roll_to(Offset(2000), NOW).unwrap();
+    sync(&mut log);
+    log.close().unwrap();
+    let (log, _) = reopen(&disk, config, Shutdown::Clean, 2000);
+    let before = disk.bytes_read();
+    log.reader().learn_ages(NOW).unwrap();
+    assert!(disk.bytes_read() - before < log.size() / 2);
+}
+
+#[test]
 fn a_segment_whose_batches_are_damaged_expires_by_its_index() {
     let name = "00000000000000000001.log";
     let mut log = damaged(&[&[NOW], &[NOW], &[NOW]], config(), name, |log| log.fill(0xff));
