@@ -7,6 +7,7 @@ use std::ops::Range;
 use model::Offset;
 
 use super::end_of;
+use crate::disk::if_there;
 use crate::log::LogToClean;
 use crate::segment::can_hold;
 
@@ -28,8 +29,8 @@ pub(super) fn of(log: &LogToClean, range: Range<usize>) -> io::Result<VecDeque<R
         let files = segment.files();
         let own = [
             segment.size(),
-            log.disk.len(&files.offset_index()).or_else(none_if_missing)?,
-            log.disk.len(&files.time_index()).or_else(none_if_missing)?,
+            if_there(log.disk.len(&files.offset_index()))?.unwrap_or(0),
+            if_there(log.disk.len(&files.time_index()))?.unwrap_or(0),
         ];
         let last_offset = Offset(end_of(log, index).0.saturating_sub(1));
         let fits = |group: &&mut Range<usize>| {
@@ -51,11 +52,4 @@ pub(super) fn of(log: &LogToClean, range: Range<usize>) -> io::Result<VecDeque<R
         }
     }
     Ok(groups)
-}
-
-fn none_if_missing(error: io::Error) -> io::Result<u64> {
-    match error.kind() {
-        io::ErrorKind::NotFound => Ok(0),
-        _ => Err(error),
-    }
 }

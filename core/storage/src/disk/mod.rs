@@ -148,19 +148,12 @@ pub trait Disk: Send + Sync + fmt::Debug {
 
     /// Removes a file that may be gone already.
     fn remove_file_if_there(&self, path: &Path) -> io::Result<()> {
-        match self.remove_file(path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
-        }
+        if_there(self.remove_file(path)).map(drop)
     }
 
     /// The whole content of a small file; `None` where there is none.
     fn read_if_there(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
-        match self.read(path) {
-            Ok(content) => Ok(Some(content)),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
-        }
+        if_there(self.read(path))
     }
 }
 
@@ -181,6 +174,14 @@ pub trait DirLock: Send + Sync {
 /// Whether something that is no file, a folder or a pipe, has the name of one.
 pub(crate) fn is_no_file(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::InvalidInput
+}
+
+/// What a call came to; `None` where its file is not there.
+pub(crate) fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
 }
 
 /// A name in a folder.

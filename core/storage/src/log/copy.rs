@@ -197,14 +197,7 @@ impl LogCopy {
         let stale = self.segments.iter().filter(|(base, it)| !is_current(base, it));
         for base in stale.map(|(base, _)| *base).collect::<Vec<_>>() {
             let files = SegmentFiles::new(&self.folder, base);
-            for kind in FileKind::ALL
-                .into_iter()
-                .filter(|kind| *kind != FileKind::Snapshot)
-            {
-                self.disk
-                    .remove_file_if_there(&files.path(kind))
-                    .map_err(Target)?;
-            }
+            files.remove(&*self.disk).map_err(Target)?;
             self.segments.remove(&base);
         }
         Ok(())

@@ -331,6 +331,14 @@ pub fn full_disk_remedy(error: &io::Error) -> &'static str {
 }
 
 impl OpenError {
+    /// Makes a failure of the disk one at this file or folder.
+    pub fn at(path: &Path) -> impl Fn(io::Error) -> OpenError + '_ {
+        move |error| OpenError::Disk {
+            path: path.display().to_string(),
+            error,
+        }
+    }
+
     /// What opening a folder failed with.
     pub(super) fn from_read(path: &Path, error: ReadError) -> OpenError {
         let path = path.display().to_string();

@@ -91,13 +91,6 @@ impl RecoveryReport {
     }
 }
 
-pub(super) fn disk_error(path: &Path) -> impl Fn(io::Error) -> OpenError + '_ {
-    move |error| OpenError::Disk {
-        path: path.display().to_string(),
-        error,
-    }
-}
-
 impl Log {
     /// Makes the folder of a new partition, durably, with the topic id in it before anything can be appended (rule 17).
     pub fn create(
@@ -117,8 +110,8 @@ impl Log {
             PartitionMetadata { topic_id }.write(&*place.disk, &dir)?;
             Ok(segment)
         };
-        let segment = made().map_err(disk_error(&dir))?;
-        let epochs = LeaderEpochs::load(&*place.disk, dir.join(EPOCH_FILE)).map_err(disk_error(&dir))?;
+        let segment = made().map_err(OpenError::at(&dir))?;
+        let epochs = LeaderEpochs::load(&*place.disk, dir.join(EPOCH_FILE)).map_err(OpenError::at(&dir))?;
         let view = LogReader {
             segments: Arc::new(vec![Arc::new(segment)]),
             epochs: Arc::new(epochs),

@@ -17,7 +17,7 @@ use super::open::{LogCheckpoint, LogPlace, RecoveryReport, Shutdown};
 use super::replay::{ProducersAt, Rebuild, Replay, drop_snapshots, drop_snapshots_above};
 use super::resume::{RESUME_FILE, decode_point};
 use super::{Log, LogConfig, LogReader, ReadError, WriteState};
-use crate::disk::DiskFile;
+use crate::disk::{DiskFile, if_there};
 use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::producers::Producers;
 use crate::segment::{
@@ -256,11 +256,7 @@ impl Opening {
                 (segment.files().offset_index(), 8),
                 (segment.files().time_index(), 12),
             ] {
-                sound &= match disk.len(&path) {
-                    Ok(size) => size % entry_size == 0,
-                    Err(error) if error.kind() == io::ErrorKind::NotFound => false,
-                    Err(error) => return Err(error.into()),
-                };
+                sound &= if_there(disk.len(&path))?.is_some_and(|size| size % entry_size == 0);
             }
             let mut rebuilt = Vec::new();
             if !sound {

@@ -14,7 +14,7 @@ use model::Offset;
 use super::replay::drop_old_snapshots;
 use super::{AppendError, Log, ReadError};
 use crate::disk::{Disk, Shortage};
-use crate::segment::{FileKind, Segment, SegmentFiles};
+use crate::segment::{Segment, SegmentFiles};
 
 /// A segment that left the log.
 #[derive(Clone, Debug)]
@@ -127,13 +127,7 @@ impl Log {
         let Some(base_offset) = self.orphan else {
             return Ok(());
         };
-        let files = SegmentFiles::new(&self.dir, base_offset);
-        for kind in FileKind::ALL
-            .into_iter()
-            .filter(|kind| *kind != FileKind::Snapshot)
-        {
-            self.place.disk.remove_file_if_there(&files.path(kind))?;
-        }
+        SegmentFiles::new(&self.dir, base_offset).remove(&*self.place.disk)?;
         self.durability.add(Vec::new());
         self.orphan = None;
         Ok(())

@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use model::{CLUSTER_METADATA, Offset, TopicPartition};
 
-use super::{FolderKind, LogDir, disk_error};
+use super::{FolderKind, LogDir};
 use crate::checkpoint::{OffsetMap, parse_offsets, render_offsets};
 use crate::disk::{Disk, is_no_file};
 use crate::journal::{Journal, aside};
@@ -174,7 +174,7 @@ impl LogDir {
         ];
         for (file, map) in self.checkpoint_files.all().into_iter().zip(maps) {
             let path = self.path.join(file.name);
-            match self.read_checkpoint(file, &path).map_err(disk_error(&path))? {
+            match self.read_checkpoint(file, &path).map_err(OpenError::at(&path))? {
                 Ok(None) => {}
                 Ok(Some(offsets)) => {
                     let mut said = file.said();

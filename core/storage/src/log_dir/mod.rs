@@ -65,13 +65,6 @@ impl std::fmt::Debug for LogDir {
     }
 }
 
-fn disk_error(path: &Path) -> impl Fn(io::Error) -> OpenError + '_ {
-    move |error| OpenError::Disk {
-        path: path.display().to_string(),
-        error,
-    }
-}
-
 /// Whether a directory that nobody uses was left in order: the next start has nothing to repair.
 pub fn is_left_in_order(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
     disk.exists(&dir.join(CLEAN_SHUTDOWN))
@@ -80,15 +73,15 @@ pub fn is_left_in_order(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
 impl LogDir {
     /// Takes the lock of a directory, making it where there is none (rule 104).
     pub fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<LogDir, OpenError> {
-        let was_there = disk.exists(path).map_err(disk_error(path))?;
+        let was_there = disk.exists(path).map_err(OpenError::at(path))?;
         match create_dir_durably(&*disk, path) {
             // Who made it may not have synced its name; but a parent may be closed to us.
             Err(error) if was_there && error.kind() == io::ErrorKind::PermissionDenied => {}
-            done => done.map_err(disk_error(path))?,
+            done => done.map_err(OpenError::at(path))?,
         }
         let lock = disk
             .lock_dir(path)
-            .map_err(disk_error(&path.join(LOCK)))?
+            .map_err(OpenError::at(&path.join(LOCK)))?
             .ok_or_else(|| OpenError::Locked {
                 path: path.display().to_string(),
             })?;
@@ -162,7 +155,7 @@ impl LogDir {
     /// Its identity; `None` when it was never formatted.
     pub fn meta_properties(&self) -> Result<Option<MetaProperties>, OpenError> {
         let path = self.path.join(META_PROPERTIES);
-        let Some(content) = self.disk.read_if_there(&path).map_err(disk_error(&path))? else {
+        let Some(content) = self.disk.read_if_there(&path).map_err(OpenError::at(&path))? else {
             return Ok(None);
         };
         let meta = MetaProperties::parse(&content).map_err(|error| OpenError::Content {
@@ -182,14 +175,16 @@ impl LogDir {
     /// unclean end (rule 93).
     pub fn take_last_shutdown(&self) -> Result<LastShutdown, OpenError> {
         let path = self.path.join(CLEAN_SHUTDOWN);
-        let Some(content) = self.disk.read_if_there(&path).map_err(disk_error(&path))? else {
+        let Some(content) = self.disk.read_if_there(&path).map_err(OpenError::at(&path))? else {
             return Ok(LastShutdown {
                 shutdown: Shutdown::Unclean,
                 broker_epoch: None,
             });
         };
-        self.disk.remove_file(&path).map_err(disk_error(&path))?;
-        self.disk.sync_dir(&self.path).map_err(disk_error(&self.path))?;
+        self.disk.remove_file(&path).map_err(OpenError::at(&path))?;
+        self.disk
+            .sync_dir(&self.path)
+            .map_err(OpenError::at(&self.path))?;
         Ok(LastShutdown {
             shutdown: Shutdown::Clean,
             broker_epoch: parse_clean_shutdown(&content),

@@ -35,10 +35,7 @@ impl PartitionMetadata {
     /// Reads the file in the folder of a partition; `None` when there is none.
     pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<PartitionMetadata>, OpenError> {
         let path = dir.join(PARTITION_METADATA);
-        let content = disk.read_if_there(&path).map_err(|error| OpenError::Disk {
-            path: path.display().to_string(),
-            error,
-        })?;
+        let content = disk.read_if_there(&path).map_err(OpenError::at(&path))?;
         let Some(content) = content else { return Ok(None) };
         match PartitionMetadata::parse(&content) {
             Some(metadata) => Ok(Some(metadata)),

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use rustix::io::Errno;
 use wire::records::{BATCH_HEADER_SIZE, BatchError, Entry, crc32c_append};
 
-use crate::disk::{Disk, DiskFile, UNCACHED_ALIGNMENT as PAGE, aligned_buffer};
+use crate::disk::{Disk, DiskFile, UNCACHED_ALIGNMENT as PAGE, aligned_buffer, if_there};
 use crate::segment::{CRC_START, LEGACY_MAX, Scanned, parse_entry};
 
 /// So much is read at a time.
@@ -37,10 +37,7 @@ pub(super) struct Window {
 
 impl Window {
     pub(super) fn open(disk: &dyn Disk, path: &Path) -> io::Result<Window> {
-        let file = match disk.open_uncached(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            file => Some(file?),
-        };
+        let file = if_there(disk.open_uncached(path))?;
         let length = file.as_ref().map_or(Ok(0), |file| file.len())?;
         let (buffer, skipped) = aligned_buffer(at_most(length, CHUNK).next_multiple_of(PAGE));
         Ok(Window {

@@ -1,9 +1,12 @@
 //! The names of a segment's files.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use model::Offset;
+
+use crate::disk::Disk;
 
 /// The files of one segment.
 #[derive(Clone, Debug)]
@@ -97,6 +100,19 @@ impl SegmentFiles {
 
     pub(crate) fn snapshot(&self) -> PathBuf {
         self.path(FileKind::Snapshot)
+    }
+
+    /// All that a segment may have, the log first; not the snapshot of producers, which outlives it.
+    pub(crate) fn own(&self) -> impl Iterator<Item = PathBuf> {
+        let kinds = FileKind::ALL
+            .into_iter()
+            .filter(|kind| *kind != FileKind::Snapshot);
+        kinds.map(|kind| self.path(kind))
+    }
+
+    /// Removes those, in that order. Durable with the next sync of the folder.
+    pub(crate) fn remove(&self, disk: &dyn Disk) -> io::Result<()> {
+        self.own().try_for_each(|path| disk.remove_file_if_there(&path))
     }
 }
 

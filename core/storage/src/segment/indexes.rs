@@ -10,7 +10,7 @@ use model::Offset;
 use super::files::SegmentFiles;
 use super::index::{ActiveIndex, Floor, IndexEntry, OffsetEntry, TimeEntry, absolute, relative};
 use super::scan::Scanned;
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, if_there};
 
 /// The newest batches whose places are remembered: who reads at the end of a log needs no index.
 const RECENT: usize = 64;
@@ -90,10 +90,7 @@ impl Indexes {
 
     /// The indexes that a clean end has left; `None` where a file is missing or is no index.
     pub(crate) fn load(disk: &dyn Disk, files: &SegmentFiles) -> io::Result<Option<Indexes>> {
-        let open = |path| match disk.open_read(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            file => file.map(Some),
-        };
+        let open = |path| if_there(disk.open_read(path));
         let (Some(offsets), Some(times)) = (open(&files.offset_index())?, open(&files.time_index())?) else {
             return Ok(None);
         };

@@ -21,7 +21,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGua
 
 use model::Offset;
 
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, if_there};
 use crate::journal::aside;
 use crate::log::{AbortedTransaction, ReadError};
 pub(crate) use files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
@@ -260,10 +260,7 @@ impl Segment {
         if let Handle::Detached { offsets, .. } = &*handle {
             return Ok(offsets.clone().filter(|_| kind == FileKind::OffsetIndex));
         }
-        match self.disk.open_read(&self.files.path(kind)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            file => file.map(Some),
-        }
+        if_there(self.disk.open_read(&self.files.path(kind)))
     }
 
     fn read(&self) -> RwLockReadGuard<'_, State> {
@@ -603,10 +600,7 @@ impl Segment {
         if *removed {
             return Ok(());
         }
-        let kinds = FileKind::ALL.into_iter();
-        for kind in kinds.filter(|kind| *kind != FileKind::Snapshot) {
-            self.disk.remove_file_if_there(&self.files.path(kind))?;
-        }
+        self.files.remove(&*self.disk)?;
         self.disk.sync_dir(self.files.dir())?;
         *removed = true;
         Ok(())

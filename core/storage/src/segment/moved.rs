@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use super::{FileKind, Handle, Segment, SegmentFiles, State};
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, if_there};
 
 /// A segment at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,9 +31,8 @@ impl Segment {
     /// What one of its two indexes has, and the length of its file; `None` where there is no such file. That of an active
     /// segment is as long as it may grow, and has zeros where entries are still in memory.
     pub(crate) fn index_content(&self, kind: FileKind) -> io::Result<Option<(Vec<u8>, u64)>> {
-        let file = match self.disk.open_read(&self.files.path(kind)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            file => file?,
+        let Some(file) = if_there(self.disk.open_read(&self.files.path(kind)))? else {
+            return Ok(None);
         };
         let length = file.len()?;
         let used = match (&self.read().active, kind) {

@@ -61,7 +61,7 @@ impl Swap {
         Ok(Swap {
             disk: Arc::clone(disk),
             dir: Arc::clone(dir),
-            old: old.iter().flat_map(files_of).collect(),
+            old: old.iter().flat_map(SegmentFiles::own).collect(),
             logs: vec![new.clone()],
             indexes: indexes.map(|kind| (new.clone(), *kind)).collect(),
             stage: Stage::RemovingOld,
@@ -148,14 +148,6 @@ impl Swap {
         self.disk
             .rename(&files.ending_in(SWAP).path(kind), &files.path(kind))
     }
-}
-
-/// All that a segment may have, but for the snapshot of producers.
-fn files_of(files: &SegmentFiles) -> impl Iterator<Item = PathBuf> {
-    let kinds = FileKind::ALL.into_iter();
-    kinds
-        .filter(|kind| *kind != FileKind::Snapshot)
-        .map(|kind| files.path(kind))
 }
 
 /// The offset behind the last batch of a segment that waits for its name; behind its base where it has none. With it the

@@ -243,9 +243,9 @@ fn load_dir(
     }
     let folders = log_dir
         .partition_folders()
-        .map_err(|error| disk_error(log_dir.path(), error))?;
+        .map_err(OpenError::at(log_dir.path()))?;
     let (disk, path) = (&**log_dir.disk(), log_dir.path());
-    let journal = JournalContent::read(disk, path).map_err(|error| disk_error(path, error))?;
+    let journal = JournalContent::read(disk, path).map_err(OpenError::at(path))?;
     let load = DirLoad {
         dir,
         is_journal_left: AtomicBool::new(!journal.damage().is_empty()),
@@ -271,9 +271,7 @@ fn load_dir(
     // Everything that was replayed is durable: only what belongs to logs that could not be opened is kept.
     let kept: BTreeSet<JournalKey> = loaded.iter().filter_map(Loaded::offline_key).collect();
     let mut repairs = load.repairs.into_inner();
-    repairs
-        .remember_lacking(log_dir)
-        .map_err(|error| disk_error(path, error))?;
+    repairs.remember_lacking(log_dir).map_err(OpenError::at(path))?;
     // Nobody can say what they have.
     let unopened = kept
         .iter()
@@ -285,7 +283,7 @@ fn load_dir(
     };
     load.journal
         .finish(disk, path, &kept, replayed)
-        .map_err(|error| disk_error(path, error))?;
+        .map_err(OpenError::at(path))?;
     Ok((loaded, repairs))
 }
 
@@ -419,7 +417,7 @@ impl DirLoad<'_> {
             }
             Ok(false)
         };
-        held().map_err(|error| disk_error(&folder.path, error))
+        held().map_err(OpenError::at(&folder.path))
     }
 
     /// Tells why a partition is not served; where it is for want of files that may be open, one line tells of all.
@@ -498,7 +496,7 @@ impl DirLoad<'_> {
 
     fn remove(&self, folder: &PartitionFolder) -> Result<Loaded, OpenError> {
         let removed = self.dir.log_dir().remove_folder(&folder.path);
-        removed.map_err(|error| disk_error(&folder.path, error))?;
+        removed.map_err(OpenError::at(&folder.path))?;
         Ok(Loaded::Stray)
     }
 
@@ -507,7 +505,7 @@ impl DirLoad<'_> {
             .dir
             .log_dir()
             .retire_folder(&folder.path, FolderKind::Stray, unique())
-            .map_err(|error| disk_error(&folder.path, error))?;
+            .map_err(OpenError::at(&folder.path))?;
         tracing::warn!(
             "{} is no partition of this broker: kept as {}, remove it when nobody needs it",
             folder.path.display(),
@@ -560,9 +558,7 @@ impl DirLoad<'_> {
         config: &TopicConfig,
     ) -> Result<Log, OpenError> {
         let partition = &folder.topic_partition;
-        self.files
-            .take()
-            .map_err(|error| disk_error(&folder.path, error))?;
+        self.files.take().map_err(OpenError::at(&folder.path))?;
         let journal = self.journal.rows(&JournalKey {
             topic_id,
             topic_partition: partition.clone(),
@@ -598,7 +594,7 @@ impl DirLoad<'_> {
         )?;
         self.tell_of_repairs(folder, &report);
         if let Some(unsynced) = log.dirty() {
-            unsynced.sync().map_err(|error| disk_error(&folder.path, error))?;
+            unsynced.sync().map_err(OpenError::at(&folder.path))?;
             log.mark_synced(&unsynced);
         }
         Ok(log)
@@ -661,13 +657,6 @@ fn offset_of(offsets: &storage::OffsetMap, partition: &TopicPartition) -> Offset
 
 fn lacks_descriptors(error: &OpenError) -> bool {
     matches!(error, OpenError::Disk { error, .. } if is_out_of_descriptors(error))
-}
-
-fn disk_error(path: &Path, error: std::io::Error) -> OpenError {
-    OpenError::Disk {
-        path: path.display().to_string(),
-        error,
-    }
 }
 
 #[cfg(test)]

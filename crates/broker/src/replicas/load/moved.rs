@@ -4,7 +4,7 @@ use model::LeaderEpoch;
 use quorum::recovery::EPOCH_LEAP;
 use storage::{FolderKind, OpenError, PartitionFolder, PartitionMetadata, parse_epochs};
 
-use super::{DirLoad, Loaded, disk_error, is_replica, unique};
+use super::{DirLoad, Loaded, is_replica, unique};
 
 impl DirLoad<'_> {
     /// Whether a folder that is no replica of this broker's was one, and was taken away while the broker was down. That
@@ -34,7 +34,7 @@ impl DirLoad<'_> {
         let log_dir = self.dir.log_dir();
         let retired = log_dir.retire_folder(&folder.path, FolderKind::Deleted, unique());
         let removed = retired.and_then(|retired| log_dir.remove_folder(&retired));
-        removed.map_err(|error| disk_error(&folder.path, error))?;
+        removed.map_err(OpenError::at(&folder.path))?;
         let partition = &folder.topic_partition;
         tracing::info!("{partition} lies on other brokers now: its replica here is given up");
         Ok(Loaded::Stray)
