@@ -8,9 +8,7 @@ use model::Offset;
 
 use crate::disk::{Disk, DiskFile};
 use crate::log::{AbortedTransaction, Exchange, LogToClean, ReadError, Replaced};
-use crate::segment::{
-    CLEANED, FileKind, Indexes, Placed, Segment, SegmentFiles, Swap, Written, replace_transactions,
-};
+use crate::segment::{CLEANED, FileKind, Indexes, Placed, Segment, SegmentFiles, Swap, replace_transactions};
 
 /// See the module.
 #[derive(Debug)]
@@ -127,12 +125,8 @@ impl Output {
         }
         let names: Vec<SegmentFiles> = old.iter().map(|segment| segment.files().clone()).collect();
         let swap = Swap::decide(&self.disk, &self.files, &kinds, &names)?;
-        let written = Written {
-            size: self.size,
-            largest: self.indexes.largest(),
-            aborted,
-        };
-        let new = Segment::written(&self.disk, self.files.clone(), written);
+        let (files, largest) = (self.files.clone(), self.indexes.largest());
+        let new = Segment::written(&self.disk, files, self.size, largest, aborted);
         let replaced = Replaced {
             old: old.to_vec(),
             new: Arc::new(new),

@@ -9,7 +9,7 @@ use wire::{FileRange, Records, Segment as WireSegment};
 
 use super::{AbortedTransaction, EpochEnd, ReadError};
 use crate::epochs::LeaderEpochs;
-use crate::segment::{Located, Scanned, Segment, load};
+use crate::segment::{Placed, Scanned, Segment, load};
 
 /// Whether the first batch of a read is returned whole though it is larger than asked for (KIP-74, rule 59).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -303,7 +303,7 @@ fn place_in(
 
 fn range(
     segment: &Segment,
-    located: Located,
+    located: Placed,
     length: u64,
     upto: Offset,
     next_base: Option<Offset>,

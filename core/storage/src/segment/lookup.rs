@@ -1,7 +1,6 @@
 //! Finding things in a segment: the batch that holds an offset, the batch that has a time.
 
 use std::io;
-use std::ops::Range;
 
 use model::Offset;
 use wire::records::BatchError;
@@ -10,36 +9,20 @@ use super::index::{
     Floor, IndexEntry, OffsetEntry, TimeEntry, absolute, floor_in_file, last_in_file, relative,
 };
 use super::scan::{Scanned, Scanner, Step};
-use super::{FileKind, Segment};
+use super::{FileKind, Placed, Segment};
 use crate::disk::{DiskFile, Shortage};
 use crate::log::ReadError;
 
-/// The place of a batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Located {
-    pub(crate) position: u64,
-    pub(crate) size: u64,
-    pub(crate) base_offset: Offset,
-}
-
 impl Segment {
     /// The first batch that holds `offset` or lies behind it, and the size of the segment; `None` where there is none.
-    pub(crate) fn locate(&self, offset: Offset) -> Result<(Option<Located>, u64), ReadError> {
+    pub(crate) fn locate(&self, offset: Offset) -> Result<(Option<Placed>, u64), ReadError> {
         let (size, hint) = {
             let state = self.read();
             match &state.active {
                 Some(active) if offset >= active.next_offset => return Ok((None, state.size)),
                 Some(active) => {
                     if let Some(batch) = active.indexes.recent(offset) {
-                        let (position, size, base_offset) = (batch.position, batch.size, batch.base_offset);
-                        return Ok((
-                            Some(Located {
-                                position,
-                                size,
-                                base_offset,
-                            }),
-                            state.size,
-                        ));
+                        return Ok((Some(batch), state.size));
                     }
                     (state.size, Some(active.indexes.floor_offset(offset)))
                 }
@@ -61,30 +44,38 @@ impl Segment {
             }
             found => found?,
         };
-        let located = found.map(|entry| Located {
-            position: entry.position,
-            size: entry.size,
-            base_offset: entry.base_offset,
-        });
-        Ok((located, size))
+        Ok((found.as_ref().map(Placed::from), size))
     }
 
-    /// Where a scan for an offset begins. `hint` is what the index in memory says; a sealed segment has none.
+    /// Where a scan for an offset begins.
     fn start_of_scan(&self, offset: Offset, hint: Option<Floor<OffsetEntry>>) -> io::Result<u64> {
+        let entry = self.floor(FileKind::OffsetIndex, relative(self.base_offset(), offset), hint)?;
+        Ok(entry.map_or(0, |entry| u64::from(entry.position)))
+    }
+
+    /// The last entry of an index whose key is at most `key`. `hint` is what the index in memory says; a sealed segment has
+    /// none.
+    fn floor<E: IndexEntry>(
+        &self,
+        kind: FileKind,
+        key: Option<E::Key>,
+        hint: Option<Floor<E>>,
+    ) -> io::Result<Option<E>> {
         let portion = match hint {
-            Some(Floor::Found(entry)) => return Ok(u64::from(entry.position)),
-            Some(Floor::Before) => return Ok(0),
+            Some(Floor::Found(entry)) => return Ok(Some(entry)),
+            Some(Floor::Before) => return Ok(None),
             Some(Floor::InFile(portion)) => Some(portion),
             None => None,
         };
-        let Some(key) = relative(self.base_offset(), offset) else {
-            return Ok(0);
+        let Some(key) = key else { return Ok(None) };
+        let Some(index) = self.open_index(kind)? else {
+            return Ok(None);
         };
-        let Some(index) = self.open_index(FileKind::OffsetIndex)? else {
-            return Ok(0);
+        let numbers = match portion {
+            Some(portion) => portion.start as u64..portion.end as u64,
+            None => 0..index.len()? / E::SIZE as u64,
         };
-        let numbers = numbers::<OffsetEntry>(&*index, portion)?;
-        Ok(floor_in_file::<OffsetEntry>(&*index, numbers, key)?.map_or(0, |entry| u64::from(entry.position)))
+        floor_in_file::<E>(&*index, numbers, key)
     }
 
     /// The first entry from `start` on that fits.
@@ -93,7 +84,7 @@ impl Segment {
         file: &dyn DiskFile,
         start: u64,
         end: u64,
-        fits: impl Fn(&Scanned) -> bool,
+        mut fits: impl FnMut(&Scanned) -> bool,
     ) -> Result<Option<Scanned>, ReadError> {
         let mut scanner = Scanner::new(file, start, end);
         loop {
@@ -211,21 +202,14 @@ impl Segment {
     }
 
     fn scan_largest(&self) -> Result<Option<(i64, Offset)>, ReadError> {
-        let file = self.log_file()?;
-        let mut scanner = Scanner::new(&*file, 0, self.size());
         let mut largest: Option<(i64, Offset)> = None;
-        loop {
-            match scanner.step()? {
-                Step::Entry(entry)
-                    if entry.max_timestamp > largest.map_or(-1, |(timestamp, _)| timestamp) =>
-                {
-                    largest = Some((entry.max_timestamp, entry.last_offset));
-                }
-                Step::Entry(_) => {}
-                Step::End => return Ok(largest),
-                Step::Broken(error) => return Err(self.corrupt(scanner.position(), error)),
+        self.scan_for(&*self.log_file()?, 0, self.size(), |entry| {
+            if entry.max_timestamp > largest.map_or(-1, |(timestamp, _)| timestamp) {
+                largest = Some((entry.max_timestamp, entry.last_offset));
             }
-        }
+            false
+        })?;
+        Ok(largest)
     }
 
     /// Where a scan for the first batch with `timestamp` or later begins.
@@ -235,34 +219,10 @@ impl Segment {
             .active
             .as_ref()
             .map(|active| active.indexes.times.floor(timestamp));
-        let portion = match hint {
-            Some(Floor::Found(entry)) => return self.start_before(entry),
-            Some(Floor::Before) => return Ok(0),
-            Some(Floor::InFile(portion)) => Some(portion),
-            None => None,
-        };
-        let Some(index) = self.open_index(FileKind::TimeIndex)? else {
+        let Some(entry) = self.floor::<TimeEntry>(FileKind::TimeIndex, Some(timestamp), hint)? else {
             return Ok(0);
         };
-        let numbers = numbers::<TimeEntry>(&*index, portion)?;
-        match floor_in_file::<TimeEntry>(&*index, numbers, timestamp)? {
-            Some(entry) => self.start_before(entry),
-            None => Ok(0),
-        }
-    }
-
-    /// The place of the batch that a time entry names.
-    fn start_before(&self, entry: TimeEntry) -> Result<u64, ReadError> {
-        let offset = absolute(self.base_offset(), entry.relative_offset);
-        let (located, _) = self.locate(offset)?;
+        let (located, _) = self.locate(absolute(self.base_offset(), entry.relative_offset))?;
         Ok(located.map_or(0, |located| located.position))
     }
-}
-
-/// The entries of an index file to look among: those that the index in memory names, or all of a sealed one.
-fn numbers<E: IndexEntry>(index: &dyn DiskFile, portion: Option<Range<usize>>) -> io::Result<Range<u64>> {
-    Ok(match portion {
-        Some(portion) => portion.start as u64..portion.end as u64,
-        None => 0..index.len()? / E::SIZE as u64,
-    })
 }

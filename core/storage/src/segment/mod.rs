@@ -30,7 +30,6 @@ pub(crate) use index::{IndexEntry, absolute, can_hold, decode_entries};
 pub use index::{OffsetEntry, TimeEntry};
 pub(crate) use indexes::{IndexLimits, Indexes, Placed};
 use inherited::Inherited;
-pub(crate) use lookup::Located;
 pub(crate) use moved::Extent;
 pub(crate) use progress::{Progress, ProgressTaken, put_part, take_part};
 pub(crate) use scan::{CRC_START, LEGACY_MAX, Scanned, Scanner, Step, load, parse_entry, read_full, verify};
@@ -48,7 +47,8 @@ pub(crate) struct Segment {
     files: SegmentFiles,
     handle: Mutex<Handle>,
     state: RwLock<State>,
-    aborted: Mutex<Aborted>,
+    /// Its aborted transactions; `None` while they are in the file alone.
+    aborted: Mutex<Option<Arc<Vec<AbortedTransaction>>>>,
     inherited: Inherited,
     /// Whether the files are gone, durably: another segment may have their names by now.
     removed: Mutex<bool>,
@@ -64,14 +64,6 @@ enum Handle {
         log: Arc<dyn DiskFile>,
         offsets: Option<Arc<dyn DiskFile>>,
     },
-}
-
-/// What is known of a segment that was written elsewhere.
-#[derive(Debug)]
-pub(crate) struct Written {
-    pub(crate) size: u64,
-    pub(crate) largest: Option<(i64, Offset)>,
-    pub(crate) aborted: Vec<AbortedTransaction>,
 }
 
 #[derive(Clone, Debug)]
@@ -98,15 +90,6 @@ struct ActiveState {
     first_timestamp: Option<i64>,
 }
 
-/// The aborted transactions of a segment.
-#[derive(Clone, Debug)]
-enum Aborted {
-    /// In the file, not read yet.
-    InFile,
-    /// In memory too.
-    Known(Arc<Vec<AbortedTransaction>>),
-}
-
 /// What a full scan has found.
 #[derive(Debug)]
 pub(crate) struct Recovered {
@@ -130,19 +113,8 @@ impl Segment {
         log.set_len(0)?;
         disk.remove_file_if_there(&files.transaction_index())?;
         let segment = Segment {
-            disk: Arc::clone(disk),
-            files,
             handle: Mutex::new(Handle::Kept(log)),
-            state: RwLock::new(State {
-                size: 0,
-                largest: Some(None),
-                modified: None,
-                activations: 0,
-                active: None,
-            }),
-            aborted: Mutex::new(Aborted::Known(Arc::default())),
-            inherited: Inherited::default(),
-            removed: Mutex::new(false),
+            ..Segment::written(disk, files, 0, None, Vec::new())
         };
         segment.activate(Indexes::new(base_offset), base_offset, now_ms, limits)?;
         Ok(segment)
@@ -157,41 +129,41 @@ impl Segment {
     ) -> io::Result<Segment> {
         let files = SegmentFiles::new(dir, base_offset);
         let size = disk.len(&files.log())?;
-        let aborted = if has_aborted {
-            Aborted::InFile
-        } else {
-            Aborted::Known(Arc::default())
-        };
         Ok(Segment {
             inherited: Inherited::of(size),
-            ..Segment::sealed(disk, files, (size, None), aborted)
+            aborted: Mutex::new((!has_aborted).then(Arc::default)),
+            ..Segment::sealed(disk, files, size)
         })
     }
 
     /// A segment whose files are complete, and will have their names before anybody reads it.
-    pub(crate) fn written(disk: &Arc<dyn Disk>, files: SegmentFiles, written: Written) -> Segment {
-        let aborted = Aborted::Known(Arc::new(written.aborted));
-        Segment::sealed(disk, files, (written.size, Some(written.largest)), aborted)
-    }
-
-    fn sealed(
+    pub(crate) fn written(
         disk: &Arc<dyn Disk>,
         files: SegmentFiles,
-        (size, largest): (u64, Option<Option<(i64, Offset)>>),
-        aborted: Aborted,
+        size: u64,
+        largest: Option<(i64, Offset)>,
+        aborted: Vec<AbortedTransaction>,
     ) -> Segment {
+        let segment = Segment::sealed(disk, files, size);
+        segment.set_largest_timestamp(largest);
+        segment.set_aborted(aborted);
+        segment
+    }
+
+    /// One of which nothing is known but its size.
+    fn sealed(disk: &Arc<dyn Disk>, files: SegmentFiles, size: u64) -> Segment {
         Segment {
             disk: Arc::clone(disk),
             files,
             handle: Mutex::new(Handle::Loose(None)),
             state: RwLock::new(State {
                 size,
-                largest,
+                largest: None,
                 modified: None,
                 activations: 0,
                 active: None,
             }),
-            aborted: Mutex::new(aborted),
+            aborted: Mutex::new(None),
             inherited: Inherited::default(),
             removed: Mutex::new(false),
         }
@@ -456,7 +428,7 @@ impl Segment {
             self.cut(sound)?;
         }
         self.write().size = sound;
-        *self.aborted.lock().unwrap_or_else(PoisonError::into_inner) = Aborted::Known(Arc::new(aborted));
+        self.set_aborted(aborted);
         self.activate(indexes, next_offset, how.now_ms, how.limits)?;
         Ok(Recovered {
             next_offset,
@@ -541,7 +513,7 @@ impl Segment {
     /// The aborted transactions whose marker is in this segment.
     pub(crate) fn aborted(&self) -> io::Result<Arc<Vec<AbortedTransaction>>> {
         let mut aborted = self.aborted.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Aborted::Known(known) = &*aborted {
+        if let Some(known) = &*aborted {
             return Ok(Arc::clone(known));
         }
         let content = self
@@ -549,8 +521,12 @@ impl Segment {
             .read_if_there(&self.files.transaction_index())?
             .unwrap_or_default();
         let known = Arc::new(decode_transactions(&content).map_err(io::Error::other)?);
-        *aborted = Aborted::Known(Arc::clone(&known));
+        *aborted = Some(Arc::clone(&known));
         Ok(known)
+    }
+
+    fn set_aborted(&self, entries: Vec<AbortedTransaction>) {
+        *self.aborted.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(entries));
     }
 
     /// Notes transactions that an append has aborted. They reach the file when the segment is sealed; before that an
@@ -560,23 +536,18 @@ impl Segment {
             return;
         }
         let mut aborted = self.aborted.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Aborted::Known(known) = &mut *aborted {
+        if let Some(known) = &mut *aborted {
             Arc::make_mut(known).extend_from_slice(entries);
         }
     }
 
     /// Whether the file of aborted transactions makes sense.
     pub(crate) fn has_sound_aborted(&self) -> io::Result<bool> {
+        let is_nonsense =
+            |error: &io::Error| error.get_ref().is_some_and(|it| it.is::<TransactionIndexError>());
         match self.aborted() {
-            Ok(_) => Ok(true),
-            Err(error)
-                if error
-                    .get_ref()
-                    .is_some_and(|inner| inner.is::<TransactionIndexError>()) =>
-            {
-                Ok(false)
-            }
-            Err(error) => Err(error),
+            Err(error) if is_nonsense(&error) => Ok(false),
+            read => read.map(|_| true),
         }
     }
 
@@ -586,7 +557,7 @@ impl Segment {
         entries: Vec<AbortedTransaction>,
     ) -> io::Result<Option<Arc<dyn DiskFile>>> {
         let file = transactions::replace(&*self.disk, &self.files.transaction_index(), &entries)?;
-        *self.aborted.lock().unwrap_or_else(PoisonError::into_inner) = Aborted::Known(Arc::new(entries));
+        self.set_aborted(entries);
         Ok(file)
     }
 
