@@ -5,6 +5,7 @@ mod cleaner;
 mod disk;
 mod epochs;
 mod journal;
+mod locks;
 mod log;
 mod log_dir;
 mod offline;

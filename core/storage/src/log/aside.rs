@@ -8,7 +8,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use model::{LeaderEpoch, Offset};
 
@@ -16,6 +16,7 @@ use super::Log;
 use super::resume::PointTaken;
 use crate::disk::{Disk, DiskFile, Shortage};
 use crate::epochs::LeaderEpochs;
+use crate::locks::locked;
 use crate::producers::{KnownProducers, encode_snapshot};
 use crate::segment::SegmentFiles;
 
@@ -25,7 +26,7 @@ pub(super) type WrittenChange = Arc<Mutex<u64>>;
 
 /// Notes a change of which no earlier one may be written any more.
 pub(super) fn supersede(written: &WrittenChange, change: u64) {
-    *written.lock().unwrap_or_else(PoisonError::into_inner) = change;
+    *locked(written) = change;
 }
 
 /// The producers of a log at an offset.
@@ -81,7 +82,7 @@ impl Aside {
     }
 
     fn write_each(&self, then: &mut dyn FnMut(&dyn DiskFile) -> io::Result<()>) -> io::Result<()> {
-        let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut written = locked(&self.written);
         if *written > self.change {
             return Ok(());
         }

@@ -7,13 +7,14 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use model::Offset;
 
 use super::replay::drop_snapshots;
 use super::{Log, LogConfig, LogReader};
 use crate::disk::Disk;
+use crate::locks::locked;
 use crate::producers::KnownProducers;
 use crate::segment::{Segment, Swap, remove_unfinished};
 
@@ -34,7 +35,7 @@ impl Drop for Gate {
 
 impl Gate {
     pub(super) fn shut_for_good(&self) {
-        enter(&self.exchange).changes = u64::MAX;
+        locked(&self.exchange).changes = u64::MAX;
     }
 }
 
@@ -96,10 +97,6 @@ impl Exchange {
     }
 }
 
-fn enter(gate: &Mutex<Exchange>) -> MutexGuard<'_, Exchange> {
-    gate.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Lets a cleaner through the gate.
 #[derive(Clone, Debug)]
 pub(crate) struct Pass {
@@ -110,12 +107,12 @@ pub(crate) struct Pass {
 impl Pass {
     /// Holds the gate; `None` when the log has changed since.
     pub(crate) fn enter(&self) -> Option<MutexGuard<'_, Exchange>> {
-        Some(enter(&self.gate)).filter(|exchange| exchange.changes == self.changes)
+        Some(locked(&self.gate)).filter(|exchange| exchange.changes == self.changes)
     }
 
     /// Holds the gate as long as the folder is the log's, whatever became of its segments.
     pub(crate) fn enter_folder(&self) -> Option<MutexGuard<'_, Exchange>> {
-        Some(enter(&self.gate)).filter(|exchange| exchange.changes != u64::MAX)
+        Some(locked(&self.gate)).filter(|exchange| exchange.changes != u64::MAX)
     }
 }
 
@@ -204,7 +201,7 @@ impl Log {
     /// Takes over what a cleaner has put in place. Who reads what was there before goes on with it.
     pub fn take_cleaned(&mut self) {
         let gate = Arc::clone(&self.gate.exchange);
-        self.take_over(&mut enter(&gate));
+        self.take_over(&mut locked(&gate));
     }
 
     fn take_over(&mut self, exchange: &mut Exchange) {
@@ -222,7 +219,7 @@ impl Log {
     /// Ends a cleaning that is under way, before the segments change otherwise. Waits for the step that runs.
     pub(super) fn end_cleaning(&mut self) -> io::Result<()> {
         let gate = Arc::clone(&self.gate.exchange);
-        let mut exchange = enter(&gate);
+        let mut exchange = locked(&gate);
         exchange.settle()?;
         self.take_over(&mut exchange);
         exchange.changes += 1;

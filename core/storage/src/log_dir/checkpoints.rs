@@ -5,7 +5,7 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 use model::{CLUSTER_METADATA, Offset, TopicPartition};
 
@@ -13,6 +13,7 @@ use super::{FolderKind, LogDir};
 use crate::checkpoint::{OffsetMap, parse_offsets, render_offsets};
 use crate::disk::{Disk, is_no_file};
 use crate::journal::{Journal, aside};
+use crate::locks::locked;
 use crate::log::{AnnouncedCut, CutTicket, OpenError};
 
 /// The checkpoints of a directory. What is not in them is 0, or where the first segment begins.
@@ -112,7 +113,7 @@ impl CheckpointFile {
     }
 
     fn said(&self) -> MutexGuard<'_, Said> {
-        self.said.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.said)
     }
 
     /// Has it say what `change` makes of what it says.
@@ -252,7 +253,7 @@ impl LogDir {
     fn write_offsets(&self, file: &CheckpointFile, offsets: impl FnOnce() -> OffsetMap) -> io::Result<()> {
         file.write(&*self.disk, &self.path, |said| {
             let mut offsets = offsets();
-            for partition in self.unopened().keys().chain(self.expected().iter()) {
+            for partition in locked(&self.unopened).keys().chain(locked(&self.expected).iter()) {
                 if let Some(kept) = said.and_then(|said| said.get(partition)) {
                     offsets.entry(partition.clone()).or_insert(*kept);
                 }
@@ -264,7 +265,7 @@ impl LogDir {
     /// Has the checkpoints say this of a log that is not open here yet, until [`LogDir::forget_arrival`]. Only those are written
     /// that say something else.
     pub fn note_arrival(&self, partition: &TopicPartition, arrival: Arrival) -> io::Result<()> {
-        self.expected().insert(partition.clone());
+        locked(&self.expected).insert(partition.clone());
         let offsets = [
             arrival.recovery_point,
             arrival.log_start_offset,
@@ -273,11 +274,7 @@ impl LogDir {
         ];
         for (file, offset) in self.checkpoint_files.all().into_iter().zip(offsets) {
             if offset > Offset::ZERO || file.names(partition) {
-                file.write(&*self.disk, &self.path, |said| {
-                    let mut offsets = said.cloned().unwrap_or_default();
-                    offsets.insert(partition.clone(), offset);
-                    offsets
-                })?;
+                self.write_offset(file, partition, offset)?;
             }
         }
         Ok(())
@@ -287,7 +284,7 @@ impl LogDir {
     pub fn forget_arrival(&self, partition: &TopicPartition) {
         // Not under the hands of who has looked at the open logs before it was one of them.
         let _files = self.checkpoint_files.all().map(CheckpointFile::said);
-        self.expected().remove(partition);
+        locked(&self.expected).remove(partition);
     }
 
     /// Whether a checkpoint names a partition. Before a partition is made none may: believed of the new one, what they say
@@ -305,10 +302,19 @@ impl LogDir {
 
     /// Notes up to where a log was compacted.
     pub fn note_compacted(&self, partition: &TopicPartition, upto: Offset) -> io::Result<()> {
-        let file = &self.checkpoint_files.compacted;
+        self.write_offset(&self.checkpoint_files.compacted, partition, upto)
+    }
+
+    /// Has a file say this of one partition, and of the others what it says.
+    fn write_offset(
+        &self,
+        file: &CheckpointFile,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> io::Result<()> {
         file.write(&*self.disk, &self.path, |said| {
             let mut offsets = said.cloned().unwrap_or_default();
-            offsets.insert(partition.clone(), upto);
+            offsets.insert(partition.clone(), offset);
             offsets
         })
     }
@@ -316,16 +322,16 @@ impl LogDir {
     /// Forgets of partitions that are gone how far they were compacted.
     pub fn forget_compacted(&self, is_here: impl Fn(&TopicPartition) -> bool) -> io::Result<()> {
         let file = &self.checkpoint_files.compacted;
-        let Some(said) = file.said().offsets.clone() else {
+        let Some(mut gone) = file.said().offsets.clone() else {
             return Ok(());
         };
-        let gone: Vec<_> = said.into_keys().filter(|partition| !is_here(partition)).collect();
+        gone.retain(|partition, _| !is_here(partition));
         // Others may have been cut meanwhile, and their offsets lowered.
         file.write(&*self.disk, &self.path, |said| {
             let mut offsets = said.cloned().unwrap_or_default();
-            let (unopened, expected) = (self.unopened(), self.expected());
+            let (unopened, expected) = (locked(&self.unopened), locked(&self.expected));
             let is_kept = |it: &TopicPartition| unopened.contains_key(it) || expected.contains(it);
-            offsets.retain(|partition, _| !gone.contains(partition) || is_kept(partition));
+            offsets.retain(|partition, _| !gone.contains_key(partition) || is_kept(partition));
             offsets
         })
     }

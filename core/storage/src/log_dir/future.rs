@@ -20,6 +20,7 @@ use model::{TopicPartition, Uuid};
 
 use super::folder::{NAME_MAX, retired_name};
 use super::{FolderKind, LogDir, PartitionFolder, PartitionMetadata};
+use crate::locks::locked;
 use crate::log::MoveError;
 use crate::segment::{FileKind, SegmentFiles, parse_name};
 
@@ -255,7 +256,7 @@ pub fn settle_moves(
         let fate = survey.settle((index, dir), &folder, assigned(&folder.topic_partition));
         let fate = fate.unwrap_or_else(FutureFate::Failed);
         if matches!(fate, FutureFate::Undecided | FutureFate::Failed(_)) {
-            dir.expected().insert(folder.topic_partition.clone());
+            locked(&dir.expected).insert(folder.topic_partition.clone());
         }
         found.push(FoundFuture {
             dir: index,

@@ -14,11 +14,12 @@ mod partition_metadata;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
 
 use crate::disk::{DirLock, Disk, RevocableDisk, out_of_use};
+use crate::locks::locked;
 use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
 pub use checkpoints::{Arrival, Checkpoints};
@@ -97,37 +98,25 @@ impl LogDir {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Arc<dyn DirLock>>> {
-        self.lock.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Lets go of a directory that has failed, whoever still holds it: nothing is reached by its name any more, neither from
     /// here nor by its logs. Whether it can be opened anew; else a call is still under way, and this is to be asked again.
     pub fn release(&self) -> bool {
         let is_quiet = self.revocable.revoke();
         if is_quiet {
-            *self.lock() = None;
+            *locked(&self.lock) = None;
         }
         is_quiet
-    }
-
-    fn unopened(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Shutdown>> {
-        self.unopened.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn expected(&self) -> MutexGuard<'_, BTreeSet<TopicPartition>> {
-        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The log of a partition could not be opened, and is as a shutdown has left it: the checkpoints go on saying what they
     /// say of it, and a directory with a log that waits for recovery is not noted as left in order.
     pub fn leave_unopened(&self, partition: TopicPartition, shutdown: Shutdown) {
-        self.unopened().insert(partition, shutdown);
+        locked(&self.unopened).insert(partition, shutdown);
     }
 
     /// A partition that could not be opened is not here any more. Whether there was one.
     pub fn forget_unopened(&self, partition: &TopicPartition) -> bool {
-        self.unopened().remove(partition).is_some()
+        locked(&self.unopened).remove(partition).is_some()
     }
 
     /// The directory.
@@ -143,13 +132,15 @@ impl LogDir {
     /// Makes everything in it durable at once, for who has many files to sync. A failure is final for the directory: what
     /// was not durable before may be gone (rule 109).
     pub fn sync_file_system(&self) -> io::Result<()> {
-        let lock = self.lock().clone();
+        let lock = locked(&self.lock).clone();
         lock.ok_or_else(out_of_use)?.sync_file_system()
     }
 
     /// Whether [`LogDir::sync_file_system`] can be relied on here.
     pub fn can_sync_file_system(&self) -> bool {
-        self.lock().as_ref().is_some_and(|lock| lock.reports_failures())
+        locked(&self.lock)
+            .as_ref()
+            .is_some_and(|lock| lock.reports_failures())
     }
 
     /// Its identity; `None` when it was never formatted.
@@ -198,7 +189,7 @@ impl LogDir {
         let unrecovered = |(partition, shutdown): (&TopicPartition, &Shutdown)| {
             (*shutdown == Shutdown::Unclean).then(|| format!("the log of {partition} was not recovered yet"))
         };
-        if let Some(why) = self.unopened().iter().find_map(unrecovered) {
+        if let Some(why) = locked(&self.unopened).iter().find_map(unrecovered) {
             return Err(io::Error::other(why));
         }
         let content = format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}");

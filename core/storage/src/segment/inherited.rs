@@ -3,13 +3,14 @@
 //! it is verified before it leaves for the first time (ADR 0039).
 
 use std::ops::Range;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use model::Offset;
 
 use super::Segment;
 use super::scan::{Scanner, Step};
+use crate::locks::locked;
 use crate::log::ReadError;
 
 /// So many stretches of a segment are remembered: as many readers are spared each other's work.
@@ -38,7 +39,7 @@ impl Inherited {
         Inherited {
             bytes: AtomicU64::new(self.bytes.load(Relaxed)),
             is_short: AtomicBool::new(self.is_short.load(Relaxed)),
-            sound: Mutex::new(self.sound().clone()),
+            sound: Mutex::new(locked(&self.sound).clone()),
         }
     }
 
@@ -47,18 +48,17 @@ impl Inherited {
         self.bytes.fetch_min(position, Relaxed);
     }
 
-    fn sound(&self) -> MutexGuard<'_, Vec<Range<u64>>> {
-        self.sound.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The first batch from `position` on that is not known to be sound.
     fn unknown_from(&self, position: u64) -> u64 {
-        let known = self.sound().iter().find(|it| it.contains(&position)).cloned();
+        let known = locked(&self.sound)
+            .iter()
+            .find(|it| it.contains(&position))
+            .cloned();
         known.map_or(position, |it| it.end)
     }
 
     fn note_sound(&self, mut new: Range<u64>) {
-        let mut sound = self.sound();
+        let mut sound = locked(&self.sound);
         sound.retain(|old| {
             let is_apart = old.end < new.start || new.end < old.start;
             if !is_apart {

@@ -23,6 +23,7 @@ use model::Offset;
 
 use crate::disk::{Disk, DiskFile, if_there};
 use crate::journal::aside;
+use crate::locks::locked;
 use crate::log::{AbortedTransaction, ReadError};
 pub(crate) use files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
 use index::relative;
@@ -183,7 +184,7 @@ impl Segment {
 
     /// The `.log` file.
     pub(crate) fn log_file(&self) -> io::Result<Arc<dyn DiskFile>> {
-        let mut handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut handle = locked(&self.handle);
         let known = match &*handle {
             Handle::Kept(file) | Handle::Detached { log: file, .. } => Some(Arc::clone(file)),
             Handle::Loose(file) => file.as_ref().and_then(Weak::upgrade),
@@ -207,19 +208,19 @@ impl Segment {
         self.largest_timestamp()?;
         let log = self.log_file()?;
         let offsets = self.open_index(FileKind::OffsetIndex)?;
-        *self.handle.lock().unwrap_or_else(PoisonError::into_inner) = Handle::Detached { log, offsets };
+        *locked(&self.handle) = Handle::Detached { log, offsets };
         Ok(())
     }
 
     /// Whether another segment has its names, or is about to.
     pub(crate) fn is_detached(&self) -> bool {
-        let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let handle = locked(&self.handle);
         matches!(*handle, Handle::Detached { .. })
     }
 
     /// It keeps its names after all.
     pub(crate) fn attach(&self) {
-        let mut handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut handle = locked(&self.handle);
         if let Handle::Detached { log, .. } = &*handle {
             *handle = Handle::Loose(Some(Arc::downgrade(log)));
         }
@@ -228,7 +229,7 @@ impl Segment {
     /// An index of this segment, to look for a place to begin at; `None` where there is none, or another segment's has its
     /// name: scanning from the start finds the same.
     fn open_index(&self, kind: FileKind) -> io::Result<Option<Arc<dyn DiskFile>>> {
-        let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let handle = locked(&self.handle);
         if let Handle::Detached { offsets, .. } = &*handle {
             return Ok(offsets.clone().filter(|_| kind == FileKind::OffsetIndex));
         }
@@ -265,7 +266,7 @@ impl Segment {
         // What a scan has gathered would stay in memory, and be in each resume point. It can wait, as after an append.
         let _ = indexes.write_portions(&*self.disk, &self.files);
         let first_timestamp = self.first_timestamp()?;
-        *self.handle.lock().unwrap_or_else(PoisonError::into_inner) = Handle::Kept(file);
+        *locked(&self.handle) = Handle::Kept(file);
         let mut state = self.write();
         state.largest = Some(indexes.largest());
         state.activations += 1;
@@ -345,8 +346,7 @@ impl Segment {
         }
         state.active = None;
         drop(state);
-        *self.handle.lock().unwrap_or_else(PoisonError::into_inner) =
-            Handle::Loose(Some(Arc::downgrade(&log)));
+        *locked(&self.handle) = Handle::Loose(Some(Arc::downgrade(&log)));
         Ok(files)
     }
 
@@ -512,7 +512,7 @@ impl Segment {
 
     /// The aborted transactions whose marker is in this segment.
     pub(crate) fn aborted(&self) -> io::Result<Arc<Vec<AbortedTransaction>>> {
-        let mut aborted = self.aborted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut aborted = locked(&self.aborted);
         if let Some(known) = &*aborted {
             return Ok(Arc::clone(known));
         }
@@ -526,7 +526,7 @@ impl Segment {
     }
 
     fn set_aborted(&self, entries: Vec<AbortedTransaction>) {
-        *self.aborted.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(entries));
+        *locked(&self.aborted) = Some(Arc::new(entries));
     }
 
     /// Notes transactions that an append has aborted. They reach the file when the segment is sealed; before that an
@@ -535,7 +535,7 @@ impl Segment {
         if entries.is_empty() {
             return;
         }
-        let mut aborted = self.aborted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut aborted = locked(&self.aborted);
         if let Some(known) = &mut *aborted {
             Arc::make_mut(known).extend_from_slice(entries);
         }
@@ -567,7 +567,7 @@ impl Segment {
     /// The snapshot of producers stays: should the log come back after a crash, it is the only one to know those whose
     /// batches have gone before.
     pub(crate) fn remove_files(&self) -> io::Result<()> {
-        let mut removed = self.removed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut removed = locked(&self.removed);
         if *removed {
             return Ok(());
         }

@@ -2,10 +2,11 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 
 use super::{FileKind, Handle, Segment, SegmentFiles, State};
 use crate::disk::{Disk, DiskFile, if_there};
+use crate::locks::locked;
 
 /// A segment at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,11 +54,7 @@ impl Segment {
         dir: &Arc<Path>,
         kept: Option<Arc<dyn DiskFile>>,
     ) -> Segment {
-        let aborted = self
-            .aborted
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let aborted = locked(&self.aborted).clone();
         Segment {
             disk: Arc::clone(disk),
             files: SegmentFiles::new(dir, self.base_offset()),
