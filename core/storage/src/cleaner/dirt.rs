@@ -33,7 +33,7 @@ impl LogToClean {
         let sealed = segments.len().saturating_sub(1);
         let base_of = |index: usize| segments.get(index).map_or(end, |segment| segment.base_offset());
         let mut last = self.settled();
-        let first = self.holder(first_offset);
+        let first = self.reader.holder(first_offset);
         let lag_ms = self.config.min_compaction_lag_ms;
         if lag_ms > 0 {
             last = self.old_enough(first..last, now_ms.saturating_sub(lag_ms))?;
@@ -59,14 +59,6 @@ impl LogToClean {
         following
             .take_while(|next| next.base_offset() <= self.stable_end)
             .count()
-    }
-
-    /// The place of the segment that holds an offset.
-    pub(super) fn holder(&self, offset: Offset) -> usize {
-        let after = self
-            .segments()
-            .partition_point(|segment| segment.base_offset() <= offset);
-        after.saturating_sub(1)
     }
 
     /// The end of the segments among these that have no record younger than `since`.

@@ -6,7 +6,6 @@ use std::ops::Range;
 
 use model::Offset;
 
-use super::end_of;
 use crate::disk::if_there;
 use crate::log::LogToClean;
 use crate::segment::can_hold;
@@ -32,7 +31,7 @@ pub(super) fn of(log: &LogToClean, range: Range<usize>) -> io::Result<VecDeque<R
             if_there(log.disk.len(&files.offset_index()))?.unwrap_or(0),
             if_there(log.disk.len(&files.time_index()))?.unwrap_or(0),
         ];
-        let last_offset = Offset(end_of(log, index).0.saturating_sub(1));
+        let last_offset = Offset(log.reader.end_of(index).0.saturating_sub(1));
         let fits = |group: &&mut Range<usize>| {
             let together = sizes.iter().zip(own).map(|(sum, own)| sum + own);
             let first = segments.get(group.start).map(|first| first.base_offset());

@@ -188,7 +188,7 @@ impl Cleaning {
                 remove_unfinished(&*self.log.disk, &self.log.dir)?;
                 self.log.drop_idle_snapshots()?;
                 self.work = Work::Noting(Walk {
-                    index: self.log.holder(self.dirt.first_offset),
+                    index: self.log.reader.holder(self.dirt.first_offset),
                     ..Walk::default()
                 });
                 Ok(CleanProgress::Moved(0))
@@ -241,7 +241,7 @@ impl Cleaning {
             Some(reading) => reading,
             None => {
                 let from = first_offset.max(segment.base_offset());
-                transactions.expect(log.reader.aborted_transactions(from, end_of(log, *index))?);
+                transactions.expect(log.reader.aborted_transactions(from, log.reader.end_of(*index))?);
                 let (found, size) = segment.locate(from).map_err(|error| segment.unreadable(error))?;
                 let start = found.map_or(size, |found| found.position);
                 reading.insert(Reading::new(segment, start)?)
@@ -316,7 +316,7 @@ impl Cleaning {
     /// From the start of the log on, or the segment that holds it, to where keys are known.
     fn begin_writing(&mut self) -> Result<(), ReadError> {
         let log = &self.log;
-        let first = log.holder(log.reader.log_start_offset());
+        let first = log.reader.holder(log.reader.log_start_offset());
         let after = log
             .segments()
             .partition_point(|segment| segment.base_offset() < self.filter.upto);
@@ -386,12 +386,6 @@ fn pass_marker(transactions: &mut Transactions, segment: &Segment, stored: &Stor
     Ok(Go::On)
 }
 
-/// Where a segment ends.
-fn end_of(log: &LogToClean, index: usize) -> Offset {
-    let next = log.segments().get(index + 1);
-    next.map_or(log.reader.log_end_offset(), |next| next.base_offset())
-}
-
 impl Group {
     fn begin(log: &LogToClean, range: Range<usize>) -> io::Result<Group> {
         let base_offset = log
@@ -416,7 +410,7 @@ impl Group {
         let reading = match &mut self.reading {
             Some(reading) => reading,
             None => {
-                let (from, to) = (segment.base_offset(), end_of(log, self.index));
+                let (from, to) = (segment.base_offset(), log.reader.end_of(self.index));
                 let aborted = log.reader.aborted_transactions(from, to)?;
                 filter.transactions.expect(aborted);
                 self.reading.insert(Reading::new(segment, 0)?)

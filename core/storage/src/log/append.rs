@@ -346,7 +346,7 @@ impl Log {
             now_ms,
             segment_bytes: u64::from(self.config.segment_bytes),
             segment_ms: self.config.roll_ms().saturating_sub(self.jitter_ms(&active)),
-            limits: self.index_limits(),
+            limits: self.config.index_limits(),
         };
         if !active.should_roll(&question) {
             return Ok(active);

@@ -1,6 +1,7 @@
 //! What a log is told about its partition: the typed part of a topic's configuration that governs storage.
 
 use crate::producers::DEDUPE_WINDOW;
+use crate::segment::IndexLimits;
 use wire::records::{Compression, DecompressionLimit, TimestampType};
 
 /// The configuration of a log. The key names are Kafka's, with `_` for `.`.
@@ -98,6 +99,12 @@ impl LogConfig {
         match self.cleanup.compact && self.max_compaction_lag_ms > 0 {
             true => self.segment_ms.min(self.max_compaction_lag_ms),
             false => self.segment_ms,
+        }
+    }
+
+    pub(crate) fn index_limits(&self) -> IndexLimits {
+        IndexLimits {
+            bytes: self.segment_index_bytes,
         }
     }
 }

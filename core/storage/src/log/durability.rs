@@ -451,10 +451,9 @@ impl Log {
     fn pieces_behind(&self, place: Option<Place>, offset: Offset) -> Option<Vec<Piece>> {
         let (base_offset, position) = place?;
         let segments = &self.view.segments;
-        let holder = segments.partition_point(|segment| segment.base_offset() <= offset);
         let first = segments
             .partition_point(|segment| segment.base_offset() < base_offset)
-            .max(holder.saturating_sub(1));
+            .max(self.holder(offset));
         let mut pieces = Vec::new();
         for segment in segments.get(first..)? {
             let start = if segment.base_offset() == base_offset {

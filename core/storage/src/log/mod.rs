@@ -28,6 +28,7 @@ mod validate;
 pub(crate) mod tests;
 
 use std::io;
+use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ use model::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition, Uuid
 
 use crate::disk::Disk;
 use crate::producers::Producers;
-use crate::segment::{IndexLimits, Segment};
+use crate::segment::Segment;
 pub use append::{Appended, JudgedBatches, Origin};
 use cleaned::Gate;
 pub use cleaned::LogToClean;
@@ -142,6 +143,15 @@ enum WriteState {
     Offline,
 }
 
+/// A log is read as its reader of now is.
+impl Deref for Log {
+    type Target = LogReader;
+
+    fn deref(&self) -> &LogReader {
+        &self.view
+    }
+}
+
 impl Log {
     /// The partition.
     pub fn topic_partition(&self) -> &TopicPartition {
@@ -179,46 +189,6 @@ impl Log {
         self.view.clone()
     }
 
-    /// See [`LogReader::read`].
-    pub fn read(
-        &self,
-        offset: Offset,
-        max_bytes: usize,
-        upto: Offset,
-        first: FirstBatch,
-    ) -> Result<Read, ReadError> {
-        self.view.read(offset, max_bytes, upto, first)
-    }
-
-    /// See [`LogReader::aborted_transactions`].
-    pub fn aborted_transactions(
-        &self,
-        from: Offset,
-        to: Offset,
-    ) -> Result<Vec<AbortedTransaction>, ReadError> {
-        self.view.aborted_transactions(from, to)
-    }
-
-    /// See [`LogReader::offset_by_timestamp`].
-    pub fn offset_by_timestamp(&self, timestamp: i64) -> Result<Option<TimestampOffset>, ReadError> {
-        self.view.offset_by_timestamp(timestamp)
-    }
-
-    /// See [`LogReader::offset_of_max_timestamp`].
-    pub fn offset_of_max_timestamp(&self) -> Result<Option<TimestampOffset>, ReadError> {
-        self.view.offset_of_max_timestamp()
-    }
-
-    /// The first offset.
-    pub fn log_start_offset(&self) -> Offset {
-        self.view.log_start_offset
-    }
-
-    /// The offset after the last record.
-    pub fn log_end_offset(&self) -> Offset {
-        self.view.log_end_offset
-    }
-
     /// The offset up to which everything is durable, here or in a journal; never above the end. After an unclean end what
     /// recovery has found counts only once it is synced.
     pub fn synced_offset(&self) -> Offset {
@@ -248,30 +218,10 @@ impl Log {
         self.producers.replicated(high_watermark);
     }
 
-    /// The newest leader epoch with records, or begun.
-    pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
-        self.view.latest_epoch()
-    }
-
-    /// The epoch that holds an offset.
-    pub fn epoch_of(&self, offset: Offset) -> Option<LeaderEpoch> {
-        self.view.epoch_of(offset)
-    }
-
-    /// See [`LogReader::end_offset_for_epoch`].
-    pub fn end_offset_for_epoch(&self, leader_epoch: LeaderEpoch) -> Option<EpochEnd> {
-        self.view.end_offset_for_epoch(leader_epoch)
-    }
-
     /// Begins a leader epoch at the log's end, before anything is appended in it. It is durable before anything in it counts
     /// as durable (rule 40). An epoch that is not above the newest changes nothing.
     pub fn begin_epoch(&mut self, leader_epoch: LeaderEpoch) {
         self.note_epochs(&[(leader_epoch, self.view.log_end_offset)]);
-    }
-
-    /// The bytes of all segments.
-    pub fn size(&self) -> u64 {
-        self.view.size()
     }
 
     /// The number of segments.
@@ -353,12 +303,6 @@ impl Log {
     fn active(&self) -> Arc<Segment> {
         let last = self.view.segments.last();
         Arc::clone(last.expect("a log always has its active segment"))
-    }
-
-    fn index_limits(&self) -> IndexLimits {
-        IndexLimits {
-            bytes: self.config.segment_index_bytes,
-        }
     }
 
     fn dedupe_window(&self) -> usize {

@@ -15,7 +15,7 @@ use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::journal::JournalRows;
 use crate::log_dir::{PartitionMetadata, create_dir_durably};
 use crate::producers::Producers;
-use crate::segment::{IndexLimits, Segment};
+use crate::segment::Segment;
 
 /// Where a log lies and whose it is.
 #[derive(Clone, Debug)]
@@ -102,9 +102,7 @@ impl Log {
         let dir: Arc<Path> = Arc::from(place.dir.as_path());
         let made = || -> io::Result<Segment> {
             create_dir_durably(&*place.disk, &dir)?;
-            let limits = IndexLimits {
-                bytes: config.segment_index_bytes,
-            };
+            let limits = config.index_limits();
             let segment = Segment::create(&place.disk, &dir, Offset::ZERO, limits, now_ms)?;
             // The last of the files, since it syncs the folder's names: all of them are durable with it.
             PartitionMetadata { topic_id }.write(&*place.disk, &dir)?;

@@ -126,9 +126,8 @@ impl LogReader {
                     break true;
                 }
             };
-            let next_base = self.segments.get(index + 1).map(|next| next.base_offset());
             let bytes = located.position..located.position + outline.bytes();
-            let sound = segment.sound_upto(bytes.clone(), next_base.unwrap_or(self.log_end_offset))?;
+            let sound = segment.sound_upto(bytes.clone(), self.end_of(index))?;
             outline.batches.retain(|batch| batch.bytes.end <= sound);
             outline.is_final |= sound < bytes.end;
             outline.file = Some(file.as_source());

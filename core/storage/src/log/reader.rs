@@ -161,10 +161,19 @@ impl LogReader {
 
     /// The segments that may hold `offset` or what follows it, with their place in the list.
     pub(super) fn segments_from(&self, offset: Offset) -> impl Iterator<Item = (usize, &Arc<Segment>)> {
-        let after = self
-            .segments
-            .partition_point(|segment| segment.base_offset() <= offset);
-        self.segments.iter().enumerate().skip(after.saturating_sub(1))
+        self.segments.iter().enumerate().skip(self.holder(offset))
+    }
+
+    /// The place of the segment that holds an offset; of the first one where the log begins later.
+    pub(crate) fn holder(&self, offset: Offset) -> usize {
+        let after = self.segments.partition_point(|it| it.base_offset() <= offset);
+        after.saturating_sub(1)
+    }
+
+    /// The offset after the segment at a place.
+    pub(crate) fn end_of(&self, index: usize) -> Offset {
+        let next = self.segments.get(index.saturating_add(1));
+        next.map_or(self.log_end_offset, |next| next.base_offset())
     }
 
     /// The aborted transactions that touch offsets from `from` to below `to`, in the order of their markers.

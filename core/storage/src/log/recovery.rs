@@ -21,8 +21,8 @@ use crate::disk::{DiskFile, if_there};
 use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::producers::Producers;
 use crate::segment::{
-    CLEANED, Checksums, FileKind, IndexLimits, Progress, RecoverHow, SWAP, Scanner, Segment, SegmentFiles,
-    Step, Swap, parse_name,
+    CLEANED, Checksums, FileKind, Progress, RecoverHow, SWAP, Scanner, Segment, SegmentFiles, Step, Swap,
+    parse_name,
 };
 
 /// Removes segments from the end of a log, newest first, each durably before the next.
@@ -81,30 +81,6 @@ impl Opening {
             whole_bytes: 0,
             files: Vec::new(),
         }
-    }
-
-    fn limits(&self) -> IndexLimits {
-        IndexLimits {
-            bytes: self.config.segment_index_bytes,
-        }
-    }
-
-    fn how(&self, checksums: Checksums) -> RecoverHow {
-        RecoverHow {
-            interval: self.config.index_interval_bytes,
-            limits: self.limits(),
-            now_ms: self.now_ms,
-            checksums,
-            committed: self.committed,
-            doubted_from: None,
-        }
-    }
-
-    fn checksums(&self) -> Checksums {
-        if self.config.planted.recovery_skips_checksums {
-            return Checksums::Skipped;
-        }
-        Checksums::Verified
     }
 
     fn replay(&self, segments: &[Arc<Segment>]) -> Replay {
@@ -260,7 +236,7 @@ impl Opening {
             }
             let mut rebuilt = Vec::new();
             if !sound {
-                rebuilt.extend(segment.rebuild_indexes(&self.how(Checksums::Skipped))?);
+                rebuilt.extend(segment.rebuild_indexes(self.config.index_interval_bytes)?);
             }
             if !segment.has_sound_aborted()? {
                 rebuilt.extend(self.rebuild_aborted(&segment)?);
@@ -286,7 +262,7 @@ impl Opening {
         let sealed = self.segments.len().saturating_sub(1);
         self.check_indexes(sealed)?;
         self.check_joins(sealed)?;
-        let (limits, interval) = (self.limits(), self.config.index_interval_bytes);
+        let (limits, interval) = (self.config.index_limits(), self.config.index_interval_bytes);
         let end = match newest.has_sound_aborted()? {
             true => newest.reopen(limits, interval, self.now_ms)?,
             false => None,
@@ -465,8 +441,15 @@ impl Opening {
         rebuild: &mut Rebuild,
     ) -> Result<Offset, ReadError> {
         let how = RecoverHow {
+            interval: self.config.index_interval_bytes,
+            limits: self.config.index_limits(),
+            now_ms: self.now_ms,
+            checksums: match self.config.planted.recovery_skips_checksums {
+                true => Checksums::Skipped,
+                false => Checksums::Verified,
+            },
+            committed: self.committed,
             doubted_from: Some(recovery_point),
-            ..self.how(self.checksums())
         };
         let (epochs, epochs_changed) = (&mut self.epochs, &mut self.epochs_changed);
         let recovered = segment.recover(known, &how, |entry, file| {
@@ -530,7 +513,13 @@ impl Opening {
             remove_segments(&std::mem::take(&mut self.segments))?;
             drop_snapshots_above(&*disk, &self.dir, Offset::NONE)?;
             self.producers = ProducersAt::default();
-            let segment = Segment::create(&disk, &self.dir, log_start_offset, self.limits(), self.now_ms)?;
+            let segment = Segment::create(
+                &disk,
+                &self.dir,
+                log_start_offset,
+                self.config.index_limits(),
+                self.now_ms,
+            )?;
             self.segments.push(Arc::new(segment));
             self.log_end_offset = log_start_offset;
         }

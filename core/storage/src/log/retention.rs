@@ -78,7 +78,7 @@ impl Log {
             return Ok(());
         }
         self.orphan = Some(base_offset);
-        let limits = self.index_limits();
+        let limits = self.config.index_limits();
         let next = Arc::new(Segment::create(
             &self.place.disk,
             &self.dir,
@@ -191,12 +191,6 @@ impl Log {
         }
         let expired = self.count_expired(now_ms, high_watermark);
         below.max(expired).max(self.count_beyond_size(high_watermark))
-    }
-
-    /// The offset after a segment.
-    fn end_of(&self, index: usize) -> Offset {
-        let next = self.view.segments.get(index.saturating_add(1));
-        next.map_or(self.view.log_end_offset, |next| next.base_offset())
     }
 
     /// How many of the oldest segments fit `goes` and are below the high watermark. An empty one goes with the next that holds

@@ -14,7 +14,7 @@ impl Log {
     /// the high watermark.
     pub fn sealed_segment(&self, offset: Offset, high_watermark: Offset) -> Option<SealedSegment> {
         let (segments, offset) = (&self.view.segments, offset.max(self.view.log_start_offset));
-        let after = segments.partition_point(|it| it.base_offset() <= offset).max(1);
+        let after = self.holder(offset) + 1;
         let (segment, end) = (segments.get(after - 1)?, segments.get(after)?.base_offset());
         (end <= high_watermark && !self.is_offline()).then(|| SealedSegment {
             disk: Arc::clone(&self.place.disk),

@@ -60,11 +60,8 @@ impl Log {
     }
 
     fn cut_at(&mut self, offset: Offset, now_ms: i64) -> Result<(), ReadError> {
-        let segments = &self.view.segments;
-        let kept = segments
-            .partition_point(|segment| segment.base_offset() <= offset)
-            .max(1);
-        let Some(segment) = segments.get(kept - 1).cloned() else {
+        let kept = self.holder(offset) + 1;
+        let Some(segment) = self.view.segments.get(kept - 1).cloned() else {
             return Ok(());
         };
         let (located, size) = segment.locate(offset)?;
@@ -129,7 +126,7 @@ impl Log {
     fn reindex(&mut self, segment: &Segment, now_ms: i64) -> Result<(), ReadError> {
         let how = RecoverHow {
             interval: self.config.index_interval_bytes,
-            limits: self.index_limits(),
+            limits: self.config.index_limits(),
             now_ms,
             checksums: Checksums::Skipped,
             committed: self.view.log_end_offset,
@@ -179,7 +176,7 @@ impl Log {
         let mut epochs = (*self.view.epochs).clone();
         epochs.clear();
         epochs.store(&*disk)?;
-        let segment = Segment::create(&disk, &self.dir, offset, self.index_limits(), now_ms)?;
+        let segment = Segment::create(&disk, &self.dir, offset, self.config.index_limits(), now_ms)?;
         segment.log_file()?.sync_data()?;
         disk.sync_dir(&self.place.dir)?;
         self.retired.clear();

@@ -500,12 +500,12 @@ impl Segment {
     }
 
     /// Builds the indexes of a sealed segment anew (rule 97). Yields the files to be synced.
-    pub(crate) fn rebuild_indexes(&self, how: &RecoverHow) -> io::Result<[Arc<dyn DiskFile>; 2]> {
+    pub(crate) fn rebuild_indexes(&self, interval: u32) -> io::Result<[Arc<dyn DiskFile>; 2]> {
         let file = self.log_file()?;
         let mut scanner = Scanner::new(&*file, 0, self.size());
         let mut indexes = Indexes::new(self.files.base_offset);
         while let Step::Entry(entry) = scanner.step()? {
-            indexes.take(&Placed::from(&entry), how.interval);
+            indexes.take(&Placed::from(&entry), interval);
         }
         indexes.finish(&*self.disk, &self.files)
     }
