@@ -57,22 +57,21 @@ fn errno(error: &io::Error) -> Option<Errno> {
 }
 
 /// The lock file: open since before anything was written, so that the system owes it every error since.
-struct RealLock(File);
+struct RealLock {
+    file: File,
+    reports_failures: bool,
+}
 
 impl DirLock for RealLock {
     fn sync_file_system(&self) -> io::Result<()> {
-        rustix::fs::syncfs(&self.0)?;
+        rustix::fs::syncfs(&self.file)?;
         // ext4 before Linux 6.13 reports success once it has shut itself down, but refuses any write, even of nothing.
-        rustix::io::pwrite(&self.0, &[], 0)?;
+        rustix::io::pwrite(&self.file, &[], 0)?;
         Ok(())
     }
 
     fn reports_failures(&self) -> bool {
-        let system = rustix::system::uname();
-        system
-            .release()
-            .to_str()
-            .is_ok_and(|release| version(release) >= SYNCFS_REPORTS_SINCE)
+        self.reports_failures
     }
 }
 
@@ -282,7 +281,12 @@ impl Disk for RealDisk {
                 Err(error) => return Err(error.into()),
             }
         }
-        Ok(Some(Box::new(RealLock(file))))
+        let system = rustix::system::uname();
+        let reports_failures = version(&system.release().to_string_lossy()) >= SYNCFS_REPORTS_SINCE;
+        Ok(Some(Box::new(RealLock {
+            file,
+            reports_failures,
+        })))
     }
 }
 

@@ -112,9 +112,9 @@ pub(super) fn finish(buffer: &mut [u8], start: usize) {
     };
     let size = u32::try_from(entry.len()).unwrap_or(u32::MAX);
     let checksum = crc32c(entry.get(CHECKED_FROM..).unwrap_or_default());
-    let numbers = [size.to_be_bytes(), checksum.to_be_bytes()].concat();
+    let numbers = [size.to_be_bytes(), checksum.to_be_bytes()];
     if let Some(place) = entry.get_mut(4..CHECKED_FROM) {
-        place.copy_from_slice(&numbers);
+        place.copy_from_slice(numbers.as_flattened());
     }
 }
 

@@ -121,12 +121,21 @@ impl JudgedBatches {
 #[derive(Default)]
 struct Plan {
     placed: Vec<Placed>,
+    /// The epochs that begin with them, as a rule none, and the newest of the log with those.
     epochs: Vec<(LeaderEpoch, Offset)>,
+    latest_epoch: Option<LeaderEpoch>,
     pending: Pending,
     size: u64,
 }
 
 impl Plan {
+    fn after(latest_epoch: Option<LeaderEpoch>) -> Plan {
+        Plan {
+            latest_epoch,
+            ..Plan::default()
+        }
+    }
+
     fn add(&mut self, batch: &Batch, base_offset: Offset, max_timestamp: i64, epoch: LeaderEpoch) {
         let size = batch.bytes().len() as u64;
         let last_offset = base_offset
@@ -140,7 +149,8 @@ impl Plan {
             last_offset: Offset(last_offset),
             max_timestamp,
         });
-        if self.epochs.last().is_none_or(|(latest, _)| *latest < epoch) {
+        if self.latest_epoch < Some(epoch) {
+            self.latest_epoch = Some(epoch);
             self.epochs.push((epoch, base_offset));
         }
         self.size += size;
@@ -180,7 +190,7 @@ impl Log {
             now_ms,
             append_time,
         } = judged;
-        let mut plan = Plan::default();
+        let mut plan = Plan::after(self.latest_epoch());
         let mut prefixes = Vec::with_capacity(batches.len());
         let mut next = self.view.log_end_offset;
         for Judged {
@@ -220,7 +230,7 @@ impl Log {
     /// fetch response may be cut off anywhere.
     pub fn append_as_follower(&mut self, records: &Bytes, now_ms: i64) -> Result<Appended, AppendError> {
         self.check_writable()?;
-        let mut plan = Plan::default();
+        let mut plan = Plan::after(self.latest_epoch());
         let mut next = self.view.log_end_offset;
         for batch in batches(records) {
             let batch = match batch {
@@ -300,6 +310,7 @@ impl Log {
             epochs,
             pending,
             size,
+            ..
         } = plan;
         let (Some(first), Some(last)) = (placed.first(), placed.last()) else {
             return Err(AppendError::Batch("no batch".to_owned()));

@@ -300,38 +300,32 @@ impl Rules<'_> {
 #[derive(Default)]
 struct Refused {
     faults: Vec<RecordFault>,
-    first: Option<(RecordFault, bool)>,
+    /// Whether the first one is refused for its time.
+    is_of_timestamp: bool,
 }
 
 impl Refused {
+    /// Something once there are as many as are named: the others need no look.
     fn record(&mut self, index: i32, message: String) -> Option<()> {
-        self.add(index, message, false)
+        self.faults.push(RecordFault { index, message });
+        (self.faults.len() >= FAULTS_MAX).then_some(())
     }
 
     fn timestamp(&mut self, index: i32, message: String) -> Option<()> {
-        self.add(index, message, true)
-    }
-
-    /// Something once there are as many as are named: the others need no look.
-    fn add(&mut self, index: i32, message: String, is_timestamp: bool) -> Option<()> {
-        let fault = RecordFault { index, message };
-        self.first.get_or_insert_with(|| (fault.clone(), is_timestamp));
-        self.faults.push(fault);
-        (self.faults.len() >= FAULTS_MAX).then_some(())
+        self.is_of_timestamp |= self.faults.is_empty();
+        self.record(index, message)
     }
 
     /// The first record decides what the client is told of the batch.
     fn verdict(self) -> Result<(), AppendError> {
-        match self.first {
-            None => Ok(()),
-            Some((first, true)) => Err(AppendError::Timestamp {
-                faults: self.faults,
-                message: first.message,
-            }),
-            Some((first, false)) => Err(AppendError::Records {
-                faults: self.faults,
-                message: first.message,
-            }),
-        }
+        let Some(first) = self.faults.first() else {
+            return Ok(());
+        };
+        let message = first.message.clone();
+        let faults = self.faults;
+        Err(match self.is_of_timestamp {
+            true => AppendError::Timestamp { faults, message },
+            false => AppendError::Records { faults, message },
+        })
     }
 }
