@@ -71,7 +71,7 @@ impl Followers {
         halt: Arc<Halt>,
     ) -> Arc<Followers> {
         let state = State {
-            fetchers_wanted: replicas.replication().fetchers,
+            fetchers_wanted: replicas.config().replication.fetchers,
             fetchers: BTreeMap::new(),
             ending: Vec::new(),
             assigned: BTreeMap::new(),
@@ -204,7 +204,7 @@ impl Followers {
                     "broker {}, which leads {}, has no listener {}",
                     fetcher.leader,
                     partition.topic_partition(),
-                    self.replicas.replication().listener
+                    self.replicas.config().inter_broker_listener
                 ),
             }
         }
@@ -235,7 +235,10 @@ impl Followers {
     }
 
     fn leader(&self, image: &Image, id: BrokerId) -> Option<Leader> {
-        Leader::of(image.cluster.broker(id)?, &self.replicas.replication().listener)
+        Leader::of(
+            image.cluster.broker(id)?,
+            &self.replicas.config().inter_broker_listener,
+        )
     }
 
     /// Starts a fetcher unless it runs, and says where its leader is.

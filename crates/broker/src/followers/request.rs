@@ -7,7 +7,8 @@ use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, Lis
 
 use super::PartitionKey;
 use super::leader::Counts;
-use crate::replicas::{HostedPartition, ReplicationSettings};
+use crate::config::ReplicationConfig;
+use crate::replicas::HostedPartition;
 
 /// The epoch of a request without a session.
 const WITHOUT_SESSION: i32 = -1;
@@ -33,7 +34,7 @@ pub(super) fn fetch(
     follower: Follower,
     round: &FetchRound<PartitionKey>,
     counts: Counts,
-    settings: &ReplicationSettings,
+    settings: &ReplicationConfig,
 ) -> FetchRequest {
     let named = round.named.iter().map(|(key, position)| {
         let partition = FetchPartition {
@@ -62,7 +63,7 @@ pub(super) fn fetch(
     FetchRequest {
         replica_id: follower.id.0,
         replica_state: follower.state(),
-        max_wait_ms: settings.fetch_wait_max_ms,
+        max_wait_ms: i32::try_from(settings.fetch_wait_max_ms).unwrap_or(i32::MAX),
         min_bytes: settings.fetch_min_bytes,
         max_bytes: settings.fetch_response_max_bytes,
         session_id: round.session_id,

@@ -20,8 +20,9 @@ use super::catching_up::CatchingUp;
 use super::inbox::{Change, Inbox};
 use super::leader::{Counts, Leader};
 use super::request::{self, Follower};
+use crate::config::ReplicationConfig;
 use crate::dispatch::steady_ms;
-use crate::replicas::{HostedPartition, Replicas, ReplicationSettings, sync_now};
+use crate::replicas::{HostedPartition, Replicas, sync_now};
 use crate::secured::Way;
 
 /// See the module.
@@ -71,8 +72,8 @@ impl FetcherThread {
         }
     }
 
-    pub(super) fn settings(&self) -> &ReplicationSettings {
-        self.replicas.replication()
+    pub(super) fn settings(&self) -> &ReplicationConfig {
+        &self.replicas.config().replication
     }
 
     pub(super) fn follower(&self) -> Follower {

@@ -51,7 +51,7 @@ impl Replicas {
 
     /// Looks for followers that are late, now and as long as somebody lacks something.
     fn look_for_late_followers(self: &Arc<Self>, partition: Arc<HostedPartition>) {
-        let lag_max_ms = self.replication.lag_time_max_ms;
+        let lag_max_ms = self.config.replication.lag_time_max_ms;
         let mut woken = Wakes::new();
         let goes_on = partition.look_for_late_followers(steady_ms(), lag_max_ms, &mut woken);
         wake(woken);

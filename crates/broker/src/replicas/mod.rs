@@ -5,7 +5,6 @@
 
 mod attempts;
 mod ballast;
-mod by_image;
 mod cleaner;
 mod contents;
 mod deletion;
@@ -28,7 +27,6 @@ mod read_replica;
 mod repairs;
 mod roles;
 mod scrubber;
-mod settings;
 mod sharing;
 mod skipped;
 mod start_log;
@@ -78,7 +76,6 @@ pub(crate) use partition::{Figures, HostedPartition};
 pub(crate) use produce::{SlotEnd, Waits};
 pub(crate) use producer_ids::{ProducerIds, Taken};
 pub use repairs::Repairs;
-pub(crate) use settings::ReplicationSettings;
 pub(crate) use sharing::{OutlineAsked, Watching};
 pub(crate) use skipped::Sequence;
 pub(crate) use syncer::{sync_aside, sync_now};
@@ -167,14 +164,13 @@ pub(crate) struct Replicas {
     stopping: AtomicBool,
     /// Others are about to lead: clients' records wait.
     holds_writes: watch::Sender<bool>,
-    replication: ReplicationSettings,
     throttles: Throttles,
     ask_controller: AskController,
     metrics: Arc<Metrics>,
     in_sync_changes: Mutex<in_sync::InSyncChanges>,
     /// The epoch of this broker's registration; -1 before there is one.
     broker_epoch: AtomicI64,
-    racks: ArcSwap<by_image::Racks>,
+    racks: ArcSwap<read_replica::Racks>,
     /// Directories that take no new partitions.
     cordoned: ArcSwap<Vec<Uuid>>,
     /// How many logs of a directory are closed at a time, at least.
@@ -251,7 +247,6 @@ impl Replicas {
             threads: Mutex::default(),
             stopping: AtomicBool::new(false),
             holds_writes: watch::Sender::new(false),
-            replication: ReplicationSettings::of(&open.config),
             throttles: Throttles::new(&open.config, &open.metrics),
             ask_controller: open.ask_controller.clone(),
             metrics: open.metrics.clone(),
@@ -325,9 +320,9 @@ impl Replicas {
         &self.timers
     }
 
-    /// What the node was told about replication.
-    pub(crate) fn replication(&self) -> &ReplicationSettings {
-        &self.replication
+    /// What the node was told at its start.
+    pub(crate) fn config(&self) -> &NodeConfig {
+        &self.config
     }
 
     /// How fast replicas that are not in sync are copied.

@@ -1,15 +1,27 @@
 //! Which replica a consumer should read from (KIP-392): one in its own rack, if there is one that has what it asks for.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use metadata::Image;
 use model::{BrokerId, Offset};
 use replication::Source;
 
 use super::Replicas;
 use super::fetch::Asker;
 use super::partition::HostedPartition;
+use crate::config::ReplicaSelector;
+
+/// Where brokers stand.
+pub(super) type Racks = BTreeMap<BrokerId, Arc<str>>;
 
 impl Replicas {
+    pub(super) fn note_racks(&self, image: &Image) {
+        let brokers = image.cluster.brokers();
+        let racks = brokers.filter_map(|broker| Some((broker.id, broker.rack.clone()?)));
+        self.racks.store(Arc::new(racks.collect()));
+    }
+
     /// The follower that a consumer should ask from `offset` on instead of this broker; `None` for this one. As Apache Kafka's
     /// `RackAwareReplicaSelector` has it: the leader where it is in the rack itself, else who has the most.
     pub(super) fn read_replica(
@@ -25,7 +37,7 @@ impl Replicas {
         else {
             return None;
         };
-        if !self.replication.reads_by_rack {
+        if self.config.replication.selector != ReplicaSelector::RackAware {
             return None;
         }
         let racks = self.racks.load();

@@ -13,7 +13,6 @@ use replication::RoleByImage;
 use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
 
 use super::Replicas;
-use super::by_image::racks;
 use super::dir::{HostedDir, is_out_of_space};
 use super::load::{is_replica, topic_config, unique};
 use super::partition::HostedPartition;
@@ -78,7 +77,7 @@ impl Replicas {
         self.delete_topics(gone.map(|topic| topic.id).collect());
         self.throttles.apply(image, &Delta::of_whole(image));
         self.leave_hidden(image);
-        self.racks.store(Arc::new(racks(image)));
+        self.note_racks(image);
         // The logs were opened by an older image.
         for topic in self.topics().iter() {
             let config = topic_config(image, &self.config, &topic.name);
@@ -107,7 +106,7 @@ impl Replicas {
         if delta.brokers.is_empty() {
             return;
         }
-        self.racks.store(Arc::new(racks(image)));
+        self.note_racks(image);
         let node = self.config.node_id;
         let others = || delta.brokers.iter().filter(|broker| **broker != node);
         if others().next().is_none() {

@@ -87,7 +87,7 @@ pub(super) fn fetch_through(
         if guide.rights.on_cluster(Operation::ClusterAction).is_err() {
             return Reply::Now(refuse_all(request, ErrorCode::TopicAuthorizationFailed));
         }
-        if *listener != guide.replicas.replication().listener {
+        if *listener != guide.replicas.config().inter_broker_listener {
             return Reply::Now(refuse_all(request, ErrorCode::ClusterAuthorizationFailed));
         }
         guide.rights = Rights::all();
