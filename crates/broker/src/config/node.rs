@@ -1,5 +1,7 @@
 //! The typed configuration of a node.
 
+pub use replication::Durability;
+
 use super::access::{AuditConfig, AuthorizerConfig};
 use super::cleaner::CleanerConfig;
 use super::cluster::{Address, LeadersConfig, QuorumConfig, ReplicationConfig, Roles, SessionsConfig};
@@ -190,15 +192,6 @@ pub struct TopicsConfig {
     pub delete_enable: bool,
     /// The most partitions of all topics together.
     pub max_partitions: usize,
-}
-
-/// What an acknowledgement with acks=all means.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// The records are on stable storage.
-    Fsync,
-    /// The records are with the operating system.
-    PageCache,
 }
 
 /// Upkeep of logs.

@@ -29,7 +29,7 @@ use super::scrubber::Rereads;
 use super::skipped::Skipped;
 use super::syncer::SyncNeed;
 use super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
-use crate::config::{self, TopicConfig};
+use crate::config::TopicConfig;
 use crate::dispatch::steady_ms;
 use crate::metrics::{Traffic, TrafficThen};
 
@@ -106,7 +106,7 @@ impl HostedPartition {
         let topic_partition = log.topic_partition().clone();
         let early = EarlyMark::of(&log);
         let config = early.permit(&config);
-        let replica = Replica::new(log, durability(&config), high_watermark);
+        let replica = Replica::new(log, config.durability, high_watermark);
         HostedPartition {
             topic_partition,
             topic_id,
@@ -621,7 +621,7 @@ impl HostedPartition {
             state.config = config.clone();
             if let Some(replica) = state.replica.as_mut() {
                 replica.set_log_config(Arc::new(config.log.clone()));
-                replica.set_durability(durability(config), &mut woken);
+                replica.set_durability(config.durability, &mut woken);
             }
             state.need_of_change()
         };
@@ -763,7 +763,7 @@ impl State {
     fn need_of_watch(&self) -> SyncNeed {
         let behind = |it: &HostedReplica| it.high_watermark() < it.log().log_end_offset();
         match self.config.durability {
-            config::Durability::Fsync if self.replica.as_ref().is_some_and(behind) => SyncNeed::Waiting,
+            Durability::Fsync if self.replica.as_ref().is_some_and(behind) => SyncNeed::Waiting,
             _ => SyncNeed::None,
         }
     }
@@ -772,7 +772,7 @@ impl State {
     fn need_of_change(&self) -> SyncNeed {
         let dirty = |it: &HostedReplica| it.log().synced_offset() < it.log().log_end_offset();
         match self.config.durability {
-            config::Durability::Fsync if self.replica.as_ref().is_some_and(dirty) => SyncNeed::Waiting,
+            Durability::Fsync if self.replica.as_ref().is_some_and(dirty) => SyncNeed::Waiting,
             _ => SyncNeed::None,
         }
     }
@@ -786,7 +786,7 @@ impl State {
         let Some(replica) = &self.replica else {
             return SyncNeed::None;
         };
-        if self.config.durability == config::Durability::Fsync {
+        if self.config.durability == Durability::Fsync {
             if acks == Acks::All {
                 return SyncNeed::Waiting;
             }
@@ -804,8 +804,8 @@ impl State {
     fn fetched(&mut self, appended: &Appended, warm_from: &AtomicI64) -> SyncNeed {
         self.note_warm(appended, warm_from);
         match self.config.durability {
-            config::Durability::Fsync => SyncNeed::Waiting,
-            config::Durability::PageCache => self.need_of_flush(),
+            Durability::Fsync => SyncNeed::Waiting,
+            Durability::PageCache => self.need_of_flush(),
         }
     }
 
@@ -851,13 +851,6 @@ where
     let then = then.lock().take();
     if let Some(then) = then {
         then(outcome);
-    }
-}
-
-fn durability(config: &TopicConfig) -> Durability {
-    match config.durability {
-        config::Durability::Fsync => Durability::Fsync,
-        config::Durability::PageCache => Durability::PageCache,
     }
 }
 
