@@ -24,7 +24,7 @@ use model::{BrokerId, Uuid};
 use parking_lot::Mutex;
 
 use crate::halt::Halt;
-use crate::replicas::{HostedPartition, Replicas, configured_partitions};
+use crate::replicas::{HostedPartition, Replicas, configured_partitions, join_all, spawn_as};
 use crate::secured::Way;
 use assignment::FetcherId;
 use catching_up::CatchingUp;
@@ -157,13 +157,7 @@ impl Followers {
             )
         };
         fetchers.values().for_each(|running| running.inbox.stop());
-        for (id, running) in fetchers {
-            if running.thread.join().is_err() {
-                tracing::error!("the fetcher of broker {} ended in a panic", id.leader);
-            }
-        }
-        // Their panics have halted the node.
-        ending.into_iter().for_each(|thread| drop(thread.join()));
+        join_all(fetchers.into_values().map(|running| running.thread).chain(ending));
     }
 
     fn assign(&self, image: &Image, changed: Vec<PartitionKey>) {
@@ -254,18 +248,12 @@ impl Followers {
             self.way.clone(),
             inbox.clone(),
         );
-        let guard = self.halt.on_panic("fetcher");
         let (name, catching_up) = match id.throttled.is_any() {
             true => ("catch-up", Some(CatchingUp::new(id, self.me.clone()))),
             false => ("fetcher", None),
         };
-        let started = std::thread::Builder::new()
-            .name(format!("{name}-{}-{}", id.leader, id.index))
-            .spawn(move || {
-                let _guard = guard;
-                thread.run(catching_up);
-            });
-        match started {
+        let name = format!("{name}-{}-{}", id.leader, id.index);
+        match spawn_as(&self.halt, "fetcher", name, move || thread.run(catching_up)) {
             Ok(thread) => drop(state.fetchers.insert(id, Running { inbox, thread })),
             Err(error) => self.halt.call(format!(
                 "no thread could be started to follow broker {}: {error}",

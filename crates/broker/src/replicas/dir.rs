@@ -21,6 +21,7 @@ use super::scrubber::ScrubberInbox;
 use super::start_log::in_units;
 use super::sync_times::SyncTimes;
 use super::syncer::SyncQueue;
+use super::threads::{join_all, spawn};
 use super::waiting::{HostedReplica, Wakes, wake};
 use crate::halt::Halt;
 use crate::network::LogLimit;
@@ -142,8 +143,11 @@ impl HostedDir {
     /// Starts the syncer and the checkpointer.
     pub(super) fn start_threads(self: &Arc<Self>) -> io::Result<()> {
         let mut threads = self.threads.lock();
-        threads.push(self.start_syncing()?);
-        threads.push(self.start_journal()?);
+        let (syncer, checkpointer) = (self.clone(), self.clone());
+        threads.push(spawn(self.halt(), "syncer", move || syncer.sync_until_stopped())?);
+        threads.push(spawn(self.halt(), "checkpointer", move || {
+            checkpointer.follow_journal()
+        })?);
         Ok(())
     }
 
@@ -156,11 +160,7 @@ impl HostedDir {
             self.stop_journal();
         }
         let threads = std::mem::take(&mut *self.threads.lock());
-        for thread in threads {
-            if thread.join().is_err() {
-                tracing::error!("a thread of a log directory ended in a panic");
-            }
-        }
+        join_all(threads);
         if self.is_failed() {
             self.drop_journal();
             *self.queue.lock() = SyncQueue::default();

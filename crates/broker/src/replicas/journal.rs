@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use model::Offset;
@@ -239,21 +238,14 @@ impl HostedDir {
         }
     }
 
-    /// Starts the thread behind the journal; it ends after [`HostedDir::stop_journal`].
-    pub(super) fn start_journal(self: &Arc<Self>) -> std::io::Result<JoinHandle<()>> {
-        let dir = self.clone();
-        let guard = self.halt().on_panic("checkpointer");
-        std::thread::Builder::new()
-            .name("checkpointer".to_owned())
-            .spawn(move || {
-                let _guard = guard;
-                if let Err(error) = dir.checkpoint_until_stopped() {
-                    dir.fail(&format!("journal: {error}"));
-                }
-                // They hold the directory.
-                dir.journal.state.lock().to_flush.clear();
-                dir.journal.changed.notify_all();
-            })
+    /// The thread behind the journal; it ends after [`HostedDir::stop_journal`].
+    pub(super) fn follow_journal(&self) {
+        if let Err(error) = self.checkpoint_until_stopped() {
+            self.fail(&format!("journal: {error}"));
+        }
+        // They hold the directory.
+        self.journal.state.lock().to_flush.clear();
+        self.journal.changed.notify_all();
     }
 
     /// Called when nothing is written to it any more.

@@ -24,6 +24,7 @@ use super::partition::HostedPartition;
 use super::repairs::Repairs;
 use super::superseded::superseded;
 use super::table::{Hosted, Topics};
+use super::threads::in_parallel;
 use super::{OpenReplicas, ReplicasError};
 use crate::config::{Durability, Layers, NodeConfig, TopicConfig};
 use crate::descriptors::Descriptors;
@@ -300,22 +301,12 @@ impl DirLoad<'_> {
     /// Opens all of them, several at a time.
     fn folders(&self, open: &OpenReplicas, folders: Vec<PartitionFolder>) -> Vec<Loaded> {
         open.opening.found.fetch_add(folders.len(), Ordering::Relaxed);
-        let jobs = Mutex::new(folders.into_iter());
         let threads = open.config.logs.recovery_threads_per_data_dir.max(LOADING);
-        let results = Mutex::new(Vec::new());
-        std::thread::scope(|scope| {
-            for _ in 0..threads {
-                scope.spawn(|| {
-                    loop {
-                        let Some(folder) = jobs.lock().next() else { return };
-                        let loaded = self.folder(&folder);
-                        results.lock().push(loaded);
-                        open.opening.opened.fetch_add(1, Ordering::Relaxed);
-                    }
-                });
-            }
-        });
-        results.into_inner()
+        in_parallel(folders, threads, |folder| {
+            let loaded = self.folder(&folder);
+            open.opening.opened.fetch_add(1, Ordering::Relaxed);
+            loaded
+        })
     }
 
     /// Whatever is wrong with one folder, the others are served.

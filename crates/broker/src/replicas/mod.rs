@@ -35,6 +35,7 @@ mod superseded;
 mod sync_times;
 mod syncer;
 mod table;
+mod threads;
 mod throttles;
 mod timers;
 mod upkeep;
@@ -80,6 +81,7 @@ pub(crate) use sharing::{OutlineAsked, Watching};
 pub(crate) use skipped::Sequence;
 pub(crate) use syncer::{sync_aside, sync_now};
 pub(crate) use table::{Hosted, HostedTopic, TopicKey, Topics};
+pub(crate) use threads::{join_all, spawn_as};
 pub(crate) use throttles::configured_partitions;
 pub(crate) use waiting::ProduceToken;
 

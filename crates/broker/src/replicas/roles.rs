@@ -8,7 +8,6 @@ use metadata::image::{
 };
 use metadata::{Delta, Image, TopicFate};
 use model::{BrokerId, Offset, TopicPartition, Uuid};
-use parking_lot::Mutex;
 use replication::RoleByImage;
 use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
 
@@ -18,6 +17,7 @@ use super::load::{is_replica, topic_config, unique};
 use super::partition::HostedPartition;
 use super::syncer::sync_now;
 use super::table::Hosted;
+use super::threads::in_parallel;
 use crate::config::TopicConfig;
 use crate::dispatch::now_ms;
 
@@ -247,26 +247,11 @@ impl Replicas {
 
     /// Runs the jobs, several at a time, and returns the partitions that are new to the table.
     fn run<'a>(self: &Arc<Self>, jobs: Vec<Job<'a>>) -> Vec<(&'a Arc<Topic>, i32, Hosted)> {
-        let threads = jobs.len().min(PARALLEL);
-        let jobs = Mutex::new(jobs.into_iter());
-        let made = Mutex::new(Vec::new());
-        let work = || {
-            loop {
-                let Some(job) = jobs.lock().next() else { return };
-                let is_new = job.hosted.is_none();
-                let hosted = self.run_one(&job);
-                if is_new {
-                    made.lock().push((job.topic, job.index, hosted));
-                }
-            }
-        };
-        std::thread::scope(|scope| {
-            for _ in 1..threads {
-                scope.spawn(work);
-            }
-            work();
+        let made = in_parallel(jobs, PARALLEL, |job| {
+            let hosted = self.run_one(&job);
+            job.hosted.is_none().then_some((job.topic, job.index, hosted))
         });
-        made.into_inner()
+        made.into_iter().flatten().collect()
     }
 
     fn run_one(self: &Arc<Self>, job: &Job<'_>) -> Hosted {

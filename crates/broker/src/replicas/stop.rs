@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use model::BrokerEpoch;
-use parking_lot::Mutex;
 use storage::{ClosingLog, Journal, Log};
 
 use super::dir::HostedDir;
 use super::syncer::FEW;
+use super::threads::{in_parallel, join_all};
 use super::{HostedPartition, Replicas};
 
 /// At least so many logs are closed at a time: each waits for a few syncs, which the disk merges.
@@ -43,17 +43,13 @@ impl Replicas {
         self.stopping.store(true, Ordering::Release);
         self.keepers.stop();
         self.moves.stop();
-        self.upkeep.stop();
+        self.upkeep.stop.call();
         self.cleaners.stop();
         self.dirs.iter().for_each(|dir| dir.stop_syncing());
         self.dirs.iter().for_each(|dir| dir.scrubber.stop());
         self.timers.stop();
         let threads: Vec<_> = std::mem::take(&mut *self.threads.lock());
-        for thread in threads {
-            if thread.join().is_err() {
-                tracing::error!("a thread of the replicas ended in a panic");
-            }
-        }
+        join_all(threads);
         self.dirs.iter().for_each(|dir| dir.end_threads());
     }
 
@@ -89,16 +85,16 @@ fn close_dir(dir: &HostedDir, threads: usize) -> std::io::Result<()> {
 
 /// Closes some logs together. Until all of them are durable each holds its files.
 fn close_logs(dir: &HostedDir, logs: Vec<Arc<HostedPartition>>, threads: usize) -> std::io::Result<()> {
-    let closing = in_parallel(logs, threads, |partition| {
+    let closing = try_all(logs, threads, |partition| {
         partition.take_log().map(Log::begin_close).transpose()
     })?;
     let closing: Vec<_> = closing.into_iter().flatten().collect();
     if closing.len() > FEW && dir.log_dir().can_sync_file_system() {
         // A few syncs a log take seconds where there are many.
         dir.log_dir().sync_file_system()?;
-        in_parallel(closing, threads, ClosingLog::finish)?;
+        try_all(closing, threads, ClosingLog::finish)?;
     } else {
-        in_parallel(closing, threads, |log| log.sync().and_then(|()| log.finish()))?;
+        try_all(closing, threads, |log| log.sync().and_then(|()| log.finish()))?;
     }
     Ok(())
 }
@@ -111,23 +107,10 @@ fn free_descriptors() -> usize {
 }
 
 /// What `work` comes to for each of many. The others are done even when it fails for one.
-fn in_parallel<T: Send, R: Send>(
+fn try_all<T: Send, R: Send>(
     all: Vec<T>,
     threads: usize,
     work: impl Fn(T) -> std::io::Result<R> + Sync,
 ) -> std::io::Result<Vec<R>> {
-    let all = Mutex::new(all.into_iter());
-    let results = Mutex::new(Vec::new());
-    std::thread::scope(|scope| {
-        for _ in 0..threads {
-            scope.spawn(|| {
-                loop {
-                    let Some(next) = all.lock().next() else { return };
-                    let result = work(next);
-                    results.lock().push(result);
-                }
-            });
-        }
-    });
-    results.into_inner().into_iter().collect()
+    in_parallel(all, threads, work).into_iter().collect()
 }

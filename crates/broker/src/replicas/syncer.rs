@@ -9,7 +9,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use storage::Unsynced;
@@ -133,24 +132,13 @@ impl HostedDir {
         }
     }
 
-    /// Starts the thread; it ends after [`HostedDir::stop_syncing`], when nothing is left to do.
-    pub(super) fn start_syncing(self: &Arc<Self>) -> std::io::Result<JoinHandle<()>> {
-        let dir = self.clone();
-        let guard = self.halt().on_panic("syncer");
-        std::thread::Builder::new()
-            .name("syncer".to_owned())
-            .spawn(move || {
-                let _guard = guard;
-                dir.sync_until_stopped();
-            })
-    }
-
     pub(super) fn stop_syncing(&self) {
         self.queue.lock().stopped = true;
         self.queued.notify_one();
     }
 
-    fn sync_until_stopped(&self) {
+    /// The thread; it ends after [`HostedDir::stop_syncing`], when nothing is left to do.
+    pub(super) fn sync_until_stopped(&self) {
         let mut now = Instant::now();
         loop {
             let dirty = {

@@ -8,6 +8,7 @@ use parking_lot::{Condvar, Mutex};
 use replication::{DeadlineKey, Deadlines};
 use tokio::sync::oneshot;
 
+use super::threads::spawn;
 use crate::dispatch::steady_ms;
 use crate::halt::Halt;
 
@@ -62,13 +63,7 @@ impl Timers {
     /// Starts the thread; it ends after [`Timers::stop`].
     pub(super) fn start(self: &Arc<Self>, halt: &Arc<Halt>) -> std::io::Result<JoinHandle<()>> {
         let timers = self.clone();
-        let guard = halt.on_panic("timers");
-        std::thread::Builder::new()
-            .name("timers".to_owned())
-            .spawn(move || {
-                let _guard = guard;
-                timers.run();
-            })
+        spawn(halt, "timers", move || timers.run())
     }
 
     /// Does `due` at a time, on the timers' thread: it must not block. After the stop nothing is done any more.

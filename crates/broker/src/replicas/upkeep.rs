@@ -6,13 +6,14 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use model::{Offset, TopicPartition};
-use parking_lot::{Condvar, Mutex};
+use parking_lot::Mutex;
 use storage::{ReadError, Shortage, StagedResumePoint};
 
 use super::Replicas;
 use super::cleaner::CleanerMark;
 use super::dir::HostedDir;
 use super::partition::HostedPartition;
+use super::threads::{Stop, spawn};
 use super::waiting::HostedReplica;
 use crate::config::NodeConfig;
 use crate::dispatch::{now_ms, steady_ms};
@@ -36,8 +37,7 @@ pub(super) struct Upkeep {
     /// Each task with its interval and its next time by the steady clock: one that was set back would put off a flush.
     schedule: Mutex<Vec<(Task, i64, i64)>>,
     removals: Mutex<Vec<Removal>>,
-    stopped: Mutex<bool>,
-    stop: Condvar,
+    pub(super) stop: Stop,
 }
 
 /// A folder out of use, and when, by the steady clock, it goes.
@@ -73,8 +73,7 @@ impl Upkeep {
                     .into(),
             ),
             removals: Mutex::default(),
-            stopped: Mutex::new(false),
-            stop: Condvar::new(),
+            stop: Stop::default(),
         }
     }
 
@@ -85,20 +84,6 @@ impl Upkeep {
             path,
             at_ms: steady_ms().saturating_add(delay_ms),
         });
-    }
-
-    pub(super) fn stop(&self) {
-        *self.stopped.lock() = true;
-        self.stop.notify_all();
-    }
-
-    /// Waits for the next tick; `false` when it is over.
-    fn tick(&self) -> bool {
-        let mut stopped = self.stopped.lock();
-        if !*stopped {
-            self.stop.wait_for(&mut stopped, TICK);
-        }
-        !*stopped
     }
 
     fn due(&self, steady_ms: i64) -> Vec<Task> {
@@ -112,22 +97,18 @@ impl Upkeep {
     }
 }
 
-/// Starts the thread; it ends after [`Upkeep::stop`].
+/// Starts the thread; it ends when the stop of the upkeep is called.
 pub(super) fn start(replicas: &Arc<Replicas>, halt: &Arc<Halt>) -> std::io::Result<JoinHandle<()>> {
     let replicas = replicas.clone();
-    let guard = halt.on_panic("upkeep");
-    std::thread::Builder::new()
-        .name("upkeep".to_owned())
-        .spawn(move || {
-            let _guard = guard;
-            while replicas.upkeep.tick() {
-                let now = now_ms();
-                replicas.each_tick(now);
-                for task in replicas.upkeep.due(steady_ms()) {
-                    replicas.run_task(task, now);
-                }
+    spawn(halt, "upkeep", move || {
+        while replicas.upkeep.stop.pause(TICK).is_some() {
+            let now = now_ms();
+            replicas.each_tick(now);
+            for task in replicas.upkeep.due(steady_ms()) {
+                replicas.run_task(task, now);
             }
-        })
+        }
+    })
 }
 
 impl Replicas {

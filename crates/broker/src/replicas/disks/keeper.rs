@@ -65,7 +65,7 @@ impl Keeper {
     }
 
     pub(super) fn pause(&self, time: Duration) -> Option<()> {
-        self.replicas().keepers.pause(time)
+        self.replicas().keepers.stop.pause(time)
     }
 
     /// Has the loader's thread do something, between two changes of the metadata.

@@ -13,14 +13,14 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Duration;
 
 use model::Uuid;
-use parking_lot::{Condvar, Mutex};
+use parking_lot::Mutex;
 use storage::Disk;
 
 use super::Replicas;
 use super::table::Hosted;
+use super::threads::{Stop, join_all, spawn_as};
 use crate::dispatch::Node;
 use crate::metadata::Loader;
 use doubts::Doubts;
@@ -39,26 +39,16 @@ pub(super) struct Keepers {
     revisits: Mutex<BTreeSet<Key>>,
     /// Held while the note of mount points is written.
     noting: Mutex<()>,
-    is_stopped: Mutex<bool>,
-    stopped: Condvar,
+    stop: Stop,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
 impl Keepers {
-    /// Waits; `None` when the broker stops.
-    fn pause(&self, time: Duration) -> Option<()> {
-        let mut is_stopped = self.is_stopped.lock();
-        self.stopped.wait_while_for(&mut is_stopped, |it| !*it, time);
-        (!*is_stopped).then_some(())
-    }
-
     /// Ends the threads: from here on the directories are those that they are.
     pub(super) fn stop(&self) {
-        *self.is_stopped.lock() = true;
-        self.stopped.notify_all();
+        self.stop.call();
         let threads = std::mem::take(&mut *self.threads.lock());
-        // Their panics have halted the node.
-        threads.into_iter().for_each(|thread| drop(thread.join()));
+        join_all(threads);
     }
 
     pub(super) fn take_revisits(&self) -> Vec<Key> {
@@ -89,12 +79,9 @@ impl Replicas {
         }
         for (number, slot) in self.dirs.slots().iter().enumerate() {
             let mut keeper = Keeper::new(node.clone(), loader.clone(), disk.clone(), slot.clone());
-            let guard = node.halt.on_panic("keeper");
-            let thread = std::thread::Builder::new().name(format!("keeper-{number}"));
-            self.keepers.threads.lock().push(thread.spawn(move || {
-                let _guard = guard;
-                while keeper.see_through_one_outage().is_some() {}
-            })?);
+            let keep = move || while keeper.see_through_one_outage().is_some() {};
+            let thread = spawn_as(&node.halt, "keeper", format!("keeper-{number}"), keep)?;
+            self.keepers.threads.lock().push(thread);
         }
         Ok(())
     }

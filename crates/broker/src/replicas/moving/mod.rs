@@ -29,6 +29,7 @@ pub(super) use start::{held_elsewhere, settle};
 use super::Replicas;
 use super::dir::HostedDir;
 use super::partition::HostedPartition;
+use super::threads::{join_all, spawn_as};
 use crate::config::LogDirMovesConfig;
 
 /// How long a move rests that waits for the controller, a cleaner or a descriptor.
@@ -191,11 +192,7 @@ impl Moves {
             std::mem::take(&mut state.threads)
         };
         self.changed.notify_all();
-        for thread in threads {
-            if thread.join().is_err() {
-                tracing::error!("a thread that moves replicas ended in a panic");
-            }
-        }
+        join_all(threads);
     }
 
     /// Waits for a move that may go on; `None` when the broker stops.
@@ -294,13 +291,10 @@ impl Replicas {
         pending.store(state.all.len() as u64, Ordering::Relaxed);
         let threads = state.config.threads.unwrap_or(self.config.log_dirs.len());
         if !state.is_stopped && state.threads.len() < threads.min(state.all.len()) {
-            let (replicas, guard) = (self.clone(), partition.dir().halt().on_panic("mover"));
-            let thread = std::thread::Builder::new().name(format!("mover-{}", state.threads.len()));
-            let started = thread.spawn(move || {
-                let _guard = guard;
-                replicas.keep_moving();
-            });
-            match started {
+            let (replicas, name) = (self.clone(), format!("mover-{}", state.threads.len()));
+            match spawn_as(partition.dir().halt(), "mover", name, move || {
+                replicas.keep_moving()
+            }) {
                 Ok(thread) => state.threads.push(thread),
                 Err(error) => {
                     tracing::error!("no thread could be started to move replicas, ask again: {error}")
