@@ -206,7 +206,7 @@ impl Followers {
 
     /// A throttled replica has all that is committed: the fetcher of those in sync has it from now on.
     fn has_caught_up(&self, from: FetcherId, partition: &Arc<HostedPartition>) {
-        let key = (partition.topic_id(), partition.topic_partition().partition);
+        let key = partition.key();
         let mut state = self.state.lock();
         let hosted = self.replicas.partition_by_id(key.0, key.1);
         let is_same = hosted.is_some_and(|hosted| Arc::ptr_eq(&hosted, partition));

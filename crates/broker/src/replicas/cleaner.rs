@@ -198,6 +198,27 @@ pub(super) fn start(replicas: &Arc<Replicas>, threads: &mut Vec<JoinHandle<()>>)
     Ok(())
 }
 
+impl HostedPartition {
+    /// Does something to the files of its log while they are neither compacted nor repaired; `None` where they are now.
+    pub(super) fn uncleaned<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
+        let mark = std::mem::replace(&mut *self.cleaner.lock(), CleanerMark::Taken);
+        if mark == CleanerMark::Taken {
+            return None;
+        }
+        let done = work();
+        *self.cleaner.lock() = mark;
+        Some(done)
+    }
+
+    /// What kept its log from being compacted may be gone.
+    pub(super) fn clean_again(&self) {
+        let mut mark = self.cleaner.lock();
+        if *mark == CleanerMark::GivenUp {
+            *mark = CleanerMark::Free;
+        }
+    }
+}
+
 impl Replicas {
     /// How many partitions are compacted no more.
     pub(crate) fn uncleanable(&self) -> usize {
@@ -238,7 +259,7 @@ impl Replicas {
     fn dirtiest(&self) -> Option<Arc<HostedPartition>> {
         let now = Instant::now();
         let mut dirtiest: Option<(f64, Arc<HostedPartition>)> = None;
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             for partition in dir.members() {
                 if !partition.cleaner.lock().is_free(now) {
                     continue;

@@ -30,8 +30,7 @@ impl Replicas {
                 trouble: state.and_then(|state| state.trouble.clone()),
                 topics: BTreeMap::new(),
             };
-            let mut dirs = self.dirs.iter();
-            let working = dirs.find(|dir| dir.log_dir().path() == path && !dir.is_failed());
+            let working = self.dirs.working().find(|dir| dir.log_dir().path() == path);
             let Some(dir) = working else { return content };
             content.room = dir.room();
             for partition in dir.members() {

@@ -315,7 +315,7 @@ impl HostedDir {
     pub(super) fn breached(&self, partition: &HostedPartition, breach: Breach) {
         let name = partition.topic_partition();
         tracing::error!("{name} is offline until the next start, what must always hold does not: {breach}");
-        self.broken.lock().push((partition.topic_id(), name.partition));
+        self.broken.lock().push(partition.key());
         self.tell_news();
     }
 

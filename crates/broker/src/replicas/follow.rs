@@ -9,7 +9,6 @@ use storage::{AppendError, EpochEnd, ReadError};
 
 use super::Replicas;
 use super::partition::HostedPartition;
-use super::table::Hosted;
 use super::waiting::{Wakes, wake};
 use crate::dispatch::now_ms;
 
@@ -40,7 +39,7 @@ impl std::fmt::Display for Cut {
 impl Replicas {
     /// Writes down where logs begin, in the directories where one has moved. Waits for the disk.
     pub(crate) fn note_log_starts(&self) {
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             if let Err(error) = dir.checkpoint_log_starts() {
                 dir.write_problem("checkpoint of log starts", &error);
             }
@@ -49,10 +48,7 @@ impl Replicas {
 
     /// A partition that is served here, by its topic's id.
     pub(crate) fn partition_by_id(&self, topic_id: Uuid, partition: i32) -> Option<Arc<HostedPartition>> {
-        match self.topics().by_id(topic_id)?.partitions.get(&partition)? {
-            Hosted::Online(partition) => Some(partition.clone()),
-            Hosted::Offline => None,
-        }
+        self.topics().partition(topic_id, partition)?.online().cloned()
     }
 }
 

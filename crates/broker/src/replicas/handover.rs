@@ -7,7 +7,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::table::Hosted;
 use super::{HostedPartition, Replicas};
 
 /// The pause between two looks whether the followers have everything.
@@ -43,16 +42,7 @@ impl Replicas {
 
     /// Waits until all in sync have what was written to the partitions that are led here.
     pub(crate) async fn written_everywhere(&self) {
-        let mut behind: Vec<Arc<HostedPartition>> = {
-            let topics = self.topics();
-            let hosted = topics.iter().flat_map(|topic| topic.partitions.values());
-            hosted
-                .filter_map(|hosted| match hosted {
-                    Hosted::Online(partition) => Some(partition.clone()),
-                    Hosted::Offline => None,
-                })
-                .collect()
-        };
+        let mut behind: Vec<Arc<HostedPartition>> = self.topics().online().cloned().collect();
         loop {
             behind.retain(|partition| partition.is_ahead_of_followers());
             if behind.is_empty() {

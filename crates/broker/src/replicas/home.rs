@@ -145,7 +145,8 @@ impl HostedPartition {
         self.home.is_held()
     }
 
-    pub(super) fn key(&self) -> (Uuid, i32) {
+    /// The id of its topic, and its index.
+    pub(crate) fn key(&self) -> (Uuid, i32) {
         (self.topic_id(), self.topic_partition().partition)
     }
 }

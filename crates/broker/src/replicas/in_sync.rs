@@ -67,7 +67,7 @@ impl Replicas {
     /// Has the in-sync set of a partition changed if it should be another one.
     pub(super) fn propose_if_wanted(self: &Arc<Self>, partition: &Arc<HostedPartition>) {
         if partition.with(|replica, _| replica.wants_in_sync_change()) == Some(true) {
-            let key = (partition.topic_id(), partition.topic_partition().partition);
+            let key = partition.key();
             self.in_sync_changes.lock().waiting.insert(key, partition.clone());
             self.ask_for_changes();
         }

@@ -294,15 +294,9 @@ impl Replicas {
 
     /// The replicas that after a crash may lack what was acknowledged before it was durable.
     pub(crate) fn counted_early(&self) -> Vec<(Uuid, i32)> {
-        let mut marked = Vec::new();
-        for topic in self.topics().iter() {
-            for (index, hosted) in &topic.partitions {
-                if matches!(hosted, Hosted::Online(hosted) if hosted.counted_early()) {
-                    marked.push((topic.id, *index));
-                }
-            }
-        }
-        marked
+        let topics = self.topics();
+        let marked = topics.online().filter(|it| it.counted_early());
+        marked.map(|it| it.key()).collect()
     }
 
     /// The partitions of now.
@@ -312,10 +306,13 @@ impl Replicas {
 
     /// A partition that is served here.
     pub(crate) fn partition(&self, topic: &str, partition: i32) -> Option<Arc<HostedPartition>> {
-        match self.table.load().by_name(topic)?.partitions.get(&partition)? {
-            Hosted::Online(partition) => Some(partition.clone()),
-            Hosted::Offline => None,
-        }
+        let topics = self.topics();
+        topics
+            .by_name(topic)?
+            .partitions
+            .get(&partition)?
+            .online()
+            .cloned()
     }
 
     pub(crate) fn timers(&self) -> &Arc<Timers> {

@@ -627,12 +627,7 @@ impl HostedPartition {
         };
         wake(woken);
         self.dir().queue_for_sync(self, sync_need);
-        // What kept its log from being compacted may be gone with it.
-        let mut cleaner = self.cleaner.lock();
-        if *cleaner == CleanerMark::GivenUp {
-            *cleaner = CleanerMark::Free;
-        }
-        drop(cleaner);
+        self.clean_again();
         // Should `flush.ms` run from now on.
         self.look_after();
     }

@@ -81,10 +81,9 @@ impl Replicas {
         // The logs were opened by an older image.
         for topic in self.topics().iter() {
             let config = topic_config(image, &self.config, &topic.name);
-            for hosted in topic.partitions.values() {
-                match hosted {
-                    Hosted::Online(hosted) if hosted.config() != config => hosted.set_config(&config),
-                    Hosted::Online(_) | Hosted::Offline => {}
+            for hosted in topic.partitions.values().filter_map(Hosted::online) {
+                if hosted.config() != config {
+                    hosted.set_config(&config);
                 }
             }
         }
@@ -125,7 +124,7 @@ impl Replicas {
     /// While a directory is out of use, a partition that is in none of the others may lie there. Where the metadata log
     /// assigns it no directory (before KIP-858) it would be made anew, empty, and hide its records.
     fn leave_hidden(&self, image: &Image) {
-        let working = self.dirs.iter().filter(|dir| !dir.is_failed()).count();
+        let working = self.dirs.working().count();
         if working == self.config.log_dirs.len() {
             return;
         }
@@ -192,7 +191,6 @@ impl Replicas {
         let mut configs: BTreeMap<Uuid, Arc<TopicConfig>> = BTreeMap::new();
         let (mut jobs, mut gone) = (Vec::new(), Vec::new());
         for (topic, index, partition) in partitions {
-            let hosted = self.hosted(topic.id, index);
             if !is_replica(partition, self.config.node_id) {
                 if self.gives_up(image, (&**topic, index, &**partition)) {
                     gone.push((topic, index));
@@ -203,7 +201,7 @@ impl Replicas {
                 .entry(topic.id)
                 .or_insert_with(|| topic_config(image, &self.config, &topic.name))
                 .clone();
-            let hosted = match hosted {
+            let hosted = match self.hosted(topic.id, index) {
                 // Out of use until its directory is opened anew, but for want of room or where that is gone.
                 Some(Hosted::Offline)
                     if !self.unhosted.lock().contains(&(topic.id, index))
@@ -336,7 +334,7 @@ impl Replicas {
     /// The directory that the metadata log assigns. Only where it assigns none is one chosen: a partition that is made
     /// anew, empty, beside the directory that holds its records would hide them.
     fn dir_for(&self, job: &Job<'_>) -> Option<&Arc<HostedDir>> {
-        let working = || self.dirs.iter().filter(|dir| !dir.is_failed());
+        let working = || self.dirs.working();
         // One that takes no new partitions is better than none.
         let fewest =
             || working().min_by_key(|dir| (!self.takes_replicas(dir), dir.is_full(), dir.member_count()));
@@ -398,7 +396,7 @@ impl Replicas {
     }
 
     fn hosted(&self, topic: Uuid, index: i32) -> Option<Hosted> {
-        self.topics().by_id(topic)?.partitions.get(&index).cloned()
+        self.topics().partition(topic, index).cloned()
     }
 
     fn delete_topics(&self, ids: Vec<Uuid>) {
@@ -457,7 +455,7 @@ impl Replicas {
     fn set_unopened_aside(&self, topic: &Arc<str>, index: i32, hosted: &Hosted) {
         let Hosted::Offline = hosted else { return };
         let partition = TopicPartition::new(topic.clone(), index);
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             let log_dir = dir.log_dir();
             if !log_dir.forget_unopened(&partition) {
                 continue;

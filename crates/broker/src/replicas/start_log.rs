@@ -7,7 +7,6 @@ use storage::Shutdown;
 pub(super) use model::in_units;
 
 use super::Replicas;
-use super::table::Hosted;
 use crate::storage_dirs::OpenedDir;
 
 /// So many partitions that are not served are named; there may be thousands.
@@ -35,28 +34,19 @@ impl Replicas {
 
     fn log_offline(&self) {
         let topics = self.topics();
-        let mut offline = Vec::new();
-        for topic in topics.iter() {
-            let missing = topic
-                .partitions
-                .iter()
-                .filter(|(_, hosted)| matches!(hosted, Hosted::Offline));
-            offline.extend(missing.map(|(index, _)| format!("{}-{index}", topic.name)));
-        }
+        let names = topics
+            .offline()
+            .map(|(topic, index)| format!("{}-{index}", topic.name));
+        let mut offline: Vec<String> = names.collect();
         offline.sort_unstable();
-        if let Some(named) = offline
-            .get(..offline.len().min(NAMED))
-            .filter(|named| !named.is_empty())
-        {
-            let more = match offline.len() - named.len() {
-                0 => String::new(),
-                more => format!(" and {more} more"),
-            };
-            tracing::error!(
-                "clients are refused at partitions that are offline: {}{more}",
-                named.join(", ")
-            );
-        }
+        let more = match offline.len() {
+            0 => return,
+            count if count <= NAMED => String::new(),
+            count => format!(" and {} more", count - NAMED),
+        };
+        offline.truncate(NAMED);
+        let named = offline.join(", ");
+        tracing::error!("clients are refused at partitions that are offline: {named}{more}");
     }
 }
 

@@ -28,7 +28,7 @@ impl Replicas {
     pub(crate) fn close(&self, broker_epoch: BrokerEpoch) {
         self.join_threads();
         let threads = self.closing_threads.load(Ordering::Relaxed).max(CLOSING);
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             let closed =
                 close_dir(dir, threads).and_then(|()| dir.log_dir().mark_clean_shutdown(broker_epoch));
             if let Err(error) = closed {

@@ -41,7 +41,7 @@ impl Replicas {
     /// What a sync takes in the slowest directory that works, in microseconds; `None` where there were too few to say.
     pub(crate) fn sync_time_us(&self) -> Option<u64> {
         let (now, mut slowest) = (Instant::now(), None);
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             slowest = dir.sync_times.lock().usual(now).max(slowest);
         }
         u64::try_from(slowest?.as_micros()).ok()

@@ -26,6 +26,16 @@ pub(crate) enum Hosted {
     Offline,
 }
 
+impl Hosted {
+    /// The partition, if it is served.
+    pub(crate) fn online(&self) -> Option<&Arc<HostedPartition>> {
+        match self {
+            Hosted::Online(partition) => Some(partition),
+            Hosted::Offline => None,
+        }
+    }
+}
+
 /// A topic with the partitions hosted here.
 #[derive(Clone, Debug)]
 pub(crate) struct HostedTopic {
@@ -61,6 +71,29 @@ impl Topics {
 
     pub(crate) fn by_id(&self, id: Uuid) -> Option<&Arc<HostedTopic>> {
         self.by_name.get(self.names.get(&id)?)
+    }
+
+    pub(super) fn partition(&self, id: Uuid, index: i32) -> Option<&Hosted> {
+        self.by_id(id)?.partitions.get(&index)
+    }
+
+    /// Every partition, with its topic and its index.
+    pub(super) fn partitions(&self) -> impl Iterator<Item = (&HostedTopic, i32, &Hosted)> {
+        self.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(move |(index, hosted)| (&**topic, *index, hosted))
+        })
+    }
+
+    /// Those that are served.
+    pub(super) fn online(&self) -> impl Iterator<Item = &Arc<HostedPartition>> {
+        self.partitions().filter_map(|(.., hosted)| hosted.online())
+    }
+
+    /// Those that are not.
+    pub(super) fn offline(&self) -> impl Iterator<Item = (&HostedTopic, i32)> {
+        self.partitions()
+            .filter_map(|(topic, index, hosted)| hosted.online().is_none().then_some((topic, index)))
     }
 
     /// Adds a partition, or puts it in place of what was known of it.

@@ -234,7 +234,7 @@ impl Throttles {
         if asked.end == ToldEnd::Durable {
             return None;
         }
-        let key = (partition.topic_id(), partition.topic_partition().partition);
+        let key = partition.key();
         let found = {
             let all = self.behind.read();
             let behind = all.get(&key)?.iter().find(|it| it.follower == asked.follower)?;

@@ -113,7 +113,7 @@ pub(super) fn start(replicas: &Arc<Replicas>, halt: &Arc<Halt>) -> std::io::Resu
 
 impl Replicas {
     fn each_tick(self: &Arc<Self>, now_ms: i64) {
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             dir.check_space();
             dir.adjust_ballast();
             dir.free_descriptors();
@@ -149,7 +149,7 @@ impl Replicas {
     }
 
     fn run_task(&self, task: Task, now_ms: i64) {
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             let written = match task {
                 Task::HighWatermarks => dir.checkpoint_high_watermarks(),
                 Task::RecoveryPoints => dir.checkpoint_recovery_points(),

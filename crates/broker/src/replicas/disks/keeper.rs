@@ -128,8 +128,7 @@ impl Keeper {
     fn take_out(&mut self, dir: &Arc<HostedDir>, failed_at: Instant) -> Option<()> {
         dir.log_dir().release();
         let mut members = self.forget(dir)?;
-        let keys_of =
-            |all: &[Arc<HostedPartition>]| -> Vec<Key> { all.iter().map(|it| key_of(it)).collect() };
+        let keys_of = |all: &[Arc<HostedPartition>]| -> Vec<Key> { all.iter().map(|it| it.key()).collect() };
         let (keys, timeout) = (keys_of(&members), self.node.config.disks.failure_timeout);
         while !self.is_known(dir.id(), &keys) && failed_at.elapsed() < timeout {
             self.pause(SOON)?;
@@ -144,7 +143,7 @@ impl Keeper {
         let keys = keys_of(&members);
         let counted = members
             .iter()
-            .filter_map(|member| Some((key_of(member), close(member)?)));
+            .filter_map(|member| Some((member.key(), close(member)?)));
         self.counted = counted.collect();
         dir.forget_members();
         while !self.is_known(dir.id(), &keys) {
@@ -229,10 +228,6 @@ fn any_of(image: &Image, keys: &[Key], is_so: impl Fn(&Partition) -> bool) -> bo
     keys.iter().filter_map(|key| partition_in(image, *key)).any(is_so)
 }
 
-fn key_of(partition: &HostedPartition) -> Key {
-    (partition.topic_id(), partition.topic_partition().partition)
-}
-
 /// Drops a log as it is. Yields up to where others may have counted on it.
 fn close(partition: &HostedPartition) -> Option<Offset> {
     let log = partition.take_log()?;
@@ -247,7 +242,7 @@ impl Replicas {
     fn forget(&self, dir: &HostedDir) -> Vec<Arc<HostedPartition>> {
         let mut members = dir.members();
         members.retain(|member| {
-            let (topic_id, index) = key_of(member);
+            let (topic_id, index) = member.key();
             let served = self.partition_by_id(topic_id, index);
             served.is_some_and(|served| Arc::ptr_eq(&served, member))
         });
@@ -258,7 +253,7 @@ impl Replicas {
             }
         });
         // Their fetchers let go of them.
-        self.revisit(members.iter().map(|member| key_of(member)));
+        self.revisit(members.iter().map(|member| member.key()));
         members
     }
 

@@ -19,7 +19,6 @@ use parking_lot::Mutex;
 use storage::Disk;
 
 use super::Replicas;
-use super::table::Hosted;
 use super::threads::{Stop, join_all, spawn_as};
 use crate::dispatch::Node;
 use crate::metadata::Loader;
@@ -98,19 +97,13 @@ impl Replicas {
 
     /// The directories that work.
     pub(crate) fn working_dirs(&self) -> Vec<Uuid> {
-        let working = self.dirs.iter().filter(|dir| !dir.is_failed());
-        working.map(|dir| dir.id()).collect()
+        self.dirs.working().map(|dir| dir.id()).collect()
     }
 
     /// The partitions that are not served.
     fn offline(&self) -> Vec<Key> {
-        let mut offline = Vec::new();
-        for topic in self.topics().iter() {
-            let all = topic.partitions.iter();
-            let missing = all.filter(|(_, hosted)| matches!(hosted, Hosted::Offline));
-            offline.extend(missing.map(|(index, _)| (topic.id, *index)));
-        }
-        offline
+        let topics = self.topics();
+        topics.offline().map(|(topic, index)| (topic.id, index)).collect()
     }
 
     /// Has the loader act on partitions once more.

@@ -147,7 +147,7 @@ impl Keeper {
         let mut doubtful = Vec::new();
         for (topic, index, partition) in image.topics.partitions() {
             let key = (topic.id, index);
-            let found = topics.by_id(topic.id).and_then(|it| it.partitions.get(&index));
+            let found = topics.partition(topic.id, index);
             let is_assigned = partition.directory_of(self.node.config.node_id) == Some(dir.id());
             if found.is_none() && (!is_assigned || replicas.partition_by_id(topic.id, index).is_some()) {
                 continue;
@@ -290,9 +290,12 @@ impl Replicas {
         });
         self.retire(&unwanted);
         // The unwanted too: the controller may have yet to hear where they lie by now.
-        for topic in recovered.topics.iter() {
-            self.revisit(topic.partitions.keys().map(|index| (topic.id, *index)));
-        }
+        self.revisit(
+            recovered
+                .topics
+                .partitions()
+                .map(|(topic, index, _)| (topic.id, index)),
+        );
         self.revisit(offline);
         self.make_lost_anew(&image);
         dir.tell_news();

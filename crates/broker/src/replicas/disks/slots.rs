@@ -63,12 +63,17 @@ impl Dirs {
         self.0.iter().filter_map(|slot| slot.dir())
     }
 
+    /// Those that have not.
+    pub(in crate::replicas) fn working(&self) -> impl Iterator<Item = &Arc<HostedDir>> {
+        self.iter().filter(|dir| !dir.is_failed())
+    }
+
     pub(in crate::replicas) fn first(&self) -> Option<&Arc<HostedDir>> {
         self.iter().next()
     }
 
     pub(super) fn works(&self, id: Uuid) -> bool {
-        self.iter().any(|dir| dir.id() == id && !dir.is_failed())
+        self.working().any(|dir| dir.id() == id)
     }
 
     /// The ids of all that were in use since the start, and are not.

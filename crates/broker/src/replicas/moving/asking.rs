@@ -81,8 +81,7 @@ impl Replicas {
     }
 
     pub(super) fn working_dir(&self, is_it: impl Fn(&HostedDir) -> bool) -> Option<Arc<HostedDir>> {
-        let found = self.dirs.iter().find(|dir| !dir.is_failed() && is_it(dir))?;
-        Some(Arc::clone(found))
+        self.dirs.working().find(|dir| is_it(dir)).cloned()
     }
 
     fn move_replica(self: &Arc<Self>, partition: &TopicPartition, path: &Path) -> Result<(), MoveRefused> {

@@ -14,7 +14,7 @@ const RESUMPTIONS_MAX: u32 = 3;
 impl Replicas {
     /// A directory is back: sees to the future folders of replicas that are served, where no move does. Waits for the disks.
     pub(in crate::replicas) fn take_up_moves(self: &Arc<Self>) {
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             // What cannot be listed is left to the next start.
             let folders = dir.log_dir().partition_folders().unwrap_or_default();
             for folder in folders.into_iter().filter(|it| it.kind == FolderKind::Future) {

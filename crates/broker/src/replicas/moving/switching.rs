@@ -10,7 +10,6 @@ use model::Offset;
 use storage::{Arrival, MoveError, Switch};
 
 use super::super::Replicas;
-use super::super::cleaner::CleanerMark;
 use super::super::dir::{HostedDir, has_no_descriptor};
 use super::super::home::Hold;
 use super::super::partition::HostedPartition;
@@ -35,18 +34,15 @@ impl Replicas {
         if partition.home.is_deleted() || !it.wanted().is_some_and(|wanted| Arc::ptr_eq(&wanted, future)) {
             return Ok(Next::Now);
         }
-        // Neither compaction nor a repair from here on.
-        let mark = std::mem::replace(&mut *partition.cleaner.lock(), CleanerMark::Taken);
-        if mark == CleanerMark::Taken {
-            return Ok(Next::AfterRest);
-        }
-        // From well before the hold: what network threads are writing is over by then.
-        let switching = &self.metrics.log_dir_moves.switching;
-        switching.fetch_add(1, Ordering::Relaxed);
-        let next = self.switch_alone(it, future, work);
-        switching.fetch_sub(1, Ordering::Relaxed);
-        *partition.cleaner.lock() = mark;
-        next
+        let next = partition.uncleaned(|| {
+            // From well before the hold: what network threads are writing is over by then.
+            let switching = &self.metrics.log_dir_moves.switching;
+            switching.fetch_add(1, Ordering::Relaxed);
+            let next = self.switch_alone(it, future, work);
+            switching.fetch_sub(1, Ordering::Relaxed);
+            next
+        });
+        next.unwrap_or(Ok(Next::AfterRest))
     }
 
     fn switch_alone(

@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 use model::{Offset, TopicPartition};
 use storage::{Check, Findings, RepairError, SealedSegment};
 
-use super::super::cleaner::CleanerMark;
 use super::mend::NotMended;
 use super::{HostedPartition, Scrubber};
 use crate::dispatch::now_ms;
@@ -185,9 +184,6 @@ impl HostedPartition {
     /// A segment is damaged no longer: compaction may go on, and new damage there is news.
     pub(super) fn forget_damage(&self, segment: Offset) {
         self.damage_told.lock().retain(|(told, _)| *told != segment);
-        let mut mark = self.cleaner.lock();
-        if *mark == CleanerMark::GivenUp {
-            *mark = CleanerMark::Free;
-        }
+        self.clean_again();
     }
 }

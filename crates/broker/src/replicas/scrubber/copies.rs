@@ -40,10 +40,8 @@ impl Copies {
     pub(super) fn holders(&self, hosted: &HostedPartition) -> Option<Vec<Holder>> {
         let node = self.0.upgrade()?;
         let image = node.metadata.image();
-        let partition = image
-            .topics
-            .by_id(hosted.topic_id())?
-            .partition(hosted.topic_partition().partition)?;
+        let (topic_id, index) = hosted.key();
+        let partition = image.topics.by_id(topic_id)?.partition(index)?;
         let holder = |id: &BrokerId| {
             let broker = image.cluster.broker(*id).filter(|broker| !broker.fenced);
             let endpoint = broker.and_then(|broker| broker.endpoint(&node.config.inter_broker_listener));

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use storage::{Filling, Findings, Likeness, LogToClean, Repair, RepairError, RepairProgress, Shortage};
 
-use super::super::cleaner::CleanerMark;
 use super::copies::Holder;
 use super::{HostedPartition, Scrubber};
 use crate::dispatch::now_ms;
@@ -56,13 +55,8 @@ impl Scrubber {
             return Err(NotMended::Alone);
         }
         // The cleaner uses the same names.
-        let mark = std::mem::replace(&mut *partition.cleaner.lock(), CleanerMark::Taken);
-        if mark == CleanerMark::Taken {
-            return Err(RepairError::Overtaken.into());
-        }
-        let mended = self.mend_alone(partition, findings, &holders);
-        *partition.cleaner.lock() = mark;
-        mended
+        let mended = partition.uncleaned(|| self.mend_alone(partition, findings, &holders));
+        mended.ok_or(RepairError::Overtaken)?
     }
 
     fn mend_alone(
