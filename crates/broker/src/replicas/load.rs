@@ -4,6 +4,7 @@
 //! records that the next power cut would take (rules 93 to 106).
 
 mod moved;
+mod telling;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -16,7 +17,7 @@ use parking_lot::Mutex;
 use rustix::io::Errno;
 use storage::{
     Checkpoints, FolderKind, JournalContent, JournalKey, Known, LastShutdown, Log, LogCheckpoint, LogPlace,
-    OpenError, PartitionFolder, PartitionMetadata, RecoveryReport, Replayed, Shutdown,
+    OpenError, PartitionFolder, PartitionMetadata, Replayed, Shutdown,
 };
 
 use super::dir::{DirHealth, Holds, HostedDir, is_out_of_descriptors};
@@ -64,6 +65,15 @@ struct OpenFiles {
 }
 
 impl OpenFiles {
+    /// So many logs are open already.
+    fn beside(open: usize, descriptors: Descriptors) -> OpenFiles {
+        OpenFiles {
+            descriptors,
+            asked: AtomicUsize::new(open),
+            refused: AtomicUsize::new(0),
+        }
+    }
+
     /// Whether another log may be opened: the node needs some files for everything else.
     fn take(&self) -> std::io::Result<()> {
         match self.asked.fetch_add(1, Ordering::Relaxed) < self.descriptors.for_partitions() {
@@ -80,51 +90,8 @@ pub(super) struct Opened {
     pub(super) repairs: Vec<Repairs>,
 }
 
-/// What became of a folder.
-enum Loaded {
-    Partition(Arc<HostedPartition>),
-    Offline {
-        topic: Arc<str>,
-        topic_id: Uuid,
-        partition: i32,
-    },
-    /// Not served: it is no partition of this broker's.
-    Stray,
-}
-
-impl Loaded {
-    fn offline(partition: &TopicPartition, topic_id: Uuid) -> Loaded {
-        Loaded::Offline {
-            topic: partition.topic.clone(),
-            topic_id,
-            partition: partition.partition,
-        }
-    }
-
-    /// The partition whose folder this was.
-    fn topic_partition(&self) -> Option<TopicPartition> {
-        match self {
-            Loaded::Partition(hosted) => Some(hosted.topic_partition().clone()),
-            Loaded::Offline { topic, partition, .. } => Some(TopicPartition::new(topic.clone(), *partition)),
-            Loaded::Stray => None,
-        }
-    }
-
-    /// Whose log could not be opened.
-    fn offline_key(&self) -> Option<JournalKey> {
-        match self {
-            Loaded::Offline {
-                topic,
-                topic_id,
-                partition,
-            } => Some(JournalKey {
-                topic_id: *topic_id,
-                topic_partition: TopicPartition::new(topic.clone(), *partition),
-            }),
-            _ => None,
-        }
-    }
-}
+/// What became of a folder that is a partition of this broker's.
+type Loaded = (JournalKey, Hosted);
 
 /// The typed settings of a topic.
 pub(super) fn topic_config(image: &Image, node: &NodeConfig, topic: &str) -> Arc<TopicConfig> {
@@ -135,14 +102,8 @@ pub(super) fn topic_config(image: &Image, node: &NodeConfig, topic: &str) -> Arc
 /// Opens everything. A directory that fails is out of use when there are others, and an error when there are none.
 pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
     let health = DirHealth::new(open.dirs.len(), open.halt.clone());
-    let (mut dirs, mut repairs) = (Vec::new(), Vec::new());
-    let mut topics = Topics::default();
-    let mut seen: BTreeMap<TopicPartition, Arc<HostedDir>> = BTreeMap::new();
-    let files = OpenFiles {
-        descriptors: open.descriptors,
-        asked: AtomicUsize::new(0),
-        refused: AtomicUsize::new(0),
-    };
+    let (mut dirs, mut repairs, mut all) = (Vec::new(), Vec::new(), Vec::new());
+    let files = OpenFiles::beside(0, open.descriptors);
     for opened in &open.dirs {
         let holds = match opened.log_dir.path() == open.config.metadata_log_dir {
             true => Holds::MetadataLog,
@@ -161,16 +122,14 @@ pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
             }
             Ok((loaded, repaired)) => {
                 repairs.push(repaired);
-                for loaded in loaded {
-                    take_in(&dir, loaded, &mut topics, &mut seen)?;
-                }
+                all.extend(loaded);
             }
         }
         dirs.push(dir);
     }
     Ok(Opened {
         dirs,
-        topics,
+        topics: take_in(all)?,
         repairs,
     })
 }
@@ -182,52 +141,36 @@ pub(super) fn load_again(
     dir: &Arc<HostedDir>,
     elsewhere: BTreeSet<TopicPartition>,
 ) -> Result<(Topics, Repairs), ReplicasError> {
-    let files = OpenFiles {
-        descriptors: open.descriptors,
-        asked: AtomicUsize::new(elsewhere.len()),
-        refused: AtomicUsize::new(0),
-    };
+    let files = OpenFiles::beside(elsewhere.len(), open.descriptors);
     let elsewhere = superseded(open, opened, elsewhere)?;
     let (loaded, repairs) = load_dir(open, dir, opened.last_shutdown, &files, &elsewhere)?;
-    let (mut topics, mut seen) = (Topics::default(), BTreeMap::new());
-    for loaded in loaded {
-        take_in(dir, loaded, &mut topics, &mut seen)?;
-    }
-    Ok((topics, repairs))
+    Ok((take_in(loaded)?, repairs))
 }
 
-fn take_in(
-    dir: &Arc<HostedDir>,
-    loaded: Loaded,
-    topics: &mut Topics,
-    seen: &mut BTreeMap<TopicPartition, Arc<HostedDir>>,
-) -> Result<(), ReplicasError> {
-    match loaded {
-        Loaded::Stray => {}
-        Loaded::Offline {
-            topic,
-            topic_id,
-            partition,
-        } => topics.insert(&topic, topic_id, partition, Hosted::Offline),
-        Loaded::Partition(hosted) => {
-            let partition = hosted.topic_partition().clone();
-            if let Some(other) = seen.insert(partition.clone(), dir.clone()) {
-                return Err(ReplicasError::Twice {
-                    partition,
-                    first: other.log_dir().path().to_owned(),
-                    second: dir.log_dir().path().to_owned(),
-                });
-            }
-            dir.join(&hosted);
-            topics.insert(
-                &partition.topic,
-                hosted.topic_id(),
-                partition.partition,
-                Hosted::Online(hosted),
-            );
+/// Has what was opened join its directories. Yields the table of it.
+fn take_in(loaded: Vec<Loaded>) -> Result<Topics, ReplicasError> {
+    let (mut topics, mut seen) = (Topics::default(), BTreeMap::new());
+    for (key, hosted) in &loaded {
+        let partition = &key.topic_partition;
+        if let Some(online) = hosted.online()
+            && let Some(other) = seen.insert(partition, online.dir())
+        {
+            return Err(ReplicasError::Twice {
+                partition: partition.clone(),
+                first: other.log_dir().path().to_owned(),
+                second: online.dir().log_dir().path().to_owned(),
+            });
         }
+        topics.insert(
+            &partition.topic,
+            key.topic_id,
+            partition.partition,
+            hosted.clone(),
+        );
     }
-    Ok(())
+    let online = loaded.iter().filter_map(|(_, hosted)| hosted.online());
+    online.for_each(|hosted| hosted.dir().join(hosted));
+    Ok(topics)
 }
 
 fn load_dir(
@@ -267,10 +210,11 @@ fn load_dir(
     load.tell_of_damaged_journal();
     let loaded = load.folders(open, folders);
     load.tell_of_refused();
-    let found = loaded.iter().filter_map(Loaded::topic_partition).chain(elsewhere);
-    load.tell_of_lost_in_journal(&found.collect());
+    let found = loaded.iter().map(|(key, _)| key.topic_partition.clone());
+    load.tell_of_lost_in_journal(&found.chain(elsewhere).collect());
     // Everything that was replayed is durable: only what belongs to logs that could not be opened is kept.
-    let kept: BTreeSet<JournalKey> = loaded.iter().filter_map(Loaded::offline_key).collect();
+    let offline = loaded.iter().filter(|(_, hosted)| hosted.online().is_none());
+    let kept: BTreeSet<JournalKey> = offline.map(|(key, _)| key.clone()).collect();
     let mut repairs = load.repairs.into_inner();
     repairs.remember_lacking(log_dir).map_err(OpenError::at(path))?;
     // Nobody can say what they have.
@@ -302,61 +246,80 @@ impl DirLoad<'_> {
     fn folders(&self, open: &OpenReplicas, folders: Vec<PartitionFolder>) -> Vec<Loaded> {
         open.opening.found.fetch_add(folders.len(), Ordering::Relaxed);
         let threads = open.config.logs.recovery_threads_per_data_dir.max(LOADING);
-        in_parallel(folders, threads, |folder| {
+        let loaded = in_parallel(folders, threads, |folder| {
             let loaded = self.folder(&folder);
             open.opening.opened.fetch_add(1, Ordering::Relaxed);
             loaded
-        })
+        });
+        loaded.into_iter().flatten().collect()
     }
 
-    /// Whatever is wrong with one folder, the others are served.
-    fn folder(&self, folder: &PartitionFolder) -> Loaded {
+    /// Whatever is wrong with one folder, the others are served. `None` where it is no partition of this broker's.
+    fn folder(&self, folder: &PartitionFolder) -> Option<Loaded> {
         let partition = &folder.topic_partition;
-        self.try_folder(folder).unwrap_or_else(|error| {
-            let expected = self.expected(partition);
-            match expected.filter(|_| folder.kind == FolderKind::Live) {
-                Some(topic_id) => {
-                    let log_dir = self.dir.log_dir();
-                    log_dir.leave_unopened(partition.clone(), self.last_shutdown.shutdown);
-                    self.tell_offline(partition, &error);
-                    Loaded::offline(partition, topic_id)
-                }
-                None => {
-                    tracing::warn!("{error}; the folder is not served, remove it when nobody needs it");
-                    Loaded::Stray
-                }
+        let expected = self
+            .expected(partition)
+            .filter(|_| folder.kind == FolderKind::Live);
+        let key = expected.map(|topic_id| JournalKey {
+            topic_id,
+            topic_partition: partition.clone(),
+        });
+        let hosted = match (self.try_folder(folder, key.as_ref()), &key) {
+            (Ok(hosted), _) => hosted?,
+            (Err(error), Some(_)) => self.offline(partition, self.last_shutdown.shutdown, &error),
+            (Err(error), None) => {
+                tracing::warn!("{error}; the folder is not served, remove it when nobody needs it");
+                return None;
             }
-        })
+        };
+        Some((key?, hosted))
     }
 
-    fn try_folder(&self, folder: &PartitionFolder) -> Result<Loaded, OpenError> {
+    /// Leaves a log as a shutdown has left it, and tells why; where it is for want of files that may be open, one line tells
+    /// of all.
+    fn offline(&self, partition: &TopicPartition, shutdown: Shutdown, error: &OpenError) -> Hosted {
+        self.dir.log_dir().leave_unopened(partition.clone(), shutdown);
+        if lacks_descriptors(error) {
+            self.files.refused.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.tell(format!("{partition} is offline: {error}"));
+        }
+        Hosted::Offline
+    }
+
+    /// `key` is the partition that the metadata log gives this broker under the name of the folder.
+    fn try_folder(
+        &self,
+        folder: &PartitionFolder,
+        key: Option<&JournalKey>,
+    ) -> Result<Option<Hosted>, OpenError> {
         let path = folder.path.display();
         match folder.kind {
             FolderKind::Live => {}
             FolderKind::Deleted => return self.remove(folder),
             // Seen to before.
-            FolderKind::Future => return Ok(Loaded::Stray),
+            FolderKind::Future => return Ok(None),
             FolderKind::Stray => {
                 tracing::warn!("{path} is not served; remove it when nobody needs it");
-                return Ok(Loaded::Stray);
+                return Ok(None);
             }
         }
         // Its own host has opened it.
         if &*folder.topic_partition.topic == CLUSTER_METADATA {
-            return Ok(Loaded::Stray);
+            return Ok(None);
         }
-        let Some(topic_id) = self.expected(&folder.topic_partition) else {
+        let Some(key) = key else {
             return match self.has_moved_away(folder) {
                 true => self.give_up(folder),
                 false => self.set_aside(folder),
             };
         };
-        let disk = &**self.dir.log_dir().disk();
+        let (disk, topic_id) = (&**self.dir.log_dir().disk(), key.topic_id);
         let why = match PartitionMetadata::read(disk, &folder.path) {
-            Ok(Some(metadata)) if metadata.topic_id == topic_id => return self.open(folder, topic_id),
+            Ok(Some(metadata)) if metadata.topic_id == topic_id => return Ok(Some(self.open(folder, key))),
             Ok(Some(_)) => return self.set_aside(folder),
             // A crash while it was made: nothing can have been appended yet (rule 17).
-            Ok(None) if !self.was_in_use(folder, topic_id)? => return self.remove(folder),
+            Ok(None) if !self.was_in_use(folder, key)? => return self.remove(folder),
             Ok(None) => format!("{path}/partition.metadata is missing"),
             Err(error) if lacks_descriptors(&error) => return Err(error),
             Err(error) => error.to_string(),
@@ -368,7 +331,7 @@ impl DirLoad<'_> {
             "{partition} is offline: {why}; if these are its records, write the lines `version: 0` and \
              `topic_id: {topic_id}` there and start again"
         ));
-        Ok(Loaded::offline(partition, topic_id))
+        Ok(Some(Hosted::Offline))
     }
 
     /// The id of the topic of that name when this broker has a replica of the partition by the metadata log (rule 105).
@@ -380,12 +343,8 @@ impl DirLoad<'_> {
 
     /// Whether anything was ever appended: the segments, the journal or a checkpoint say so. Each of them may have lost what
     /// it had.
-    fn was_in_use(&self, folder: &PartitionFolder, topic_id: Uuid) -> Result<bool, OpenError> {
+    fn was_in_use(&self, folder: &PartitionFolder, key: &JournalKey) -> Result<bool, OpenError> {
         let partition = &folder.topic_partition;
-        let key = JournalKey {
-            topic_id,
-            topic_partition: partition.clone(),
-        };
         let checkpoints = [
             &self.checkpoints.high_watermarks,
             &self.checkpoints.recovery_points,
@@ -394,7 +353,7 @@ impl DirLoad<'_> {
         let is_noted = checkpoints
             .iter()
             .any(|offsets| offset_of(offsets, partition) > Offset::ZERO);
-        Ok(is_noted || self.journal.keys().any(|held| *held == key) || self.has_records(folder)?)
+        Ok(is_noted || self.journal.keys().any(|held| held == key) || self.has_records(folder)?)
     }
 
     fn has_records(&self, folder: &PartitionFolder) -> Result<bool, OpenError> {
@@ -411,87 +370,13 @@ impl DirLoad<'_> {
         held().map_err(OpenError::at(&folder.path))
     }
 
-    /// Tells why a partition is not served; where it is for want of files that may be open, one line tells of all.
-    fn tell_offline(&self, partition: &TopicPartition, error: &OpenError) {
-        if lacks_descriptors(error) {
-            self.files.refused.fetch_add(1, Ordering::Relaxed);
-        } else {
-            self.tell(format!("{partition} is offline: {error}"));
-        }
-    }
-
-    fn tell_of_refused(&self) {
-        let refused = self.files.refused.swap(0, Ordering::Relaxed);
-        if refused > 0 {
-            let (dir, all) = (self.dir.log_dir().path().display(), self.files.descriptors.all);
-            self.tell(format!(
-                "{refused} partitions in {dir} are offline, their records untouched: this process may have {all} files open, \
-                 and each partition needs one; raise the limit (ulimit -n) and start again"
-            ));
-        }
-    }
-
-    fn tell(&self, what: String) {
-        self.repairs.lock().tell(what);
-    }
-
-    /// Tells of a partition that lacks records, people and the controller.
-    fn tell_lacking(&self, topic_id: Uuid, partition: i32, what: String) {
-        let mut repairs = self.repairs.lock();
-        repairs.lacking.push((topic_id, partition));
-        repairs.tell(what);
-    }
-
-    /// Tells of partitions whose clients were told of records, and whose folder is not there any more (rule 106).
-    fn tell_of_lost(&self, found: &BTreeSet<TopicPartition>) {
-        for (partition, committed) in &self.checkpoints.high_watermarks {
-            let is_lost = *committed > Offset::ZERO && !found.contains(partition);
-            if is_lost && let Some(topic_id) = self.expected(partition) {
-                let dir = self.dir.log_dir().path().display();
-                let what = format!(
-                    "{partition} has no folder in {dir} but was committed up to {committed}: records are lost"
-                );
-                self.tell_lacking(topic_id, partition.partition, what);
-            }
-        }
-    }
-
-    fn tell_of_damaged_journal(&self) {
-        let dir = self.dir.log_dir().path().display();
-        for damage in self.journal.damage() {
-            let so = match self.journal.is_in_part() {
-                true => "acknowledged records may be lost",
-                false => "all that it held is there",
-            };
-            self.tell(format!("{dir}: {damage}: {so}"));
-        }
-    }
-
-    /// Tells of partitions that the journal has records of and that have no folder, or had one that is not theirs.
-    fn tell_of_lost_in_journal(&self, found: &BTreeSet<TopicPartition>) {
-        let dir = self.dir.log_dir().path().display();
-        for JournalKey {
-            topic_id,
-            topic_partition,
-        } in self.journal.keys()
-        {
-            if !found.contains(topic_partition) && self.expected(topic_partition) == Some(*topic_id) {
-                let what = format!(
-                    "{topic_partition} has no folder in {dir} but records in the journal: they are lost"
-                );
-                self.tell_lacking(*topic_id, topic_partition.partition, what);
-                self.is_journal_left.store(true, Ordering::Relaxed);
-            }
-        }
-    }
-
-    fn remove(&self, folder: &PartitionFolder) -> Result<Loaded, OpenError> {
+    fn remove(&self, folder: &PartitionFolder) -> Result<Option<Hosted>, OpenError> {
         let removed = self.dir.log_dir().remove_folder(&folder.path);
         removed.map_err(OpenError::at(&folder.path))?;
-        Ok(Loaded::Stray)
+        Ok(None)
     }
 
-    fn set_aside(&self, folder: &PartitionFolder) -> Result<Loaded, OpenError> {
+    fn set_aside(&self, folder: &PartitionFolder) -> Result<Option<Hosted>, OpenError> {
         let retired = self
             .dir
             .log_dir()
@@ -502,22 +387,16 @@ impl DirLoad<'_> {
             folder.path.display(),
             retired.display()
         );
-        Ok(Loaded::Stray)
+        Ok(None)
     }
 
-    fn open(&self, folder: &PartitionFolder, topic_id: Uuid) -> Result<Loaded, OpenError> {
-        let partition = &folder.topic_partition;
+    fn open(&self, folder: &PartitionFolder, key: &JournalKey) -> Hosted {
+        let (partition, topic_id) = (&folder.topic_partition, key.topic_id);
         let config = topic_config(self.image, self.node, &partition.topic);
-        let log = match self.open_log(folder, topic_id, &config) {
+        let log = match self.open_log(folder, key, &config) {
             Ok(log) => log,
-            // One bad log does not keep the others from being served, unless nothing else would be.
-            Err(error) => {
-                // Half repaired, perhaps.
-                let log_dir = self.dir.log_dir();
-                log_dir.leave_unopened(partition.clone(), Shutdown::Unclean);
-                self.tell_offline(partition, &error);
-                return Ok(Loaded::offline(partition, topic_id));
-            }
+            // One bad log does not keep the others from being served. It is half repaired, perhaps.
+            Err(error) => return self.offline(partition, Shutdown::Unclean, &error),
         };
         let high_watermark = offset_of(&self.checkpoints.high_watermarks, partition);
         let end = log.log_end_offset();
@@ -539,21 +418,18 @@ impl DirLoad<'_> {
             self.tell_lacking(topic_id, partition.partition, what);
         }
         let hosted = HostedPartition::new(log, topic_id, self.dir.clone(), config, high_watermark);
-        Ok(Loaded::Partition(Arc::new(hosted)))
+        Hosted::Online(Arc::new(hosted))
     }
 
     fn open_log(
         &self,
         folder: &PartitionFolder,
-        topic_id: Uuid,
+        key: &JournalKey,
         config: &TopicConfig,
     ) -> Result<Log, OpenError> {
         let partition = &folder.topic_partition;
         self.files.take().map_err(OpenError::at(&folder.path))?;
-        let journal = self.journal.rows(&JournalKey {
-            topic_id,
-            topic_partition: partition.clone(),
-        });
+        let journal = self.journal.rows(key);
         let disk = self.dir.log_dir().disk();
         let place = LogPlace {
             disk: disk.clone(),
@@ -589,43 +465,6 @@ impl DirLoad<'_> {
             log.mark_synced(&unsynced);
         }
         Ok(log)
-    }
-
-    /// What opening a log had to repair, and what is missing.
-    fn tell_of_repairs(&self, folder: &PartitionFolder, report: &RecoveryReport) {
-        let partition = &folder.topic_partition;
-        self.repairs.lock().count(report);
-        if report.replayed_bytes > 0 {
-            tracing::info!(
-                "{partition}: {} bytes came back from the journal",
-                report.replayed_bytes
-            );
-        }
-        if let [first, others @ ..] = &report.missing[..] {
-            let more = match others.len() {
-                0 => String::new(),
-                more => format!(", and so at {more} more places"),
-            };
-            self.tell(format!("{partition}: records are missing: {first}{more}"));
-        }
-        if let Some(fault) = &report.journal_fault {
-            self.tell(format!(
-                "{partition}: what the journal has of it is lost in part: {fault}"
-            ));
-            self.is_journal_left.store(true, Ordering::Relaxed);
-        }
-        if let Some(fault) = &report.first_fault {
-            match (report.truncated_bytes, report.kept_aside) {
-                (0, _) => tracing::warn!("{partition}: {fault}"),
-                (bytes, 0) => tracing::warn!("{partition}: {fault}; {bytes} bytes were cut off"),
-                (bytes, _) => self.tell(format!(
-                    "{partition}: {fault}; {bytes} bytes were cut off although clients were told of them, and are kept in {} \
-                     under names that end in .damaged: `gracchus log dump` shows what they have; send again what is missing, \
-                     and remove the files when nobody needs them",
-                    folder.path.display()
-                )),
-            }
-        }
     }
 }
 

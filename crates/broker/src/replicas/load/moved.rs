@@ -4,7 +4,7 @@ use model::LeaderEpoch;
 use quorum::recovery::EPOCH_LEAP;
 use storage::{FolderKind, OpenError, PartitionFolder, PartitionMetadata, parse_epochs};
 
-use super::{DirLoad, Loaded, is_replica, unique};
+use super::{DirLoad, Hosted, is_replica, unique};
 
 impl DirLoad<'_> {
     /// Whether a folder that is no replica of this broker's was one, and was taken away while the broker was down. That
@@ -30,13 +30,13 @@ impl DirLoad<'_> {
     }
 
     /// Under another name first: what a kill leaves of it must not pass for a log, should the replica come back.
-    pub(super) fn give_up(&self, folder: &PartitionFolder) -> Result<Loaded, OpenError> {
+    pub(super) fn give_up(&self, folder: &PartitionFolder) -> Result<Option<Hosted>, OpenError> {
         let log_dir = self.dir.log_dir();
         let retired = log_dir.retire_folder(&folder.path, FolderKind::Deleted, unique());
         let removed = retired.and_then(|retired| log_dir.remove_folder(&retired));
         removed.map_err(OpenError::at(&folder.path))?;
         let partition = &folder.topic_partition;
         tracing::info!("{partition} lies on other brokers now: its replica here is given up");
-        Ok(Loaded::Stray)
+        Ok(None)
     }
 }

@@ -1,0 +1,113 @@
+//! What a start says of what it finds: to people, and of records that are missing to the controller too.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+use model::{Offset, TopicPartition, Uuid};
+use storage::{JournalKey, PartitionFolder, RecoveryReport};
+
+use super::DirLoad;
+
+impl DirLoad<'_> {
+    pub(super) fn tell_of_refused(&self) {
+        let refused = self.files.refused.swap(0, Ordering::Relaxed);
+        if refused > 0 {
+            let (dir, all) = (self.dir.log_dir().path().display(), self.files.descriptors.all);
+            self.tell(format!(
+                "{refused} partitions in {dir} are offline, their records untouched: this process may have {all} files open, \
+                 and each partition needs one; raise the limit (ulimit -n) and start again"
+            ));
+        }
+    }
+
+    pub(super) fn tell(&self, what: String) {
+        self.repairs.lock().tell(what);
+    }
+
+    /// Tells of a partition that lacks records, people and the controller.
+    pub(super) fn tell_lacking(&self, topic_id: Uuid, partition: i32, what: String) {
+        let mut repairs = self.repairs.lock();
+        repairs.lacking.push((topic_id, partition));
+        repairs.tell(what);
+    }
+
+    /// Tells of partitions whose clients were told of records, and whose folder is not there any more (rule 106).
+    pub(super) fn tell_of_lost(&self, found: &BTreeSet<TopicPartition>) {
+        for (partition, committed) in &self.checkpoints.high_watermarks {
+            let is_lost = *committed > Offset::ZERO && !found.contains(partition);
+            if is_lost && let Some(topic_id) = self.expected(partition) {
+                let dir = self.dir.log_dir().path().display();
+                let what = format!(
+                    "{partition} has no folder in {dir} but was committed up to {committed}: records are lost"
+                );
+                self.tell_lacking(topic_id, partition.partition, what);
+            }
+        }
+    }
+
+    pub(super) fn tell_of_damaged_journal(&self) {
+        let dir = self.dir.log_dir().path().display();
+        for damage in self.journal.damage() {
+            let so = match self.journal.is_in_part() {
+                true => "acknowledged records may be lost",
+                false => "all that it held is there",
+            };
+            self.tell(format!("{dir}: {damage}: {so}"));
+        }
+    }
+
+    /// Tells of partitions that the journal has records of and that have no folder, or had one that is not theirs.
+    pub(super) fn tell_of_lost_in_journal(&self, found: &BTreeSet<TopicPartition>) {
+        let dir = self.dir.log_dir().path().display();
+        for JournalKey {
+            topic_id,
+            topic_partition,
+        } in self.journal.keys()
+        {
+            if !found.contains(topic_partition) && self.expected(topic_partition) == Some(*topic_id) {
+                let what = format!(
+                    "{topic_partition} has no folder in {dir} but records in the journal: they are lost"
+                );
+                self.tell_lacking(*topic_id, topic_partition.partition, what);
+                self.is_journal_left.store(true, Ordering::Relaxed);
+            }
+        }
+    }
+
+    /// What opening a log had to repair, and what is missing.
+    pub(super) fn tell_of_repairs(&self, folder: &PartitionFolder, report: &RecoveryReport) {
+        let partition = &folder.topic_partition;
+        self.repairs.lock().count(report);
+        if report.replayed_bytes > 0 {
+            tracing::info!(
+                "{partition}: {} bytes came back from the journal",
+                report.replayed_bytes
+            );
+        }
+        if let [first, others @ ..] = &report.missing[..] {
+            let more = match others.len() {
+                0 => String::new(),
+                more => format!(", and so at {more} more places"),
+            };
+            self.tell(format!("{partition}: records are missing: {first}{more}"));
+        }
+        if let Some(fault) = &report.journal_fault {
+            self.tell(format!(
+                "{partition}: what the journal has of it is lost in part: {fault}"
+            ));
+            self.is_journal_left.store(true, Ordering::Relaxed);
+        }
+        if let Some(fault) = &report.first_fault {
+            match (report.truncated_bytes, report.kept_aside) {
+                (0, _) => tracing::warn!("{partition}: {fault}"),
+                (bytes, 0) => tracing::warn!("{partition}: {fault}; {bytes} bytes were cut off"),
+                (bytes, _) => self.tell(format!(
+                    "{partition}: {fault}; {bytes} bytes were cut off although clients were told of them, and are kept in {} \
+                     under names that end in .damaged: `gracchus log dump` shows what they have; send again what is missing, \
+                     and remove the files when nobody needs them",
+                    folder.path.display()
+                )),
+            }
+        }
+    }
+}
