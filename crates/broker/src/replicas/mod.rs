@@ -24,6 +24,7 @@ mod partition;
 mod produce;
 mod producer_ids;
 mod read_replica;
+mod reading;
 mod repairs;
 mod roles;
 mod scrubber;

@@ -10,14 +10,10 @@ use bytes::Bytes;
 use model::{BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid};
 use parking_lot::{Mutex, MutexGuard};
 use replication::{
-    Accepted, Acks, AppendRefused, Breach, Durability, Fetch, FetchPlan, FetchRefused, Fetched,
-    FollowerFetch, FoundOffset, Isolation, LeaderRefusal, OffsetPlan, OffsetQuery, OffsetsRefused,
-    ProduceOutcome, Replica, RoleByImage, Seen, Source, WatchId,
+    Accepted, Acks, AppendRefused, Breach, Durability, Isolation, LeaderRefusal, ProduceOutcome, Replica,
+    RoleByImage, Seen, WatchId,
 };
-use storage::{
-    AppendError, Appended, EpochEnd, FirstBatch, JournalKey, JudgedBatches, Log, Origin, Piece, ReadError,
-    Unsynced,
-};
+use storage::{AppendError, Appended, JournalKey, JudgedBatches, Log, Origin, Piece, Unsynced};
 
 use super::attempts::Attempts;
 use super::cleaner::CleanerMark;
@@ -337,13 +333,13 @@ impl HostedPartition {
         now_ms: i64,
         on_commit: impl FnOnce(ProduceOutcome) + Send + 'static,
     ) -> Result<Accepted, AppendRefused> {
-        let on_commit = Arc::new(Mutex::new(Some(on_commit)));
-        let parked = on_commit.clone();
-        let accepted = self.append_judged(self.judge(batches, origin, now_ms), Acks::All, move || {
-            ProduceToken::Internal(Box::new(move |outcome| call_once(&parked, outcome)))
+        let mut on_commit = Some(on_commit);
+        let accepted = self.append_judged(self.judge(batches, origin, now_ms), Acks::All, || {
+            let parked = on_commit.take().expect("an append parks once");
+            ProduceToken::Internal(Box::new(parked))
         })?;
-        if accepted.committed {
-            call_once(&on_commit, ProduceOutcome::Replicated);
+        if let Some(on_commit) = on_commit {
+            on_commit(ProduceOutcome::Replicated);
         }
         Ok(accepted)
     }
@@ -360,81 +356,6 @@ impl HostedPartition {
             replica.forget_produces(ProduceToken::is_abandoned);
             state.abandoned = 0;
         }
-    }
-
-    /// Reads; `ends` is a watch that this read makes superfluous.
-    pub(crate) fn fetch(&self, fetch: &Fetch, ends: Option<WatchId>) -> Result<Fetched, FetchRefused> {
-        let fetched = self.read_as_planned(
-            |replica, _| {
-                if let Some(watch) = ends {
-                    replica.unwatch(watch);
-                }
-                replica.plan_fetch(fetch)
-            },
-            FetchPlan::read,
-            read_error_of,
-        );
-        let bytes = fetched.as_ref().ok().map(|fetched| fetched.records.len());
-        self.traffic.fetched(bytes);
-        fetched
-    }
-
-    /// The same for a follower, whose words about its own log are taken note of.
-    pub(super) fn follower_fetch(
-        &self,
-        asked: &FollowerFetch,
-        ends: Option<WatchId>,
-    ) -> Result<Fetched, FetchRefused> {
-        let fetched = self.read_as_planned(
-            |replica, woken| {
-                if let Some(watch) = ends {
-                    replica.unwatch(watch);
-                }
-                replica.plan_follower_fetch(asked, woken)
-            },
-            FetchPlan::read,
-            read_error_of,
-        );
-        if let Ok(fetched) = &fetched {
-            self.traffic.fetched_by_follower(fetched.records.len());
-        }
-        fetched
-    }
-
-    /// Plans under the lock and reads without it. A read that the disk fails is planned once more: between the two a
-    /// deletion, a move or the retention may have taken the files away, and that is no fault of the disk.
-    pub(super) fn read_as_planned<P, T, E: From<LeaderRefusal>>(
-        &self,
-        plan: impl Fn(&mut HostedReplica, &mut Wakes) -> Result<P, E>,
-        read: impl Fn(P) -> Result<T, E>,
-        read_error: impl Fn(&E) -> Option<&ReadError>,
-    ) -> Result<T, E> {
-        let attempt = || {
-            let planned = self.with(&plan);
-            read(planned.ok_or(LeaderRefusal::NotLeader)??)
-        };
-        let failed = |result: &Result<T, E>| {
-            let error = result.as_ref().err().and_then(&read_error);
-            matches!(error, Some(ReadError::Disk(_)))
-        };
-        let mut result = attempt();
-        if failed(&result) {
-            let _stays = self.home.stay();
-            result = attempt();
-        }
-        match result.as_ref().err().and_then(&read_error) {
-            Some(ReadError::Disk(error)) => self.dir().read_failed(&self.topic_partition, error),
-            Some(ReadError::Corrupt {
-                segment,
-                position,
-                error,
-            }) => self.tell_of_damage(*segment, *position, error),
-            Some(ReadError::Misplaced { segment, position }) => {
-                self.tell_of_damage(*segment, *position, &"offsets do not rise");
-            }
-            _ => {}
-        }
-        result
     }
 
     /// See [`Replica::watch`].
@@ -478,47 +399,6 @@ impl HostedPartition {
         let state = self.lock();
         let behind = |it: &HostedReplica| it.high_watermark() < state.acknowledged_end;
         state.replica.as_ref().is_some_and(behind)
-    }
-
-    /// Looks up an offset. May wait for the disk where records have to be read.
-    pub(crate) fn find_offset(
-        &self,
-        query: OffsetQuery,
-        isolation: Isolation,
-        current_leader_epoch: Option<LeaderEpoch>,
-    ) -> Result<FoundOffset, OffsetsRefused> {
-        self.read_as_planned(
-            |replica, _| Ok(replica.plan_offset(query, isolation, current_leader_epoch)?),
-            OffsetPlan::find,
-            |refused| match refused {
-                OffsetsRefused::Log(error) => Some(error),
-                _ => None,
-            },
-        )
-    }
-
-    /// Where a leader epoch ends.
-    pub(crate) fn epoch_end(
-        &self,
-        leader_epoch: LeaderEpoch,
-        current_leader_epoch: Option<LeaderEpoch>,
-    ) -> Result<Option<EpochEnd>, LeaderRefusal> {
-        let end = self.with(|replica, _| replica.epoch_end(leader_epoch, current_leader_epoch));
-        end.unwrap_or(Err(LeaderRefusal::NotLeader))
-    }
-
-    /// Reads to the end of the log, for who rebuilds a state from it. May wait for the disk.
-    pub(crate) fn read_log(&self, from: Offset, max_bytes: usize) -> Result<Fetched, FetchRefused> {
-        let fetch = Fetch {
-            offset: from,
-            max_bytes,
-            first_batch: FirstBatch::Whole,
-            isolation: Isolation::LogEnd,
-            source: Source::Leader,
-            current_leader_epoch: None,
-            last_fetched_epoch: None,
-        };
-        self.fetch(&fetch, None)
     }
 
     /// Who leads, and in which epoch, as far as this replica knows.
@@ -702,32 +582,6 @@ impl HostedPartition {
         pieces.unwrap_or_default()
     }
 
-    /// Retention: how old the segments are is read before, without the lock.
-    pub(super) fn delete_old_segments(&self, now_ms: i64) -> Result<usize, ReadError> {
-        let _stays = self.home.stay();
-        self.learn_ages(now_ms)?;
-        self.with(|replica, _| self.early.look(replica));
-        self.early.settle()?;
-        let deleted = self.with(|replica, woken| replica.delete_old_segments(now_ms, woken));
-        Ok(deleted.unwrap_or(Ok(0))?)
-    }
-
-    /// Removes the files of segments that left the log `file.delete.delay.ms` ago.
-    fn remove_deleted(&self, now_ms: i64) -> std::io::Result<()> {
-        let _stays = self.home.stay();
-        let deleted = self.with(|replica, _| replica.take_deleted(now_ms));
-        let Some(mut deleted) = deleted.flatten() else {
-            return Ok(());
-        };
-        loop {
-            // One at a time: who takes the log out waits for one file, and the rest goes with the folder.
-            let _removing = self.removing.lock();
-            if self.is_gone() || !deleted.remove_oldest()? {
-                return Ok(());
-            }
-        }
-    }
-
     /// Takes the log out, to be closed or deleted; who waits is told that nobody leads here. When this returns, nothing
     /// is removed from the folder any more.
     pub(super) fn take_log(&self) -> Option<Log> {
@@ -828,24 +682,6 @@ impl State {
             Ok(unsynced) if unsynced >= self.config.flush_messages => SyncNeed::Waiting,
             _ => SyncNeed::None,
         }
-    }
-}
-
-/// The failure of the disk behind a refused fetch, if that is what it was.
-pub(super) fn read_error_of(refused: &FetchRefused) -> Option<&ReadError> {
-    match refused {
-        FetchRefused::Log(error) => Some(error),
-        _ => None,
-    }
-}
-
-fn call_once<T>(then: &Mutex<Option<T>>, outcome: ProduceOutcome)
-where
-    T: FnOnce(ProduceOutcome),
-{
-    let then = then.lock().take();
-    if let Some(then) = then {
-        then(outcome);
     }
 }
 

@@ -9,7 +9,8 @@ use replication::{Fetch, FetchRefused, Isolation, Seen, Source, WatchId};
 use storage::{FirstBatch, LogOutline};
 use tokio::sync::Notify;
 
-use super::partition::{HostedPartition, read_error_of};
+use super::partition::HostedPartition;
+use super::reading::read_error_of;
 use super::waiting::WatchToken;
 
 /// What is to be outlined.

@@ -659,7 +659,7 @@ fn a_read_whose_files_a_deletion_took_away_is_no_fault_of_the_disk() {
             std::io::ErrorKind::NotFound.into(),
         )))
     };
-    let result = partition.read_as_planned(|_, _| Ok(()), deleted_meanwhile, super::partition::read_error_of);
+    let result = partition.read_as_planned(|_, _| Ok(()), deleted_meanwhile, super::reading::read_error_of);
     assert_eq!(result.unwrap_err().code(), ErrorCode::NotLeaderOrFollower);
     assert!(!partition.dir().is_failed());
 }

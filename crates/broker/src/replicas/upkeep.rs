@@ -281,6 +281,32 @@ impl HostedDir {
 }
 
 impl HostedPartition {
+    /// Retention: how old the segments are is read before, without the lock.
+    pub(super) fn delete_old_segments(&self, now_ms: i64) -> Result<usize, ReadError> {
+        let _stays = self.home.stay();
+        self.learn_ages(now_ms)?;
+        self.with(|replica, _| self.early.look(replica));
+        self.early.settle()?;
+        let deleted = self.with(|replica, woken| replica.delete_old_segments(now_ms, woken));
+        Ok(deleted.unwrap_or(Ok(0))?)
+    }
+
+    /// Removes the files of segments that left the log `file.delete.delay.ms` ago.
+    pub(super) fn remove_deleted(&self, now_ms: i64) -> std::io::Result<()> {
+        let _stays = self.home.stay();
+        let deleted = self.with(|replica, _| replica.take_deleted(now_ms));
+        let Some(mut deleted) = deleted.flatten() else {
+            return Ok(());
+        };
+        loop {
+            // One at a time: who takes the log out waits for one file, and the rest goes with the folder.
+            let _removing = self.removing.lock();
+            if self.is_gone() || !deleted.remove_oldest()? {
+                return Ok(());
+            }
+        }
+    }
+
     /// Reads how old the oldest segments are. Damage is left to the scrubber: what is known may go meanwhile, and so may what
     /// is too much.
     pub(super) fn learn_ages(&self, now_ms: i64) -> Result<(), ReadError> {
