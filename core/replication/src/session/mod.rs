@@ -128,7 +128,7 @@ pub struct PartitionOutcome {
 
 impl PartitionOutcome {
     /// Whether the partition can be left alone until it tells of a change.
-    fn is_idle(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         self.bytes == 0 && self.caught_up && !self.remarkable
     }
 }
@@ -262,8 +262,8 @@ impl<K: Ord + Clone> Session<K> {
     }
 
     /// The partitions to look at, in order.
-    pub fn turns(&self) -> Vec<SlotId> {
-        self.turns.values().copied().collect()
+    pub fn turns(&self) -> impl Iterator<Item = SlotId> {
+        self.turns.values().copied()
     }
 
     /// A partition and what is asked of it.

@@ -37,11 +37,7 @@ fn session(keys: &[&'static str]) -> Session<&'static str> {
 
 /// The partitions to look at, by key, in order.
 fn turns(session: &Session<&'static str>) -> Vec<&'static str> {
-    session
-        .turns()
-        .into_iter()
-        .map(|id| *session.slot(id).unwrap().0)
-        .collect()
+    session.turns().map(|id| *session.slot(id).unwrap().0).collect()
 }
 
 fn id(session: &Session<&'static str>, key: &'static str) -> SlotId {

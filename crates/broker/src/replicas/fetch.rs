@@ -114,23 +114,14 @@ pub(crate) struct FetchAnswer {
     pub(crate) partitions: Vec<PartitionAnswer>,
 }
 
-/// Whether a session outlives its first round.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Lasting {
-    /// Nobody keeps it.
-    OneRound,
-    /// It is in the cache.
-    Cached,
-}
-
 /// A session with what it watches.
 pub(crate) struct FetchSession {
     /// Nobody keeps it any more: its watches end with the round that is under way.
     closed: AtomicBool,
     /// The id, once the cache gave one.
     id: OnceLock<i32>,
-    /// Known before the cache has it.
-    owner: OnceLock<SessionOwner>,
+    /// `None` of one that nobody keeps: it ends with its first round.
+    owner: Option<SessionOwner>,
     state: Mutex<SessionState>,
     inbox: Mutex<FetchInbox<Arc<Round>>>,
 }
@@ -209,11 +200,11 @@ impl Round {
 }
 
 impl FetchSession {
-    pub(super) fn new(session: Session<FetchKey>, lasting: Lasting) -> Arc<FetchSession> {
+    pub(super) fn new(session: Session<FetchKey>, owner: Option<SessionOwner>) -> Arc<FetchSession> {
         Arc::new(FetchSession {
-            closed: AtomicBool::new(lasting == Lasting::OneRound),
+            closed: AtomicBool::new(owner.is_none()),
             id: OnceLock::new(),
-            owner: OnceLock::new(),
+            owner,
             state: Mutex::new(SessionState {
                 session,
                 watches: BTreeMap::new(),
@@ -228,12 +219,8 @@ impl FetchSession {
         self.id.get_or_init(|| id);
     }
 
-    pub(super) fn set_owner(&self, owner: &SessionOwner) {
-        self.owner.get_or_init(|| owner.clone());
-    }
-
     pub(super) fn is_of(&self, owner: &SessionOwner) -> bool {
-        self.owner.get() == Some(owner)
+        self.owner.as_ref() == Some(owner)
     }
 
     pub(super) fn inbox(&self) -> MutexGuard<'_, FetchInbox<Arc<Round>>> {
@@ -317,7 +304,7 @@ impl FetchSession {
     /// Whether reading for the next round may have to wait for a disk.
     pub(super) fn may_be_cold(&self, topics: &Topics) -> bool {
         let state = self.state.lock();
-        state.session.turns().into_iter().any(|slot| {
+        state.session.turns().any(|slot| {
             let Some((key, fetch)) = state.session.slot(slot) else {
                 return false;
             };
@@ -670,7 +657,7 @@ impl SessionState {
         let mut answers = Vec::new();
         let order: Vec<SlotId> = match round.tells {
             Tells::Everything => self.found.keys().copied().collect(),
-            Tells::Changes => self.session.turns(),
+            Tells::Changes => self.session.turns().collect(),
         };
         for slot in order {
             let Some(found) = self.found.get(&slot) else {
@@ -697,8 +684,7 @@ impl SessionState {
     }
 
     fn watch_until_next_round(&mut self, slot: SlotId, round: &Round, outcome: &PartitionOutcome) {
-        let is_idle = outcome.bytes == 0 && outcome.caught_up && !outcome.remarkable;
-        if !is_idle {
+        if !outcome.is_idle() {
             self.unwatch(slot);
         } else if !self.watch(slot, round, round.limits.min_bytes.max(1)) {
             self.session.take_turn(slot);

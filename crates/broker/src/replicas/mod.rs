@@ -48,6 +48,7 @@ pub(crate) mod fixture;
 pub(crate) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
@@ -97,7 +98,7 @@ use crate::storage_dirs::OpenedDir;
 pub(crate) use deletion::NotedStarts;
 use dir::HostedDir;
 use disks::{Dirs, Keepers};
-use fetch::{FetchSession, Lasting, Tells};
+use fetch::{FetchSession, Tells};
 use table::Table;
 use throttles::Throttles;
 use timers::Timers;
@@ -340,8 +341,8 @@ impl Replicas {
     }
 
     /// Finds or makes the session of a fetch, or says why it is refused. The round is to be started where it may run.
-    pub(crate) fn prepare_fetch(self: &Arc<Self>, parts: FetchParts) -> Result<Arc<Round>, SessionError> {
-        let (session, tells) = self.session_of(&parts)?;
+    pub(crate) fn prepare_fetch(self: &Arc<Self>, mut parts: FetchParts) -> Result<Arc<Round>, SessionError> {
+        let (session, tells) = self.session_of(&mut parts)?;
         Ok(Round::new(
             self.clone(),
             session,
@@ -350,19 +351,18 @@ impl Replicas {
         ))
     }
 
-    fn session_of(&self, parts: &FetchParts) -> Result<(Arc<FetchSession>, Tells), SessionError> {
-        let session = || Session::new(parts.naming, parts.partitions.iter().cloned());
-        match parts.session {
-            SessionRequest::Without { closes } => {
-                self.close_session(closes, &parts.owner);
-                Ok((FetchSession::new(session(), Lasting::OneRound), Tells::Everything))
-            }
-            SessionRequest::Open { closes } => {
-                self.close_session(closes, &parts.owner);
-                Ok((self.open_session(session(), &parts.owner), Tells::Everything))
-            }
-            SessionRequest::Resume { id, epoch } => self.resume_session(id, epoch, parts),
-        }
+    fn session_of(&self, parts: &mut FetchParts) -> Result<(Arc<FetchSession>, Tells), SessionError> {
+        let (closes, opens) = match parts.session {
+            SessionRequest::Without { closes } => (closes, false),
+            SessionRequest::Open { closes } => (closes, true),
+            SessionRequest::Resume { id, epoch } => return self.resume_session(id, epoch, parts),
+        };
+        self.close_session(closes, &parts.owner);
+        let session = Session::new(parts.naming, take(&mut parts.partitions));
+        Ok(match opens {
+            true => (self.open_session(session, &parts.owner), Tells::Everything),
+            false => (FetchSession::new(session, None), Tells::Everything),
+        })
     }
 
     fn open_session(&self, session: Session<FetchKey>, owner: &SessionOwner) -> Arc<FetchSession> {
@@ -371,8 +371,7 @@ impl Replicas {
             size: session.len(),
             random: random(),
         };
-        let session = FetchSession::new(session, Lasting::Cached);
-        session.set_owner(owner);
+        let session = FetchSession::new(session, Some(owner.clone()));
         let opened = self.sessions.lock().open(newcomer, now_ms(), session.clone());
         match opened {
             Some(opened) => {
@@ -391,7 +390,7 @@ impl Replicas {
         &self,
         id: i32,
         epoch: i32,
-        parts: &FetchParts,
+        parts: &mut FetchParts,
     ) -> Result<(Arc<FetchSession>, Tells), SessionError> {
         let session = self
             .sessions
@@ -400,16 +399,12 @@ impl Replicas {
             .filter(|session| session.is_of(&parts.owner))
             .cloned()
             .ok_or(SessionError::NotFound(id))?;
-        let size = session.resume(
-            epoch,
-            parts.naming,
-            parts.partitions.clone(),
-            parts.forgotten.clone(),
-        )?;
+        let (changes, forgotten) = (take(&mut parts.partitions), take(&mut parts.forgotten));
+        let size = session.resume(epoch, parts.naming, changes, forgotten)?;
         if size == 0 {
             self.close_session(Some(id), &parts.owner);
             let empty = Session::new(parts.naming, BTreeMap::new());
-            return Ok((FetchSession::new(empty, Lasting::OneRound), Tells::Everything));
+            return Ok((FetchSession::new(empty, None), Tells::Everything));
         }
         let outgrown = self.sessions.lock().touch(id, size, now_ms());
         if let Some(session) = outgrown {
