@@ -75,10 +75,14 @@ impl FetcherThread {
         }
     }
 
+    /// A partition, and what its leader was told of it last.
+    pub(super) fn asked(&self, key: &PartitionKey) -> Option<(Arc<HostedPartition>, FollowerPosition)> {
+        let partition = self.partitions.borrow().get(key)?.clone();
+        Some((partition, *self.fetcher.borrow().said(key)?))
+    }
+
     fn take_partition(&self, key: PartitionKey, data: PartitionData) -> Next {
-        let partition = self.partitions.borrow().get(&key).cloned();
-        let said = self.fetcher.borrow().said(&key).copied();
-        let Some((partition, said)) = partition.zip(said) else {
+        let Some((partition, said)) = self.asked(&key) else {
             // It is fetched no longer, or was put off meanwhile.
             return Next::Same;
         };
@@ -105,9 +109,7 @@ impl FetcherThread {
 
     /// Rule 70: the log ends behind the leader's, or before its start.
     async fn come_into_range(&self, key: PartitionKey, link: &mut Link, leader: &Leader) -> Next {
-        let partition = self.partitions.borrow().get(&key).cloned();
-        let said = self.fetcher.borrow().said(&key).copied();
-        let Some((partition, position)) = partition.zip(said) else {
+        let Some((partition, position)) = self.asked(&key) else {
             return Next::Same;
         };
         let epoch = position.following.leader_epoch;
@@ -152,11 +154,15 @@ impl FetcherThread {
 /// The partitions whose durable ends a leader has counted. One that does not lead yet, and refuses, may hear the fetch that was
 /// sent before: nobody would tell it again.
 pub(super) fn counted(answer: &FetchResponse) -> BTreeSet<PartitionKey> {
+    sound_parts(answer).map(|(key, _)| key).collect()
+}
+
+/// The parts of an answer that go on from where the logs end.
+pub(super) fn sound_parts(answer: &FetchResponse) -> impl Iterator<Item = (PartitionKey, &PartitionData)> {
     let topics = answer.responses.iter();
     let all = topics.flat_map(|topic| topic.partitions.iter().map(|it| (topic.topic_id, it)));
     all.filter(|(_, it)| it.error_code == 0 && it.diverging_epoch.epoch < 0)
-        .map(|(topic_id, it)| (topic_id, it.partition_index))
-        .collect()
+        .map(|(topic_id, it)| ((topic_id, it.partition_index), it))
 }
 
 /// Brings one part of an answer to its log. `said` is what was asked.

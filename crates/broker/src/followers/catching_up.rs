@@ -10,6 +10,7 @@ use model::Offset;
 use replication::Allowance;
 use wire::messages::fetch::FetchResponse;
 
+use super::answer::sound_parts;
 use super::assignment::FetcherId;
 use super::inbox::Change;
 use super::thread::{FetcherThread, Link};
@@ -151,19 +152,15 @@ impl FetcherThread {
         }
     }
 
-    /// The parts of an answer that go on from where the logs end.
+    /// What an answer has for the partitions that are copied.
     fn brought(&self, response: &FetchResponse) -> Vec<Brought> {
-        let (fetcher, partitions) = (self.fetcher.borrow(), self.partitions.borrow());
-        let topics = response.responses.iter();
-        let parts = topics.flat_map(|topic| topic.partitions.iter().map(move |it| (topic.topic_id, it)));
-        let sound = parts.filter(|(_, it)| it.error_code == 0 && it.diverging_epoch.epoch < 0);
-        let brought = sound.filter_map(|(topic_id, it)| {
-            let key = (topic_id, it.partition_index);
+        let brought = sound_parts(response).filter_map(|(key, it)| {
+            let (partition, said) = self.asked(&key)?;
             let bytes = it.records.as_ref().map_or(0, wire::Records::len);
             Some(Brought {
                 key,
-                partition: partitions.get(&key)?.clone(),
-                asked_from: fetcher.said(&key)?.log_end_offset,
+                partition,
+                asked_from: said.log_end_offset,
                 bytes: u64::try_from(bytes).unwrap_or(u64::MAX),
                 high_watermark: Offset(it.high_watermark),
             })

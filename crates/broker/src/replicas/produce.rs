@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use replication::{DeadlineKey, ProduceOutcome};
 use tokio::sync::oneshot;
 
@@ -42,15 +42,11 @@ enum Stage {
     /// The last partition, or the clock, tells the connection that waits.
     Waiting {
         reply: oneshot::Sender<SlotEnds>,
-        timeout: Timeout,
+        timers: Arc<Timers>,
+        timer: DeadlineKey,
     },
     /// Or nobody waits for it any more.
     Answered,
-}
-
-struct Timeout {
-    timers: Arc<Timers>,
-    key: DeadlineKey,
 }
 
 /// Whose request it is. Dropped before the answer came, it lets go of what waits on partitions.
@@ -65,7 +61,8 @@ impl Waits {
 
 impl Drop for Waits {
     fn drop(&mut self) {
-        self.0.abandon();
+        // The connection has ended: nobody hears of the partitions that are still waited for.
+        end(self.0.state.lock(), |_, _| ());
     }
 }
 
@@ -91,13 +88,15 @@ impl PendingProduce {
             return receiver;
         }
         let pending = self.clone();
-        let key = timers.add(deadline_ms, AtStop::Wait, Box::new(move || pending.time_out()));
+        let timer = timers.add(
+            deadline_ms,
+            AtStop::Wait,
+            Box::new(move || end(pending.state.lock(), tell)),
+        );
         state.stage = Stage::Waiting {
             reply,
-            timeout: Timeout {
-                timers: timers.clone(),
-                key,
-            },
+            timers: timers.clone(),
+            timer,
         };
         receiver
     }
@@ -110,50 +109,30 @@ impl PendingProduce {
         };
         state.waiting.swap_remove(place);
         state.ended.push((slot, SlotEnd::Ended(outcome)));
-        if !state.waiting.is_empty() || !matches!(state.stage, Stage::Waiting { .. }) {
-            return;
-        }
-        let stage = std::mem::replace(&mut state.stage, Stage::Answered);
-        let ended = std::mem::take(&mut state.ended);
-        drop(state);
-        if let Stage::Waiting { reply, timeout } = stage {
-            timeout.timers.remove(timeout.key);
-            tell(reply, ended);
-        }
-    }
-
-    fn time_out(&self) {
-        let mut state = self.state.lock();
-        let Stage::Waiting { reply, .. } = std::mem::replace(&mut state.stage, Stage::Answered) else {
-            return;
-        };
-        let late = std::mem::take(&mut state.waiting);
-        let mut ended = std::mem::take(&mut state.ended);
-        drop(state);
-        ended.extend(late.iter().map(|(slot, _)| (*slot, SlotEnd::TimedOut)));
-        tell(reply, ended);
-        for (_, partition) in late {
-            partition.forget_abandoned();
-        }
-    }
-
-    /// The connection has ended: nobody hears of the partitions that are still waited for.
-    fn abandon(&self) {
-        let mut state = self.state.lock();
-        let stage = std::mem::replace(&mut state.stage, Stage::Answered);
-        let waiting = std::mem::take(&mut state.waiting);
-        drop(state);
-        if let Stage::Waiting { timeout, .. } = stage {
-            timeout.timers.remove(timeout.key);
-        }
-        for (_, partition) in waiting {
-            partition.forget_abandoned();
+        if state.waiting.is_empty() && matches!(state.stage, Stage::Waiting { .. }) {
+            end(state, tell);
         }
     }
 
     /// Whether the answer was given, or nobody waits for it.
     pub(super) fn is_answered(&self) -> bool {
         matches!(self.state.lock().stage, Stage::Answered)
+    }
+}
+
+/// Ends the wait. Partitions that are still waited for have timed out; `then` gets who waited, if somebody did.
+fn end(mut state: MutexGuard<'_, State>, then: impl FnOnce(oneshot::Sender<SlotEnds>, SlotEnds)) {
+    let stage = std::mem::replace(&mut state.stage, Stage::Answered);
+    let late = std::mem::take(&mut state.waiting);
+    let mut ended = std::mem::take(&mut state.ended);
+    drop(state);
+    if let Stage::Waiting { reply, timers, timer } = stage {
+        timers.remove(timer);
+        ended.extend(late.iter().map(|(slot, _)| (*slot, SlotEnd::TimedOut)));
+        then(reply, ended);
+    }
+    for (_, partition) in late {
+        partition.forget_abandoned();
     }
 }
 
