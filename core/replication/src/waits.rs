@@ -72,11 +72,10 @@ impl<P> ProduceWaits<P> {
 
     /// Takes out who waits for at most `high_watermark`.
     pub(crate) fn reached(&mut self, high_watermark: Offset) -> Option<P> {
-        let (required, _) = self.waiting.front()?;
-        if *required > high_watermark {
-            return None;
-        }
-        self.waiting.pop_front().map(|(_, token)| token)
+        let reached = self
+            .waiting
+            .pop_front_if(|(required, _)| *required <= high_watermark);
+        reached.map(|(_, token)| token)
     }
 
     /// Takes out one, whatever it waits for.

@@ -5,7 +5,7 @@ use model::Offset;
 
 use super::super::error::DeletionRefused;
 use super::super::waits::{ProduceOutcome, Woken};
-use super::{Replica, Role};
+use super::Replica;
 
 /// What became of a deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,9 +57,7 @@ impl<P, F: Clone> Replica<P, F> {
     /// Where the log of the replica begins that begins first; `None` for who does not lead. Who is not there is not asked: it
     /// takes the start over when it comes back.
     pub fn low_watermark(&self) -> Option<Offset> {
-        let Role::Leader(leading) = &self.role else {
-            return None;
-        };
+        let leading = self.as_leader()?;
         let followers = leading.followers.iter().filter(|it| it.member.is_active);
         let starts = followers.map(|it| it.told.map_or(Offset::NONE, |told| told.log_start_offset));
         Some(starts.fold(self.log.log_start_offset(), Offset::min))

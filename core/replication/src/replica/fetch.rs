@@ -111,12 +111,7 @@ impl<P, F: Clone> Replica<P, F> {
         if diverging.is_none() && !in_log {
             return Err(FetchRefused::OutOfRange(fetch.offset));
         }
-        let upto = match fetch.isolation {
-            Isolation::LogEnd => end,
-            Isolation::ReadUncommitted => self.high_watermark,
-            Isolation::ReadCommitted => self.last_stable_offset(),
-        };
-        self.plan(fetch, upto, diverging)
+        self.plan(fetch, self.readable(fetch.isolation), diverging)
     }
 
     pub(super) fn plan(
@@ -154,11 +149,7 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// The state of now; `None` for who neither leads nor follows.
     fn seen(&self) -> Option<Seen> {
-        let leader_epoch = match &self.role {
-            Role::Leader(leading) => leading.leader_epoch,
-            Role::Follower(following) => following.leader_epoch,
-            Role::Idle | Role::Offline => return None,
-        };
+        let (_, leader_epoch) = self.known_leader()?;
         Some(Seen {
             leader_epoch,
             high_watermark: self.high_watermark,

@@ -122,24 +122,22 @@ impl<P, F: Clone> Replica<P, F> {
     /// Whether a follower that asks from an offset may be throttled: the watermark does not wait for it, and will not
     /// because of this fetch.
     pub fn may_hold_back(&self, follower: BrokerId, offset: Offset) -> bool {
-        let Role::Leader(leading) = &self.role else {
-            return false;
-        };
         let is_behind = |it: &Follower| {
             let has_caught_up = it.told.is_some_and(|told| offset >= told.leaders_end);
             !(it.is_needed() || it.is_joining || has_caught_up)
         };
-        let mut followers = leading.followers.iter();
+        let mut followers = self.followers();
         offset < self.high_watermark && followers.any(|it| it.member.id == follower && is_behind(it))
+    }
+
+    /// None for who does not lead.
+    fn followers(&self) -> std::slice::Iter<'_, Follower> {
+        self.as_leader().map(|it| it.followers.iter()).unwrap_or_default()
     }
 
     /// The followers in sync that have an offset in their logs (rule 67).
     pub fn read_replicas(&self, offset: Offset) -> impl Iterator<Item = ReadReplica> {
-        let followers = match &self.role {
-            Role::Leader(leading) => leading.followers.as_slice(),
-            _ => &[],
-        };
-        followers.iter().filter_map(move |follower| {
+        self.followers().filter_map(move |follower| {
             let told = follower
                 .told
                 .filter(|_| follower.member.in_sync && follower.member.is_active)?;

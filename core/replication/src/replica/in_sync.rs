@@ -55,10 +55,8 @@ pub enum AskAgain {
 impl<P, F: Clone> Replica<P, F> {
     /// Whether [`Replica::propose_in_sync`] has something to propose. Cheap.
     pub fn wants_in_sync_change(&self) -> bool {
-        match &self.role {
-            Role::Leader(leading) => leading.wants_change(self.high_watermark),
-            _ => false,
-        }
+        let leading = self.as_leader();
+        leading.is_some_and(|it| it.wants_change(self.high_watermark))
     }
 
     /// What the in-sync set should be, to be sent to the controller now; `None` when it is that already, or the answer to

@@ -65,12 +65,8 @@ impl Leading {
 impl<P, F: Clone> Replica<P, F> {
     /// Whether the host has to look for late followers: there are some, and somebody lacks something.
     pub fn has_followers_behind(&self) -> bool {
-        match &self.role {
-            Role::Leader(leading) => {
-                !leading.followers.is_empty() && leading.is_behind(self.log.log_end_offset())
-            }
-            _ => false,
-        }
+        let leading = self.as_leader();
+        leading.is_some_and(|it| it.is_behind(self.log.log_end_offset()))
     }
 
     /// Looks who is late, by the steady clock (rule 46). Called every [`lag_look_interval_ms`] as long as this yields `true`:

@@ -182,6 +182,22 @@ impl<P, F: Clone> Replica<P, F> {
         }
     }
 
+    fn as_leader(&self) -> Option<&Leading> {
+        match &self.role {
+            Role::Leader(leading) => Some(leading),
+            _ => None,
+        }
+    }
+
+    /// How far a reader may read (rule 66).
+    fn readable(&self, isolation: Isolation) -> Offset {
+        match isolation {
+            Isolation::LogEnd => self.log.log_end_offset(),
+            Isolation::ReadUncommitted => self.high_watermark,
+            Isolation::ReadCommitted => self.last_stable_offset(),
+        }
+    }
+
     /// Whether it leads after an unclean election and answers nobody before its log is durable: others would compare
     /// themselves with what a power cut takes. To be synced at once, whatever the topic's durability.
     pub fn is_recovering(&self) -> bool {
@@ -205,10 +221,7 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// How many replicas are in sync by the metadata; 0 for who does not lead.
     pub fn in_sync_count(&self) -> usize {
-        match &self.role {
-            Role::Leader(leading) => leading.in_sync,
-            _ => 0,
-        }
+        self.as_leader().map_or(0, |leading| leading.in_sync)
     }
 
     /// Whether its disk has failed.
@@ -218,10 +231,7 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// The epoch it leads in.
     pub fn leader_epoch(&self) -> Option<LeaderEpoch> {
-        match &self.role {
-            Role::Leader(leading) => Some(leading.leader_epoch),
-            _ => None,
-        }
+        self.as_leader().map(|leading| leading.leader_epoch)
     }
 
     /// Who leads, itself or another, and in which epoch.

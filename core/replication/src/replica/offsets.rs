@@ -111,15 +111,10 @@ impl<P, F: Clone> Replica<P, F> {
         current_leader_epoch: Option<LeaderEpoch>,
     ) -> Result<OffsetPlan, LeaderRefusal> {
         let leading = self.leading(current_leader_epoch)?;
-        let readable = match isolation {
-            Isolation::LogEnd => self.log.log_end_offset(),
-            Isolation::ReadUncommitted => self.high_watermark,
-            Isolation::ReadCommitted => self.last_stable_offset(),
-        };
         Ok(OffsetPlan {
             log: self.log.reader(),
             query,
-            readable,
+            readable: self.readable(isolation),
             is_behind: isolation != Isolation::LogEnd && self.high_watermark < leading.epoch_start,
             leader_epoch: leading.leader_epoch,
         })
