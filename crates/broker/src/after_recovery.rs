@@ -32,18 +32,12 @@ pub(crate) fn keep_unknown(node: &Node, image: &Image, dirs: &OpenedDirs) -> Res
             && known.is_none_or(|known| !known.replicas.contains(&node.config.node_id))
     };
     for dir in dirs.log_dirs.iter().map(|opened| &opened.log_dir) {
-        let failed = |error| StorageDirsError::Disk {
-            path: dir.path().to_owned(),
-            error,
-        };
-        for folder in dir
+        let folders = dir
             .partition_folders()
-            .map_err(failed)?
-            .into_iter()
-            .filter(is_unknown)
-        {
+            .map_err(StorageDirsError::at(dir.path()))?;
+        for folder in folders.into_iter().filter(is_unknown) {
             let kept = dir.retire_folder(&folder.path, FolderKind::Stray, random_uuid()?);
-            let kept = kept.map_err(failed)?;
+            let kept = kept.map_err(StorageDirsError::at(dir.path()))?;
             tracing::warn!(
                 "the recovered metadata do not have {} on this broker: it is kept as {}; docs/operations/lost-majority.md \
                  says how to get at its records",

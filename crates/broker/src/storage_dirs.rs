@@ -104,12 +104,8 @@ impl OpenedDirs {
     }
 
     fn in_each(&self, note: impl Fn(&OpenedDir) -> std::io::Result<()>) -> Result<(), StorageDirsError> {
-        self.log_dirs.iter().try_for_each(|dir| {
-            note(dir).map_err(|error| StorageDirsError::Disk {
-                path: dir.log_dir.path().to_owned(),
-                error,
-            })
-        })
+        let mut dirs = self.log_dirs.iter();
+        dirs.try_for_each(|dir| note(dir).map_err(StorageDirsError::at(dir.log_dir.path())))
     }
 }
 
@@ -175,6 +171,14 @@ pub enum StorageDirsError {
 }
 
 impl StorageDirsError {
+    /// Makes a failure of the disk one of this directory.
+    pub(crate) fn at(path: &Path) -> impl Fn(std::io::Error) -> StorageDirsError + '_ {
+        move |error| StorageDirsError::Disk {
+            path: path.to_owned(),
+            error,
+        }
+    }
+
     fn not_formatted(config: &NodeConfig, path: &Path) -> StorageDirsError {
         StorageDirsError::NotFormatted {
             path: path.to_owned(),
@@ -264,10 +268,7 @@ pub(crate) fn open_again(
 
 /// Takes the mark of the last end off, and gives an id to a directory that a broker left which knew none yet (KIP-858).
 fn open_known(log_dir: Arc<LogDir>, meta: MetaProperties) -> Result<OpenedDir, StorageDirsError> {
-    let failed = |error| StorageDirsError::Disk {
-        path: log_dir.path().to_owned(),
-        error,
-    };
+    let failed = |error| StorageDirsError::at(log_dir.path())(error);
     let directory_id = match meta.directory_id {
         Some(id) => id,
         None => {
@@ -302,11 +303,7 @@ pub(crate) fn paths(config: &NodeConfig) -> Vec<&Path> {
         .collect()
 }
 
-fn lock(
-    disk: &Arc<dyn Disk>,
-    config: &NodeConfig,
-    path: &Path,
-) -> Result<(Arc<LogDir>, MetaProperties), StorageDirsError> {
+fn lock(disk: &Arc<dyn Disk>, config: &NodeConfig, path: &Path) -> Result<Known, StorageDirsError> {
     // Looked at before the lock is taken: a lock leaves a file, and a directory that is not ours is left as it is.
     if !is_formatted(&**disk, path)? {
         return Err(StorageDirsError::not_formatted(config, path));
@@ -321,20 +318,14 @@ fn lock(
 /// Takes the lock of a directory, made where there is none.
 pub(crate) fn open_dir(disk: &Arc<dyn Disk>, path: &Path) -> Result<LogDir, StorageDirsError> {
     LogDir::open(disk.clone(), path).map_err(|error| match error {
-        OpenError::Disk { error, .. } => StorageDirsError::Disk {
-            path: path.to_owned(),
-            error,
-        },
+        OpenError::Disk { error, .. } => StorageDirsError::at(path)(error),
         other => StorageDirsError::Open(other),
     })
 }
 
 pub(crate) fn is_formatted(disk: &dyn Disk, path: &Path) -> Result<bool, StorageDirsError> {
     let exists = disk.exists(&path.join(META_PROPERTIES));
-    exists.map_err(|error| StorageDirsError::Disk {
-        path: path.to_owned(),
-        error,
-    })
+    exists.map_err(StorageDirsError::at(path))
 }
 
 fn is_any_formatted(disk: &dyn Disk, config: &NodeConfig) -> bool {
