@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use super::Replicas;
+use super::dir::HostedDir;
 
 /// So many syncs are remembered.
 const KEPT: usize = 32;
@@ -11,6 +12,9 @@ const KEPT: usize = 32;
 const ENOUGH: usize = 5;
 /// Nor do older ones.
 const LATELY: Duration = Duration::from_secs(60);
+
+/// A sync that has not ended after so long says more than those that have: the disk may hang, and tell of no failure.
+const STUCK: Duration = Duration::from_secs(10);
 
 /// When the last syncs ended, and what they took.
 #[derive(Debug, Default)]
@@ -37,20 +41,50 @@ impl SyncTimes {
     }
 }
 
+impl HostedDir {
+    /// What a sync takes here.
+    fn sync_time(&self, now: Instant) -> Option<Duration> {
+        let busy_since = self.queue.lock().busy_since;
+        let stuck = busy_since
+            .map(|since| now.duration_since(since))
+            .filter(|so_far| *so_far >= STUCK);
+        self.sync_times.lock().usual(now).max(stuck)
+    }
+}
+
 impl Replicas {
     /// What a sync takes in the slowest directory that works, in microseconds; `None` where there were too few to say.
     pub(crate) fn sync_time_us(&self) -> Option<u64> {
-        let (now, mut slowest) = (Instant::now(), None);
-        for dir in self.dirs.working() {
-            slowest = dir.sync_times.lock().usual(now).max(slowest);
-        }
+        let now = Instant::now();
+        let slowest = self.dirs.working().filter_map(|dir| dir.sync_time(now)).max();
         u64::try_from(slowest?.as_micros()).ok()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use replication::Acks;
+
+    use super::super::fixture::Fixture;
+    use super::super::tests::append;
     use super::*;
+
+    #[test]
+    fn a_disk_whose_sync_never_ends_is_slow() {
+        let mut fixture = Fixture::new();
+        fixture.topic("orders", 1, &[]);
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        let _hangs = orders.dir().syncing.lock();
+        append(&orders, Acks::Leader).unwrap();
+        let began = Instant::now();
+        while orders.dir().sync_time(Instant::now() + LATELY) < Some(LATELY) {
+            assert!(
+                began.elapsed() < LATELY,
+                "it is taken for a disk that has nothing to do"
+            );
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
 
     #[test]
     fn few_syncs_old_ones_and_a_single_long_one_say_nothing() {

@@ -46,6 +46,8 @@ pub(super) struct SyncQueue {
     patient: Vec<Arc<HostedPartition>>,
     /// When these are to be synced.
     patient_until: Option<Instant>,
+    /// When the syncer took what it is at, if it is at something.
+    pub(super) busy_since: Option<Instant>,
     stopped: bool,
 }
 
@@ -143,6 +145,7 @@ impl HostedDir {
         loop {
             let dirty = {
                 let mut queue = self.queue.lock();
+                queue.busy_since = None;
                 while !queue.has_work(now) {
                     match queue.patient_until {
                         Some(until) => drop(self.queued.wait_until(&mut queue, until)),
@@ -150,6 +153,7 @@ impl HostedDir {
                     }
                     now = Instant::now();
                 }
+                queue.busy_since = Some(now);
                 queue.take(now)
             };
             if dirty.is_empty() && self.queue.lock().stopped || self.is_failed() {
