@@ -15,7 +15,7 @@ use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::journal::JournalRows;
 use crate::log_dir::{PartitionMetadata, create_dir_durably};
 use crate::producers::Producers;
-use crate::segment::{IndexLimits, Segment};
+use crate::segment::Segment;
 
 /// Where a log lies and whose it is.
 #[derive(Clone, Debug)]
@@ -91,13 +91,6 @@ impl RecoveryReport {
     }
 }
 
-pub(super) fn disk_error(path: &Path) -> impl Fn(io::Error) -> OpenError + '_ {
-    move |error| OpenError::Disk {
-        path: path.display().to_string(),
-        error,
-    }
-}
-
 impl Log {
     /// Makes the folder of a new partition, durably, with the topic id in it before anything can be appended (rule 17).
     pub fn create(
@@ -109,16 +102,14 @@ impl Log {
         let dir: Arc<Path> = Arc::from(place.dir.as_path());
         let made = || -> io::Result<Segment> {
             create_dir_durably(&*place.disk, &dir)?;
-            let limits = IndexLimits {
-                bytes: config.segment_index_bytes,
-            };
+            let limits = config.index_limits();
             let segment = Segment::create(&place.disk, &dir, Offset::ZERO, limits, now_ms)?;
             // The last of the files, since it syncs the folder's names: all of them are durable with it.
             PartitionMetadata { topic_id }.write(&*place.disk, &dir)?;
             Ok(segment)
         };
-        let segment = made().map_err(disk_error(&dir))?;
-        let epochs = LeaderEpochs::load(&*place.disk, dir.join(EPOCH_FILE)).map_err(disk_error(&dir))?;
+        let segment = made().map_err(OpenError::at(&dir))?;
+        let epochs = LeaderEpochs::load(&*place.disk, dir.join(EPOCH_FILE)).map_err(OpenError::at(&dir))?;
         let view = LogReader {
             segments: Arc::new(vec![Arc::new(segment)]),
             epochs: Arc::new(epochs),

@@ -14,7 +14,7 @@ use model::Offset;
 use super::replay::drop_old_snapshots;
 use super::{AppendError, Log, ReadError};
 use crate::disk::{Disk, Shortage};
-use crate::segment::{FileKind, Segment, SegmentFiles};
+use crate::segment::{Segment, SegmentFiles};
 
 /// A segment that left the log.
 #[derive(Clone, Debug)]
@@ -78,7 +78,7 @@ impl Log {
             return Ok(());
         }
         self.orphan = Some(base_offset);
-        let limits = self.index_limits();
+        let limits = self.config.index_limits();
         let next = Arc::new(Segment::create(
             &self.place.disk,
             &self.dir,
@@ -127,13 +127,7 @@ impl Log {
         let Some(base_offset) = self.orphan else {
             return Ok(());
         };
-        let files = SegmentFiles::new(&self.dir, base_offset);
-        for kind in FileKind::ALL
-            .into_iter()
-            .filter(|kind| *kind != FileKind::Snapshot)
-        {
-            self.place.disk.remove_file_if_there(&files.path(kind))?;
-        }
+        SegmentFiles::new(&self.dir, base_offset).remove(&*self.place.disk)?;
         self.durability.add(Vec::new());
         self.orphan = None;
         Ok(())
@@ -197,12 +191,6 @@ impl Log {
         }
         let expired = self.count_expired(now_ms, high_watermark);
         below.max(expired).max(self.count_beyond_size(high_watermark))
-    }
-
-    /// The offset after a segment.
-    fn end_of(&self, index: usize) -> Offset {
-        let next = self.view.segments.get(index.saturating_add(1));
-        next.map_or(self.view.log_end_offset, |next| next.base_offset())
     }
 
     /// How many of the oldest segments fit `goes` and are below the high watermark. An empty one goes with the next that holds

@@ -14,11 +14,12 @@ mod partition_metadata;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
 
 use crate::disk::{DirLock, Disk, RevocableDisk, out_of_use};
+use crate::locks::locked;
 use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
 pub use checkpoints::{Arrival, Checkpoints};
@@ -65,13 +66,6 @@ impl std::fmt::Debug for LogDir {
     }
 }
 
-fn disk_error(path: &Path) -> impl Fn(io::Error) -> OpenError + '_ {
-    move |error| OpenError::Disk {
-        path: path.display().to_string(),
-        error,
-    }
-}
-
 /// Whether a directory that nobody uses was left in order: the next start has nothing to repair.
 pub fn is_left_in_order(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
     disk.exists(&dir.join(CLEAN_SHUTDOWN))
@@ -80,15 +74,15 @@ pub fn is_left_in_order(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
 impl LogDir {
     /// Takes the lock of a directory, making it where there is none (rule 104).
     pub fn open(disk: Arc<dyn Disk>, path: &Path) -> Result<LogDir, OpenError> {
-        let was_there = disk.exists(path).map_err(disk_error(path))?;
+        let was_there = disk.exists(path).map_err(OpenError::at(path))?;
         match create_dir_durably(&*disk, path) {
             // Who made it may not have synced its name; but a parent may be closed to us.
             Err(error) if was_there && error.kind() == io::ErrorKind::PermissionDenied => {}
-            done => done.map_err(disk_error(path))?,
+            done => done.map_err(OpenError::at(path))?,
         }
         let lock = disk
             .lock_dir(path)
-            .map_err(disk_error(&path.join(LOCK)))?
+            .map_err(OpenError::at(&path.join(LOCK)))?
             .ok_or_else(|| OpenError::Locked {
                 path: path.display().to_string(),
             })?;
@@ -104,37 +98,25 @@ impl LogDir {
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Arc<dyn DirLock>>> {
-        self.lock.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Lets go of a directory that has failed, whoever still holds it: nothing is reached by its name any more, neither from
     /// here nor by its logs. Whether it can be opened anew; else a call is still under way, and this is to be asked again.
     pub fn release(&self) -> bool {
         let is_quiet = self.revocable.revoke();
         if is_quiet {
-            *self.lock() = None;
+            *locked(&self.lock) = None;
         }
         is_quiet
-    }
-
-    fn unopened(&self) -> MutexGuard<'_, BTreeMap<TopicPartition, Shutdown>> {
-        self.unopened.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn expected(&self) -> MutexGuard<'_, BTreeSet<TopicPartition>> {
-        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The log of a partition could not be opened, and is as a shutdown has left it: the checkpoints go on saying what they
     /// say of it, and a directory with a log that waits for recovery is not noted as left in order.
     pub fn leave_unopened(&self, partition: TopicPartition, shutdown: Shutdown) {
-        self.unopened().insert(partition, shutdown);
+        locked(&self.unopened).insert(partition, shutdown);
     }
 
     /// A partition that could not be opened is not here any more. Whether there was one.
     pub fn forget_unopened(&self, partition: &TopicPartition) -> bool {
-        self.unopened().remove(partition).is_some()
+        locked(&self.unopened).remove(partition).is_some()
     }
 
     /// The directory.
@@ -150,19 +132,21 @@ impl LogDir {
     /// Makes everything in it durable at once, for who has many files to sync. A failure is final for the directory: what
     /// was not durable before may be gone (rule 109).
     pub fn sync_file_system(&self) -> io::Result<()> {
-        let lock = self.lock().clone();
+        let lock = locked(&self.lock).clone();
         lock.ok_or_else(out_of_use)?.sync_file_system()
     }
 
     /// Whether [`LogDir::sync_file_system`] can be relied on here.
     pub fn can_sync_file_system(&self) -> bool {
-        self.lock().as_ref().is_some_and(|lock| lock.reports_failures())
+        locked(&self.lock)
+            .as_ref()
+            .is_some_and(|lock| lock.reports_failures())
     }
 
     /// Its identity; `None` when it was never formatted.
     pub fn meta_properties(&self) -> Result<Option<MetaProperties>, OpenError> {
         let path = self.path.join(META_PROPERTIES);
-        let Some(content) = self.disk.read_if_there(&path).map_err(disk_error(&path))? else {
+        let Some(content) = self.disk.read_if_there(&path).map_err(OpenError::at(&path))? else {
             return Ok(None);
         };
         let meta = MetaProperties::parse(&content).map_err(|error| OpenError::Content {
@@ -182,14 +166,16 @@ impl LogDir {
     /// unclean end (rule 93).
     pub fn take_last_shutdown(&self) -> Result<LastShutdown, OpenError> {
         let path = self.path.join(CLEAN_SHUTDOWN);
-        let Some(content) = self.disk.read_if_there(&path).map_err(disk_error(&path))? else {
+        let Some(content) = self.disk.read_if_there(&path).map_err(OpenError::at(&path))? else {
             return Ok(LastShutdown {
                 shutdown: Shutdown::Unclean,
                 broker_epoch: None,
             });
         };
-        self.disk.remove_file(&path).map_err(disk_error(&path))?;
-        self.disk.sync_dir(&self.path).map_err(disk_error(&self.path))?;
+        self.disk.remove_file(&path).map_err(OpenError::at(&path))?;
+        self.disk
+            .sync_dir(&self.path)
+            .map_err(OpenError::at(&self.path))?;
         Ok(LastShutdown {
             shutdown: Shutdown::Clean,
             broker_epoch: parse_clean_shutdown(&content),
@@ -203,7 +189,7 @@ impl LogDir {
         let unrecovered = |(partition, shutdown): (&TopicPartition, &Shutdown)| {
             (*shutdown == Shutdown::Unclean).then(|| format!("the log of {partition} was not recovered yet"))
         };
-        if let Some(why) = self.unopened().iter().find_map(unrecovered) {
+        if let Some(why) = locked(&self.unopened).iter().find_map(unrecovered) {
             return Err(io::Error::other(why));
         }
         let content = format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}");

@@ -21,8 +21,9 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGua
 
 use model::Offset;
 
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, if_there};
 use crate::journal::aside;
+use crate::locks::locked;
 use crate::log::{AbortedTransaction, ReadError};
 pub(crate) use files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
 use index::relative;
@@ -30,7 +31,6 @@ pub(crate) use index::{IndexEntry, absolute, can_hold, decode_entries};
 pub use index::{OffsetEntry, TimeEntry};
 pub(crate) use indexes::{IndexLimits, Indexes, Placed};
 use inherited::Inherited;
-pub(crate) use lookup::Located;
 pub(crate) use moved::Extent;
 pub(crate) use progress::{Progress, ProgressTaken, put_part, take_part};
 pub(crate) use scan::{CRC_START, LEGACY_MAX, Scanned, Scanner, Step, load, parse_entry, read_full, verify};
@@ -48,7 +48,8 @@ pub(crate) struct Segment {
     files: SegmentFiles,
     handle: Mutex<Handle>,
     state: RwLock<State>,
-    aborted: Mutex<Aborted>,
+    /// Its aborted transactions; `None` while they are in the file alone.
+    aborted: Mutex<Option<Arc<Vec<AbortedTransaction>>>>,
     inherited: Inherited,
     /// Whether the files are gone, durably: another segment may have their names by now.
     removed: Mutex<bool>,
@@ -64,14 +65,6 @@ enum Handle {
         log: Arc<dyn DiskFile>,
         offsets: Option<Arc<dyn DiskFile>>,
     },
-}
-
-/// What is known of a segment that was written elsewhere.
-#[derive(Debug)]
-pub(crate) struct Written {
-    pub(crate) size: u64,
-    pub(crate) largest: Option<(i64, Offset)>,
-    pub(crate) aborted: Vec<AbortedTransaction>,
 }
 
 #[derive(Clone, Debug)]
@@ -98,15 +91,6 @@ struct ActiveState {
     first_timestamp: Option<i64>,
 }
 
-/// The aborted transactions of a segment.
-#[derive(Clone, Debug)]
-enum Aborted {
-    /// In the file, not read yet.
-    InFile,
-    /// In memory too.
-    Known(Arc<Vec<AbortedTransaction>>),
-}
-
 /// What a full scan has found.
 #[derive(Debug)]
 pub(crate) struct Recovered {
@@ -130,19 +114,8 @@ impl Segment {
         log.set_len(0)?;
         disk.remove_file_if_there(&files.transaction_index())?;
         let segment = Segment {
-            disk: Arc::clone(disk),
-            files,
             handle: Mutex::new(Handle::Kept(log)),
-            state: RwLock::new(State {
-                size: 0,
-                largest: Some(None),
-                modified: None,
-                activations: 0,
-                active: None,
-            }),
-            aborted: Mutex::new(Aborted::Known(Arc::default())),
-            inherited: Inherited::default(),
-            removed: Mutex::new(false),
+            ..Segment::written(disk, files, 0, None, Vec::new())
         };
         segment.activate(Indexes::new(base_offset), base_offset, now_ms, limits)?;
         Ok(segment)
@@ -157,41 +130,41 @@ impl Segment {
     ) -> io::Result<Segment> {
         let files = SegmentFiles::new(dir, base_offset);
         let size = disk.len(&files.log())?;
-        let aborted = if has_aborted {
-            Aborted::InFile
-        } else {
-            Aborted::Known(Arc::default())
-        };
         Ok(Segment {
             inherited: Inherited::of(size),
-            ..Segment::sealed(disk, files, (size, None), aborted)
+            aborted: Mutex::new((!has_aborted).then(Arc::default)),
+            ..Segment::sealed(disk, files, size)
         })
     }
 
     /// A segment whose files are complete, and will have their names before anybody reads it.
-    pub(crate) fn written(disk: &Arc<dyn Disk>, files: SegmentFiles, written: Written) -> Segment {
-        let aborted = Aborted::Known(Arc::new(written.aborted));
-        Segment::sealed(disk, files, (written.size, Some(written.largest)), aborted)
-    }
-
-    fn sealed(
+    pub(crate) fn written(
         disk: &Arc<dyn Disk>,
         files: SegmentFiles,
-        (size, largest): (u64, Option<Option<(i64, Offset)>>),
-        aborted: Aborted,
+        size: u64,
+        largest: Option<(i64, Offset)>,
+        aborted: Vec<AbortedTransaction>,
     ) -> Segment {
+        let segment = Segment::sealed(disk, files, size);
+        segment.set_largest_timestamp(largest);
+        segment.set_aborted(aborted);
+        segment
+    }
+
+    /// One of which nothing is known but its size.
+    fn sealed(disk: &Arc<dyn Disk>, files: SegmentFiles, size: u64) -> Segment {
         Segment {
             disk: Arc::clone(disk),
             files,
             handle: Mutex::new(Handle::Loose(None)),
             state: RwLock::new(State {
                 size,
-                largest,
+                largest: None,
                 modified: None,
                 activations: 0,
                 active: None,
             }),
-            aborted: Mutex::new(aborted),
+            aborted: Mutex::new(None),
             inherited: Inherited::default(),
             removed: Mutex::new(false),
         }
@@ -211,7 +184,7 @@ impl Segment {
 
     /// The `.log` file.
     pub(crate) fn log_file(&self) -> io::Result<Arc<dyn DiskFile>> {
-        let mut handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut handle = locked(&self.handle);
         let known = match &*handle {
             Handle::Kept(file) | Handle::Detached { log: file, .. } => Some(Arc::clone(file)),
             Handle::Loose(file) => file.as_ref().and_then(Weak::upgrade),
@@ -235,19 +208,19 @@ impl Segment {
         self.largest_timestamp()?;
         let log = self.log_file()?;
         let offsets = self.open_index(FileKind::OffsetIndex)?;
-        *self.handle.lock().unwrap_or_else(PoisonError::into_inner) = Handle::Detached { log, offsets };
+        *locked(&self.handle) = Handle::Detached { log, offsets };
         Ok(())
     }
 
     /// Whether another segment has its names, or is about to.
     pub(crate) fn is_detached(&self) -> bool {
-        let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let handle = locked(&self.handle);
         matches!(*handle, Handle::Detached { .. })
     }
 
     /// It keeps its names after all.
     pub(crate) fn attach(&self) {
-        let mut handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut handle = locked(&self.handle);
         if let Handle::Detached { log, .. } = &*handle {
             *handle = Handle::Loose(Some(Arc::downgrade(log)));
         }
@@ -256,14 +229,11 @@ impl Segment {
     /// An index of this segment, to look for a place to begin at; `None` where there is none, or another segment's has its
     /// name: scanning from the start finds the same.
     fn open_index(&self, kind: FileKind) -> io::Result<Option<Arc<dyn DiskFile>>> {
-        let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
+        let handle = locked(&self.handle);
         if let Handle::Detached { offsets, .. } = &*handle {
             return Ok(offsets.clone().filter(|_| kind == FileKind::OffsetIndex));
         }
-        match self.disk.open_read(&self.files.path(kind)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            file => file.map(Some),
-        }
+        if_there(self.disk.open_read(&self.files.path(kind)))
     }
 
     fn read(&self) -> RwLockReadGuard<'_, State> {
@@ -296,7 +266,7 @@ impl Segment {
         // What a scan has gathered would stay in memory, and be in each resume point. It can wait, as after an append.
         let _ = indexes.write_portions(&*self.disk, &self.files);
         let first_timestamp = self.first_timestamp()?;
-        *self.handle.lock().unwrap_or_else(PoisonError::into_inner) = Handle::Kept(file);
+        *locked(&self.handle) = Handle::Kept(file);
         let mut state = self.write();
         state.largest = Some(indexes.largest());
         state.activations += 1;
@@ -376,8 +346,7 @@ impl Segment {
         }
         state.active = None;
         drop(state);
-        *self.handle.lock().unwrap_or_else(PoisonError::into_inner) =
-            Handle::Loose(Some(Arc::downgrade(&log)));
+        *locked(&self.handle) = Handle::Loose(Some(Arc::downgrade(&log)));
         Ok(files)
     }
 
@@ -459,7 +428,7 @@ impl Segment {
             self.cut(sound)?;
         }
         self.write().size = sound;
-        *self.aborted.lock().unwrap_or_else(PoisonError::into_inner) = Aborted::Known(Arc::new(aborted));
+        self.set_aborted(aborted);
         self.activate(indexes, next_offset, how.now_ms, how.limits)?;
         Ok(Recovered {
             next_offset,
@@ -531,20 +500,20 @@ impl Segment {
     }
 
     /// Builds the indexes of a sealed segment anew (rule 97). Yields the files to be synced.
-    pub(crate) fn rebuild_indexes(&self, how: &RecoverHow) -> io::Result<[Arc<dyn DiskFile>; 2]> {
+    pub(crate) fn rebuild_indexes(&self, interval: u32) -> io::Result<[Arc<dyn DiskFile>; 2]> {
         let file = self.log_file()?;
         let mut scanner = Scanner::new(&*file, 0, self.size());
         let mut indexes = Indexes::new(self.files.base_offset);
         while let Step::Entry(entry) = scanner.step()? {
-            indexes.take(&Placed::from(&entry), how.interval);
+            indexes.take(&Placed::from(&entry), interval);
         }
         indexes.finish(&*self.disk, &self.files)
     }
 
     /// The aborted transactions whose marker is in this segment.
     pub(crate) fn aborted(&self) -> io::Result<Arc<Vec<AbortedTransaction>>> {
-        let mut aborted = self.aborted.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Aborted::Known(known) = &*aborted {
+        let mut aborted = locked(&self.aborted);
+        if let Some(known) = &*aborted {
             return Ok(Arc::clone(known));
         }
         let content = self
@@ -552,8 +521,12 @@ impl Segment {
             .read_if_there(&self.files.transaction_index())?
             .unwrap_or_default();
         let known = Arc::new(decode_transactions(&content).map_err(io::Error::other)?);
-        *aborted = Aborted::Known(Arc::clone(&known));
+        *aborted = Some(Arc::clone(&known));
         Ok(known)
+    }
+
+    fn set_aborted(&self, entries: Vec<AbortedTransaction>) {
+        *locked(&self.aborted) = Some(Arc::new(entries));
     }
 
     /// Notes transactions that an append has aborted. They reach the file when the segment is sealed; before that an
@@ -562,24 +535,19 @@ impl Segment {
         if entries.is_empty() {
             return;
         }
-        let mut aborted = self.aborted.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Aborted::Known(known) = &mut *aborted {
+        let mut aborted = locked(&self.aborted);
+        if let Some(known) = &mut *aborted {
             Arc::make_mut(known).extend_from_slice(entries);
         }
     }
 
     /// Whether the file of aborted transactions makes sense.
     pub(crate) fn has_sound_aborted(&self) -> io::Result<bool> {
+        let is_nonsense =
+            |error: &io::Error| error.get_ref().is_some_and(|it| it.is::<TransactionIndexError>());
         match self.aborted() {
-            Ok(_) => Ok(true),
-            Err(error)
-                if error
-                    .get_ref()
-                    .is_some_and(|inner| inner.is::<TransactionIndexError>()) =>
-            {
-                Ok(false)
-            }
-            Err(error) => Err(error),
+            Err(error) if is_nonsense(&error) => Ok(false),
+            read => read.map(|_| true),
         }
     }
 
@@ -589,7 +557,7 @@ impl Segment {
         entries: Vec<AbortedTransaction>,
     ) -> io::Result<Option<Arc<dyn DiskFile>>> {
         let file = transactions::replace(&*self.disk, &self.files.transaction_index(), &entries)?;
-        *self.aborted.lock().unwrap_or_else(PoisonError::into_inner) = Aborted::Known(Arc::new(entries));
+        self.set_aborted(entries);
         Ok(file)
     }
 
@@ -599,14 +567,11 @@ impl Segment {
     /// The snapshot of producers stays: should the log come back after a crash, it is the only one to know those whose
     /// batches have gone before.
     pub(crate) fn remove_files(&self) -> io::Result<()> {
-        let mut removed = self.removed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut removed = locked(&self.removed);
         if *removed {
             return Ok(());
         }
-        let kinds = FileKind::ALL.into_iter();
-        for kind in kinds.filter(|kind| *kind != FileKind::Snapshot) {
-            self.disk.remove_file_if_there(&self.files.path(kind))?;
-        }
+        self.files.remove(&*self.disk)?;
         self.disk.sync_dir(self.files.dir())?;
         *removed = true;
         Ok(())

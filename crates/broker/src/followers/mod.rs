@@ -24,7 +24,7 @@ use model::{BrokerId, Uuid};
 use parking_lot::Mutex;
 
 use crate::halt::Halt;
-use crate::replicas::{HostedPartition, Replicas, configured_partitions};
+use crate::replicas::{HostedPartition, Replicas, configured_partitions, join_all, spawn_as};
 use crate::secured::Way;
 use assignment::FetcherId;
 use catching_up::CatchingUp;
@@ -71,7 +71,7 @@ impl Followers {
         halt: Arc<Halt>,
     ) -> Arc<Followers> {
         let state = State {
-            fetchers_wanted: replicas.replication().fetchers,
+            fetchers_wanted: replicas.config().replication.fetchers,
             fetchers: BTreeMap::new(),
             ending: Vec::new(),
             assigned: BTreeMap::new(),
@@ -157,13 +157,7 @@ impl Followers {
             )
         };
         fetchers.values().for_each(|running| running.inbox.stop());
-        for (id, running) in fetchers {
-            if running.thread.join().is_err() {
-                tracing::error!("the fetcher of broker {} ended in a panic", id.leader);
-            }
-        }
-        // Their panics have halted the node.
-        ending.into_iter().for_each(|thread| drop(thread.join()));
+        join_all(fetchers.into_values().map(|running| running.thread).chain(ending));
     }
 
     fn assign(&self, image: &Image, changed: Vec<PartitionKey>) {
@@ -204,7 +198,7 @@ impl Followers {
                     "broker {}, which leads {}, has no listener {}",
                     fetcher.leader,
                     partition.topic_partition(),
-                    self.replicas.replication().listener
+                    self.replicas.config().inter_broker_listener
                 ),
             }
         }
@@ -212,7 +206,7 @@ impl Followers {
 
     /// A throttled replica has all that is committed: the fetcher of those in sync has it from now on.
     fn has_caught_up(&self, from: FetcherId, partition: &Arc<HostedPartition>) {
-        let key = (partition.topic_id(), partition.topic_partition().partition);
+        let key = partition.key();
         let mut state = self.state.lock();
         let hosted = self.replicas.partition_by_id(key.0, key.1);
         let is_same = hosted.is_some_and(|hosted| Arc::ptr_eq(&hosted, partition));
@@ -235,7 +229,10 @@ impl Followers {
     }
 
     fn leader(&self, image: &Image, id: BrokerId) -> Option<Leader> {
-        Leader::of(image.cluster.broker(id)?, &self.replicas.replication().listener)
+        Leader::of(
+            image.cluster.broker(id)?,
+            &self.replicas.config().inter_broker_listener,
+        )
     }
 
     /// Starts a fetcher unless it runs, and says where its leader is.
@@ -251,18 +248,12 @@ impl Followers {
             self.way.clone(),
             inbox.clone(),
         );
-        let guard = self.halt.on_panic("fetcher");
         let (name, catching_up) = match id.throttled.is_any() {
             true => ("catch-up", Some(CatchingUp::new(id, self.me.clone()))),
             false => ("fetcher", None),
         };
-        let started = std::thread::Builder::new()
-            .name(format!("{name}-{}-{}", id.leader, id.index))
-            .spawn(move || {
-                let _guard = guard;
-                thread.run(catching_up);
-            });
-        match started {
+        let name = format!("{name}-{}-{}", id.leader, id.index);
+        match spawn_as(&self.halt, "fetcher", name, move || thread.run(catching_up)) {
             Ok(thread) => drop(state.fetchers.insert(id, Running { inbox, thread })),
             Err(error) => self.halt.call(format!(
                 "no thread could be started to follow broker {}: {error}",

@@ -114,23 +114,14 @@ pub(crate) struct FetchAnswer {
     pub(crate) partitions: Vec<PartitionAnswer>,
 }
 
-/// Whether a session outlives its first round.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Lasting {
-    /// Nobody keeps it.
-    OneRound,
-    /// It is in the cache.
-    Cached,
-}
-
 /// A session with what it watches.
 pub(crate) struct FetchSession {
     /// Nobody keeps it any more: its watches end with the round that is under way.
     closed: AtomicBool,
     /// The id, once the cache gave one.
     id: OnceLock<i32>,
-    /// Known before the cache has it.
-    owner: OnceLock<SessionOwner>,
+    /// `None` of one that nobody keeps: it ends with its first round.
+    owner: Option<SessionOwner>,
     state: Mutex<SessionState>,
     inbox: Mutex<FetchInbox<Arc<Round>>>,
 }
@@ -209,11 +200,11 @@ impl Round {
 }
 
 impl FetchSession {
-    pub(super) fn new(session: Session<FetchKey>, lasting: Lasting) -> Arc<FetchSession> {
+    pub(super) fn new(session: Session<FetchKey>, owner: Option<SessionOwner>) -> Arc<FetchSession> {
         Arc::new(FetchSession {
-            closed: AtomicBool::new(lasting == Lasting::OneRound),
+            closed: AtomicBool::new(owner.is_none()),
             id: OnceLock::new(),
-            owner: OnceLock::new(),
+            owner,
             state: Mutex::new(SessionState {
                 session,
                 watches: BTreeMap::new(),
@@ -228,12 +219,8 @@ impl FetchSession {
         self.id.get_or_init(|| id);
     }
 
-    pub(super) fn set_owner(&self, owner: &SessionOwner) {
-        self.owner.get_or_init(|| owner.clone());
-    }
-
     pub(super) fn is_of(&self, owner: &SessionOwner) -> bool {
-        self.owner.get() == Some(owner)
+        self.owner.as_ref() == Some(owner)
     }
 
     pub(super) fn inbox(&self) -> MutexGuard<'_, FetchInbox<Arc<Round>>> {
@@ -317,7 +304,7 @@ impl FetchSession {
     /// Whether reading for the next round may have to wait for a disk.
     pub(super) fn may_be_cold(&self, topics: &Topics) -> bool {
         let state = self.state.lock();
-        state.session.turns().into_iter().any(|slot| {
+        state.session.turns().any(|slot| {
             let Some((key, fetch)) = state.session.slot(slot) else {
                 return false;
             };
@@ -598,8 +585,13 @@ impl SessionState {
                     preferred_read_replica: None,
                 },
                 Ok(partition) => {
-                    let watch = self.watches.remove(&slot).map(|(_, watch)| watch);
-                    round.read_partition(partition, fetch, bytes, watch)
+                    // The key may name another replica by now, where a watch of that number is somebody else's. The one
+                    // before has ended all its watches when it went.
+                    let watch = self
+                        .watches
+                        .remove(&slot)
+                        .filter(|(watched, _)| Arc::ptr_eq(watched, partition));
+                    round.read_partition(partition, fetch, bytes, watch.map(|(_, watch)| watch))
                 }
             };
             bytes = bytes.saturating_add(found.bytes());
@@ -665,7 +657,7 @@ impl SessionState {
         let mut answers = Vec::new();
         let order: Vec<SlotId> = match round.tells {
             Tells::Everything => self.found.keys().copied().collect(),
-            Tells::Changes => self.session.turns(),
+            Tells::Changes => self.session.turns().collect(),
         };
         for slot in order {
             let Some(found) = self.found.get(&slot) else {
@@ -692,8 +684,7 @@ impl SessionState {
     }
 
     fn watch_until_next_round(&mut self, slot: SlotId, round: &Round, outcome: &PartitionOutcome) {
-        let is_idle = outcome.bytes == 0 && outcome.caught_up && !outcome.remarkable;
-        if !is_idle {
+        if !outcome.is_idle() {
             self.unwatch(slot);
         } else if !self.watch(slot, round, round.limits.min_bytes.max(1)) {
             self.session.take_turn(slot);
@@ -751,5 +742,69 @@ fn find<'t>(topics: &'t Topics, key: &FetchKey) -> Result<&'t Arc<HostedPartitio
         Some(Hosted::Online(partition)) => Ok(partition),
         Some(Hosted::Offline) => Err(PartitionError::Offline),
         None => Err(PartitionError::Unknown),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use replication::SessionRequest;
+
+    use super::super::FetchParts;
+    use super::super::fixture::Fixture;
+    use super::super::tests::commit;
+    use super::*;
+
+    /// A round that waits for nothing; the one that opens a session asks for `orders-0`.
+    fn round(fixture: &Fixture, id: i32, epoch: i32) -> FetchAnswer {
+        let key = FetchKey {
+            topic: TopicKey::Name("orders".into()),
+            partition: 0,
+        };
+        let asked = PartitionFetch {
+            offset: Offset::ZERO,
+            max_bytes: 1 << 20,
+            current_leader_epoch: None,
+            last_fetched_epoch: None,
+            log_start_offset: Offset::NONE,
+            durable_end_offset: None,
+        };
+        let parts = FetchParts {
+            session: SessionRequest::new(id, epoch),
+            naming: TopicNaming::ByName,
+            partitions: Vec::from_iter((epoch == 0).then_some((key, asked))),
+            forgotten: Vec::new(),
+            limits: FetchLimits {
+                max_wait_ms: 0,
+                min_bytes: 1,
+                max_bytes: 1 << 20,
+                first_batch: FirstBatch::Whole,
+                isolation: Isolation::ReadUncommitted,
+            },
+            asker: Asker::Consumer {
+                rack: None,
+                source: Source::Leader,
+            },
+            owner: SessionOwner {
+                principal: "User:reader".into(),
+                follows: false,
+            },
+            rights: Rights::all(),
+        };
+        fixture.replicas().prepare_fetch(parts).unwrap().start().unwrap()
+    }
+
+    #[test]
+    fn a_session_that_watched_the_partition_before_ends_no_watch_of_another() {
+        let mut fixture = Fixture::new();
+        let id = fixture.topic("orders", 1, &[]);
+        let old = round(&fixture, 0, 0).session_id;
+        fixture.delete_topic(id);
+        fixture.topic("orders", 1, &[]);
+        let new = round(&fixture, 0, 0).session_id;
+        round(&fixture, old, 1);
+        commit(&fixture.replicas().partition("orders", 0).unwrap(), b"x");
+        let told = round(&fixture, new, 1).partitions;
+        assert_eq!(told.len(), 1);
+        assert!(!told[0].result.as_ref().unwrap().records.is_empty());
     }
 }

@@ -51,7 +51,7 @@ impl Replicas {
 
     /// Looks for followers that are late, now and as long as somebody lacks something.
     fn look_for_late_followers(self: &Arc<Self>, partition: Arc<HostedPartition>) {
-        let lag_max_ms = self.replication.lag_time_max_ms;
+        let lag_max_ms = self.config.replication.lag_time_max_ms;
         let mut woken = Wakes::new();
         let goes_on = partition.look_for_late_followers(steady_ms(), lag_max_ms, &mut woken);
         wake(woken);
@@ -67,7 +67,7 @@ impl Replicas {
     /// Has the in-sync set of a partition changed if it should be another one.
     pub(super) fn propose_if_wanted(self: &Arc<Self>, partition: &Arc<HostedPartition>) {
         if partition.with(|replica, _| replica.wants_in_sync_change()) == Some(true) {
-            let key = (partition.topic_id(), partition.topic_partition().partition);
+            let key = partition.key();
             self.in_sync_changes.lock().waiting.insert(key, partition.clone());
             self.ask_for_changes();
         }

@@ -5,7 +5,6 @@
 
 mod attempts;
 mod ballast;
-mod by_image;
 mod cleaner;
 mod contents;
 mod deletion;
@@ -25,10 +24,10 @@ mod partition;
 mod produce;
 mod producer_ids;
 mod read_replica;
+mod reading;
 mod repairs;
 mod roles;
 mod scrubber;
-mod settings;
 mod sharing;
 mod skipped;
 mod start_log;
@@ -37,6 +36,7 @@ mod superseded;
 mod sync_times;
 mod syncer;
 mod table;
+mod threads;
 mod throttles;
 mod timers;
 mod upkeep;
@@ -48,6 +48,7 @@ pub(crate) mod fixture;
 pub(crate) mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
@@ -78,11 +79,11 @@ pub(crate) use partition::{Figures, HostedPartition};
 pub(crate) use produce::{SlotEnd, Waits};
 pub(crate) use producer_ids::{ProducerIds, Taken};
 pub use repairs::Repairs;
-pub(crate) use settings::ReplicationSettings;
 pub(crate) use sharing::{OutlineAsked, Watching};
 pub(crate) use skipped::Sequence;
 pub(crate) use syncer::{sync_aside, sync_now};
 pub(crate) use table::{Hosted, HostedTopic, TopicKey, Topics};
+pub(crate) use threads::{join_all, spawn_as};
 pub(crate) use throttles::configured_partitions;
 pub(crate) use waiting::ProduceToken;
 
@@ -97,7 +98,7 @@ use crate::storage_dirs::OpenedDir;
 pub(crate) use deletion::NotedStarts;
 use dir::HostedDir;
 use disks::{Dirs, Keepers};
-use fetch::{FetchSession, Lasting, Tells};
+use fetch::{FetchSession, Tells};
 use table::Table;
 use throttles::Throttles;
 use timers::Timers;
@@ -167,14 +168,13 @@ pub(crate) struct Replicas {
     stopping: AtomicBool,
     /// Others are about to lead: clients' records wait.
     holds_writes: watch::Sender<bool>,
-    replication: ReplicationSettings,
     throttles: Throttles,
     ask_controller: AskController,
     metrics: Arc<Metrics>,
     in_sync_changes: Mutex<in_sync::InSyncChanges>,
     /// The epoch of this broker's registration; -1 before there is one.
     broker_epoch: AtomicI64,
-    racks: ArcSwap<by_image::Racks>,
+    racks: ArcSwap<read_replica::Racks>,
     /// Directories that take no new partitions.
     cordoned: ArcSwap<Vec<Uuid>>,
     /// How many logs of a directory are closed at a time, at least.
@@ -251,7 +251,6 @@ impl Replicas {
             threads: Mutex::default(),
             stopping: AtomicBool::new(false),
             holds_writes: watch::Sender::new(false),
-            replication: ReplicationSettings::of(&open.config),
             throttles: Throttles::new(&open.config, &open.metrics),
             ask_controller: open.ask_controller.clone(),
             metrics: open.metrics.clone(),
@@ -297,15 +296,9 @@ impl Replicas {
 
     /// The replicas that after a crash may lack what was acknowledged before it was durable.
     pub(crate) fn counted_early(&self) -> Vec<(Uuid, i32)> {
-        let mut marked = Vec::new();
-        for topic in self.topics().iter() {
-            for (index, hosted) in &topic.partitions {
-                if matches!(hosted, Hosted::Online(hosted) if hosted.counted_early()) {
-                    marked.push((topic.id, *index));
-                }
-            }
-        }
-        marked
+        let topics = self.topics();
+        let marked = topics.online().filter(|it| it.counted_early());
+        marked.map(|it| it.key()).collect()
     }
 
     /// The partitions of now.
@@ -315,19 +308,22 @@ impl Replicas {
 
     /// A partition that is served here.
     pub(crate) fn partition(&self, topic: &str, partition: i32) -> Option<Arc<HostedPartition>> {
-        match self.table.load().by_name(topic)?.partitions.get(&partition)? {
-            Hosted::Online(partition) => Some(partition.clone()),
-            Hosted::Offline => None,
-        }
+        let topics = self.topics();
+        topics
+            .by_name(topic)?
+            .partitions
+            .get(&partition)?
+            .online()
+            .cloned()
     }
 
     pub(crate) fn timers(&self) -> &Arc<Timers> {
         &self.timers
     }
 
-    /// What the node was told about replication.
-    pub(crate) fn replication(&self) -> &ReplicationSettings {
-        &self.replication
+    /// What the node was told at its start.
+    pub(crate) fn config(&self) -> &NodeConfig {
+        &self.config
     }
 
     /// How fast replicas that are not in sync are copied.
@@ -345,8 +341,8 @@ impl Replicas {
     }
 
     /// Finds or makes the session of a fetch, or says why it is refused. The round is to be started where it may run.
-    pub(crate) fn prepare_fetch(self: &Arc<Self>, parts: FetchParts) -> Result<Arc<Round>, SessionError> {
-        let (session, tells) = self.session_of(&parts)?;
+    pub(crate) fn prepare_fetch(self: &Arc<Self>, mut parts: FetchParts) -> Result<Arc<Round>, SessionError> {
+        let (session, tells) = self.session_of(&mut parts)?;
         Ok(Round::new(
             self.clone(),
             session,
@@ -355,19 +351,18 @@ impl Replicas {
         ))
     }
 
-    fn session_of(&self, parts: &FetchParts) -> Result<(Arc<FetchSession>, Tells), SessionError> {
-        let session = || Session::new(parts.naming, parts.partitions.iter().cloned());
-        match parts.session {
-            SessionRequest::Without { closes } => {
-                self.close_session(closes, &parts.owner);
-                Ok((FetchSession::new(session(), Lasting::OneRound), Tells::Everything))
-            }
-            SessionRequest::Open { closes } => {
-                self.close_session(closes, &parts.owner);
-                Ok((self.open_session(session(), &parts.owner), Tells::Everything))
-            }
-            SessionRequest::Resume { id, epoch } => self.resume_session(id, epoch, parts),
-        }
+    fn session_of(&self, parts: &mut FetchParts) -> Result<(Arc<FetchSession>, Tells), SessionError> {
+        let (closes, opens) = match parts.session {
+            SessionRequest::Without { closes } => (closes, false),
+            SessionRequest::Open { closes } => (closes, true),
+            SessionRequest::Resume { id, epoch } => return self.resume_session(id, epoch, parts),
+        };
+        self.close_session(closes, &parts.owner);
+        let session = Session::new(parts.naming, take(&mut parts.partitions));
+        Ok(match opens {
+            true => (self.open_session(session, &parts.owner), Tells::Everything),
+            false => (FetchSession::new(session, None), Tells::Everything),
+        })
     }
 
     fn open_session(&self, session: Session<FetchKey>, owner: &SessionOwner) -> Arc<FetchSession> {
@@ -376,8 +371,7 @@ impl Replicas {
             size: session.len(),
             random: random(),
         };
-        let session = FetchSession::new(session, Lasting::Cached);
-        session.set_owner(owner);
+        let session = FetchSession::new(session, Some(owner.clone()));
         let opened = self.sessions.lock().open(newcomer, now_ms(), session.clone());
         match opened {
             Some(opened) => {
@@ -396,7 +390,7 @@ impl Replicas {
         &self,
         id: i32,
         epoch: i32,
-        parts: &FetchParts,
+        parts: &mut FetchParts,
     ) -> Result<(Arc<FetchSession>, Tells), SessionError> {
         let session = self
             .sessions
@@ -405,16 +399,12 @@ impl Replicas {
             .filter(|session| session.is_of(&parts.owner))
             .cloned()
             .ok_or(SessionError::NotFound(id))?;
-        let size = session.resume(
-            epoch,
-            parts.naming,
-            parts.partitions.clone(),
-            parts.forgotten.clone(),
-        )?;
+        let (changes, forgotten) = (take(&mut parts.partitions), take(&mut parts.forgotten));
+        let size = session.resume(epoch, parts.naming, changes, forgotten)?;
         if size == 0 {
             self.close_session(Some(id), &parts.owner);
             let empty = Session::new(parts.naming, BTreeMap::new());
-            return Ok((FetchSession::new(empty, Lasting::OneRound), Tells::Everything));
+            return Ok((FetchSession::new(empty, None), Tells::Everything));
         }
         let outgrown = self.sessions.lock().touch(id, size, now_ms());
         if let Some(session) = outgrown {

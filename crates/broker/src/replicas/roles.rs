@@ -8,17 +8,16 @@ use metadata::image::{
 };
 use metadata::{Delta, Image, TopicFate};
 use model::{BrokerId, Offset, TopicPartition, Uuid};
-use parking_lot::Mutex;
 use replication::RoleByImage;
 use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
 
 use super::Replicas;
-use super::by_image::racks;
 use super::dir::{HostedDir, is_out_of_space};
 use super::load::{is_replica, topic_config, unique};
 use super::partition::HostedPartition;
 use super::syncer::sync_now;
 use super::table::Hosted;
+use super::threads::in_parallel;
 use crate::config::TopicConfig;
 use crate::dispatch::now_ms;
 
@@ -78,14 +77,13 @@ impl Replicas {
         self.delete_topics(gone.map(|topic| topic.id).collect());
         self.throttles.apply(image, &Delta::of_whole(image));
         self.leave_hidden(image);
-        self.racks.store(Arc::new(racks(image)));
+        self.note_racks(image);
         // The logs were opened by an older image.
         for topic in self.topics().iter() {
             let config = topic_config(image, &self.config, &topic.name);
-            for hosted in topic.partitions.values() {
-                match hosted {
-                    Hosted::Online(hosted) if hosted.config() != config => hosted.set_config(&config),
-                    Hosted::Online(_) | Hosted::Offline => {}
+            for hosted in topic.partitions.values().filter_map(Hosted::online) {
+                if hosted.config() != config {
+                    hosted.set_config(&config);
                 }
             }
         }
@@ -107,7 +105,7 @@ impl Replicas {
         if delta.brokers.is_empty() {
             return;
         }
-        self.racks.store(Arc::new(racks(image)));
+        self.note_racks(image);
         let node = self.config.node_id;
         let others = || delta.brokers.iter().filter(|broker| **broker != node);
         if others().next().is_none() {
@@ -126,7 +124,7 @@ impl Replicas {
     /// While a directory is out of use, a partition that is in none of the others may lie there. Where the metadata log
     /// assigns it no directory (before KIP-858) it would be made anew, empty, and hide its records.
     fn leave_hidden(&self, image: &Image) {
-        let working = self.dirs.iter().filter(|dir| !dir.is_failed()).count();
+        let working = self.dirs.working().count();
         if working == self.config.log_dirs.len() {
             return;
         }
@@ -193,7 +191,6 @@ impl Replicas {
         let mut configs: BTreeMap<Uuid, Arc<TopicConfig>> = BTreeMap::new();
         let (mut jobs, mut gone) = (Vec::new(), Vec::new());
         for (topic, index, partition) in partitions {
-            let hosted = self.hosted(topic.id, index);
             if !is_replica(partition, self.config.node_id) {
                 if self.gives_up(image, (&**topic, index, &**partition)) {
                     gone.push((topic, index));
@@ -204,7 +201,7 @@ impl Replicas {
                 .entry(topic.id)
                 .or_insert_with(|| topic_config(image, &self.config, &topic.name))
                 .clone();
-            let hosted = match hosted {
+            let hosted = match self.hosted(topic.id, index) {
                 // Out of use until its directory is opened anew, but for want of room or where that is gone.
                 Some(Hosted::Offline)
                     if !self.unhosted.lock().contains(&(topic.id, index))
@@ -248,26 +245,11 @@ impl Replicas {
 
     /// Runs the jobs, several at a time, and returns the partitions that are new to the table.
     fn run<'a>(self: &Arc<Self>, jobs: Vec<Job<'a>>) -> Vec<(&'a Arc<Topic>, i32, Hosted)> {
-        let threads = jobs.len().min(PARALLEL);
-        let jobs = Mutex::new(jobs.into_iter());
-        let made = Mutex::new(Vec::new());
-        let work = || {
-            loop {
-                let Some(job) = jobs.lock().next() else { return };
-                let is_new = job.hosted.is_none();
-                let hosted = self.run_one(&job);
-                if is_new {
-                    made.lock().push((job.topic, job.index, hosted));
-                }
-            }
-        };
-        std::thread::scope(|scope| {
-            for _ in 1..threads {
-                scope.spawn(work);
-            }
-            work();
+        let made = in_parallel(jobs, PARALLEL, |job| {
+            let hosted = self.run_one(&job);
+            job.hosted.is_none().then_some((job.topic, job.index, hosted))
         });
-        made.into_inner()
+        made.into_iter().flatten().collect()
     }
 
     fn run_one(self: &Arc<Self>, job: &Job<'_>) -> Hosted {
@@ -352,7 +334,7 @@ impl Replicas {
     /// The directory that the metadata log assigns. Only where it assigns none is one chosen: a partition that is made
     /// anew, empty, beside the directory that holds its records would hide them.
     fn dir_for(&self, job: &Job<'_>) -> Option<&Arc<HostedDir>> {
-        let working = || self.dirs.iter().filter(|dir| !dir.is_failed());
+        let working = || self.dirs.working();
         // One that takes no new partitions is better than none.
         let fewest =
             || working().min_by_key(|dir| (!self.takes_replicas(dir), dir.is_full(), dir.member_count()));
@@ -414,7 +396,7 @@ impl Replicas {
     }
 
     fn hosted(&self, topic: Uuid, index: i32) -> Option<Hosted> {
-        self.topics().by_id(topic)?.partitions.get(&index).cloned()
+        self.topics().partition(topic, index).cloned()
     }
 
     fn delete_topics(&self, ids: Vec<Uuid>) {
@@ -473,7 +455,7 @@ impl Replicas {
     fn set_unopened_aside(&self, topic: &Arc<str>, index: i32, hosted: &Hosted) {
         let Hosted::Offline = hosted else { return };
         let partition = TopicPartition::new(topic.clone(), index);
-        for dir in self.dirs.iter().filter(|dir| !dir.is_failed()) {
+        for dir in self.dirs.working() {
             let log_dir = dir.log_dir();
             if !log_dir.forget_unopened(&partition) {
                 continue;

@@ -9,7 +9,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use storage::Unsynced;
@@ -47,6 +46,8 @@ pub(super) struct SyncQueue {
     patient: Vec<Arc<HostedPartition>>,
     /// When these are to be synced.
     patient_until: Option<Instant>,
+    /// When the syncer took what it is at, if it is at something.
+    pub(super) busy_since: Option<Instant>,
     stopped: bool,
 }
 
@@ -133,28 +134,18 @@ impl HostedDir {
         }
     }
 
-    /// Starts the thread; it ends after [`HostedDir::stop_syncing`], when nothing is left to do.
-    pub(super) fn start_syncing(self: &Arc<Self>) -> std::io::Result<JoinHandle<()>> {
-        let dir = self.clone();
-        let guard = self.halt().on_panic("syncer");
-        std::thread::Builder::new()
-            .name("syncer".to_owned())
-            .spawn(move || {
-                let _guard = guard;
-                dir.sync_until_stopped();
-            })
-    }
-
     pub(super) fn stop_syncing(&self) {
         self.queue.lock().stopped = true;
         self.queued.notify_one();
     }
 
-    fn sync_until_stopped(&self) {
+    /// The thread; it ends after [`HostedDir::stop_syncing`], when nothing is left to do.
+    pub(super) fn sync_until_stopped(&self) {
         let mut now = Instant::now();
         loop {
             let dirty = {
                 let mut queue = self.queue.lock();
+                queue.busy_since = None;
                 while !queue.has_work(now) {
                     match queue.patient_until {
                         Some(until) => drop(self.queued.wait_until(&mut queue, until)),
@@ -162,6 +153,7 @@ impl HostedDir {
                     }
                     now = Instant::now();
                 }
+                queue.busy_since = Some(now);
                 queue.take(now)
             };
             if dirty.is_empty() && self.queue.lock().stopped || self.is_failed() {
