@@ -18,31 +18,6 @@ pub mod users;
 use std::collections::BTreeSet;
 
 use crate::dispatch::{Api, api};
-use cluster::alter_partition_reassignments::AlterPartitionReassignments;
-use cluster::list_partition_reassignments::ListPartitionReassignments;
-use cluster::unregister_controller::UnregisterController;
-use groups::consumer_group_describe::ConsumerGroupDescribe;
-use groups::consumer_group_heartbeat::ConsumerGroupHeartbeat;
-use groups::streams_group_describe::StreamsGroupDescribe;
-use groups::streams_group_heartbeat::StreamsGroupHeartbeat;
-use groups::streams_group_topology_description_update::StreamsGroupTopologyDescriptionUpdate;
-use share::alter_share_group_offsets::AlterShareGroupOffsets;
-use share::delete_share_group_offsets::DeleteShareGroupOffsets;
-use share::delete_share_group_state::DeleteShareGroupState;
-use share::describe_share_group_offsets::DescribeShareGroupOffsets;
-use share::initialize_share_group_state::InitializeShareGroupState;
-use share::read_share_group_state::ReadShareGroupState;
-use share::read_share_group_state_summary::ReadShareGroupStateSummary;
-use share::share_group_describe::ShareGroupDescribe;
-use share::share_group_heartbeat::ShareGroupHeartbeat;
-use share::write_share_group_state::WriteShareGroupState;
-use telemetry::get_telemetry_subscriptions::GetTelemetrySubscriptions;
-use users::alter_user_scram_credentials::AlterUserScramCredentials;
-use users::create_delegation_token::CreateDelegationToken;
-use users::describe_delegation_token::DescribeDelegationToken;
-use users::describe_user_scram_credentials::DescribeUserScramCredentials;
-use users::expire_delegation_token::ExpireDelegationToken;
-use users::renew_delegation_token::RenewDelegationToken;
 
 /// The words that go with CLUSTER_AUTHORIZATION_FAILED.
 const CLUSTER_REFUSED: &str = "Cluster authorization failed.";
@@ -84,20 +59,20 @@ pub static APIS: &[Api] = &[
     api::<topics::describe_log_dirs::DescribeLogDirs>(),                  // 35
     api::<sasl::sasl_authenticate::SaslAuthenticate>(),                   // 36
     api::<topics::create_partitions::CreatePartitions>(),                 // 37
-    api::<CreateDelegationToken>(),                                       // 38
-    api::<RenewDelegationToken>(),                                        // 39
-    api::<ExpireDelegationToken>(),                                       // 40
-    api::<DescribeDelegationToken>(),                                     // 41
+    api::<users::create_delegation_token::CreateDelegationToken>(),       // 38
+    api::<users::renew_delegation_token::RenewDelegationToken>(),         // 39
+    api::<users::expire_delegation_token::ExpireDelegationToken>(),       // 40
+    api::<users::describe_delegation_token::DescribeDelegationToken>(),   // 41
     api::<groups::delete_groups::DeleteGroups>(),                         // 42
     api::<cluster::elect_leaders::ElectLeaders>(),                        // 43
     api::<configs::incremental_alter_configs::IncrementalAlterConfigs>(), // 44
-    api::<AlterPartitionReassignments>(),                                 // 45
-    api::<ListPartitionReassignments>(),                                  // 46
+    api::<cluster::alter_partition_reassignments::AlterPartitionReassignments>(), // 45
+    api::<cluster::list_partition_reassignments::ListPartitionReassignments>(), // 46
     api::<groups::offset_delete::OffsetDelete>(),                         // 47
     api::<configs::describe_client_quotas::DescribeClientQuotas>(),       // 48
     api::<configs::alter_client_quotas::AlterClientQuotas>(),             // 49
-    api::<DescribeUserScramCredentials>(),                                // 50
-    api::<AlterUserScramCredentials>(),                                   // 51
+    api::<users::describe_user_scram_credentials::DescribeUserScramCredentials>(), // 50
+    api::<users::alter_user_scram_credentials::AlterUserScramCredentials>(), // 51
     api::<quorum::vote::Vote>(),                                          // 52
     api::<quorum::begin_quorum_epoch::BeginQuorumEpoch>(),                // 53
     api::<quorum::end_quorum_epoch::EndQuorumEpoch>(),                    // 54
@@ -114,33 +89,33 @@ pub static APIS: &[Api] = &[
     api::<transactions::describe_transactions::DescribeTransactions>(),   // 65
     api::<transactions::list_transactions::ListTransactions>(),           // 66
     api::<cluster::allocate_producer_ids::AllocateProducerIds>(),         // 67
-    api::<ConsumerGroupHeartbeat>(),                                      // 68
-    api::<ConsumerGroupDescribe>(),                                       // 69
+    api::<groups::consumer_group_heartbeat::ConsumerGroupHeartbeat>(),    // 68
+    api::<groups::consumer_group_describe::ConsumerGroupDescribe>(),      // 69
     api::<cluster::controller_registration::ControllerRegistration>(),    // 70
-    api::<GetTelemetrySubscriptions>(),                                   // 71
+    api::<telemetry::get_telemetry_subscriptions::GetTelemetrySubscriptions>(), // 71
     api::<telemetry::push_telemetry::PushTelemetry>(),                    // 72
     api::<cluster::assign_replicas_to_dirs::AssignReplicasToDirs>(),      // 73
     api::<configs::list_config_resources::ListConfigResources>(),         // 74
     api::<topics::describe_topic_partitions::DescribeTopicPartitions>(),  // 75
-    api::<ShareGroupHeartbeat>(),                                         // 76
-    api::<ShareGroupDescribe>(),                                          // 77
+    api::<share::share_group_heartbeat::ShareGroupHeartbeat>(),           // 76
+    api::<share::share_group_describe::ShareGroupDescribe>(),             // 77
     api::<data::share_fetch::ShareFetch>(),                               // 78
     api::<data::share_acknowledge::ShareAcknowledge>(),                   // 79
     api::<quorum::add_raft_voter::AddRaftVoter>(),                        // 80
     api::<quorum::remove_raft_voter::RemoveRaftVoter>(),                  // 81
     api::<quorum::update_raft_voter::UpdateRaftVoter>(),                  // 82
-    api::<InitializeShareGroupState>(),                                   // 83
-    api::<ReadShareGroupState>(),                                         // 84
-    api::<WriteShareGroupState>(),                                        // 85
-    api::<DeleteShareGroupState>(),                                       // 86
-    api::<ReadShareGroupStateSummary>(),                                  // 87
-    api::<StreamsGroupHeartbeat>(),                                       // 88
-    api::<StreamsGroupDescribe>(),                                        // 89
-    api::<DescribeShareGroupOffsets>(),                                   // 90
-    api::<AlterShareGroupOffsets>(),                                      // 91
-    api::<DeleteShareGroupOffsets>(),                                     // 92
-    api::<StreamsGroupTopologyDescriptionUpdate>(),                       // 93
-    api::<UnregisterController>(),                                        // 94
+    api::<share::initialize_share_group_state::InitializeShareGroupState>(), // 83
+    api::<share::read_share_group_state::ReadShareGroupState>(),          // 84
+    api::<share::write_share_group_state::WriteShareGroupState>(),        // 85
+    api::<share::delete_share_group_state::DeleteShareGroupState>(),      // 86
+    api::<share::read_share_group_state_summary::ReadShareGroupStateSummary>(), // 87
+    api::<groups::streams_group_heartbeat::StreamsGroupHeartbeat>(),      // 88
+    api::<groups::streams_group_describe::StreamsGroupDescribe>(),        // 89
+    api::<share::describe_share_group_offsets::DescribeShareGroupOffsets>(), // 90
+    api::<share::alter_share_group_offsets::AlterShareGroupOffsets>(),    // 91
+    api::<share::delete_share_group_offsets::DeleteShareGroupOffsets>(),  // 92
+    api::<groups::streams_group_topology_description_update::StreamsGroupTopologyDescriptionUpdate>(), // 93
+    api::<cluster::unregister_controller::UnregisterController>(),        // 94
 ];
 
 /// The members of `all`, each once, in their order.

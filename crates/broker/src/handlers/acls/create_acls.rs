@@ -5,7 +5,9 @@ use std::sync::Arc;
 use controller::{ACLS_PER_REQUEST_MAX, AclError, create_acls};
 use model::acl::{Operation, PatternType, Permission, ResourceType, Rule};
 use tokio::sync::oneshot;
-use wire::messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
+use wire::messages::create_acls::{
+    AclCreation, AclCreationResult, CreateAclsRequest as Request, CreateAclsResponse as Response,
+};
 
 use super::{Refusal, disabled, not_allowed, of_decision, undecided, unknown_code};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -14,19 +16,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct CreateAcls;
 
 impl Handler for CreateAcls {
-    type Request = CreateAclsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<CreateAclsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: CreateAclsRequest) -> Option<CreateAclsResponse> {
+    fn refusal(request: Request) -> Option<Response> {
         Some(refuse_all(request.creations.len(), not_allowed()))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: CreateAclsRequest,
-    ) -> Reply<CreateAclsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let count = request.creations.len();
         if node.config.authorizer.is_none() {
             return Reply::Now(refuse_all(count, disabled()));
@@ -36,7 +34,7 @@ impl Handler for CreateAcls {
         }
         let read: Vec<Option<Rule>> = request.creations.iter().map(rule).collect();
         let rules: Vec<Rule> = read.iter().flatten().cloned().collect();
-        let (rights, (sender, receiver)) = (node.rights(context), oneshot::channel::<CreateAclsResponse>());
+        let (rights, (sender, receiver)) = (node.rights(context), oneshot::channel::<Response>());
         node.controller.submit(
             None,
             move |context, entropy| create_acls(context, &rules, entropy),
@@ -81,15 +79,15 @@ fn refused((error, message): Refusal) -> AclCreationResult {
     }
 }
 
-fn refuse_all(count: usize, refusal: Refusal) -> CreateAclsResponse {
-    CreateAclsResponse {
+fn refuse_all(count: usize, refusal: Refusal) -> Response {
+    Response {
         throttle_time_ms: 0,
         results: vec![refused(refusal); count],
     }
 }
 
 /// `decided` has a result for each rule that could be read.
-fn respond(read: &[Option<Rule>], decided: &[Result<(), AclError>]) -> CreateAclsResponse {
+fn respond(read: &[Option<Rule>], decided: &[Result<(), AclError>]) -> Response {
     let mut decided = decided.iter();
     let results = read
         .iter()
@@ -98,7 +96,7 @@ fn respond(read: &[Option<Rule>], decided: &[Result<(), AclError>]) -> CreateAcl
             Some(Err(error)) => refused(of_decision(error)),
             None => refused(unknown_code()),
         });
-    CreateAclsResponse {
+    Response {
         throttle_time_ms: 0,
         results: results.collect(),
     }

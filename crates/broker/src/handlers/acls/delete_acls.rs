@@ -8,7 +8,8 @@ use metadata::image::Acl;
 use model::acl::{Filter, Operation};
 use tokio::sync::oneshot;
 use wire::messages::delete_acls::{
-    DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
+    DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest as Request,
+    DeleteAclsResponse as Response,
 };
 
 use super::{Refusal, disabled, filter, not_allowed, of_decision, undecided, unknown_code};
@@ -18,19 +19,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct DeleteAcls;
 
 impl Handler for DeleteAcls {
-    type Request = DeleteAclsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DeleteAclsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: DeleteAclsRequest) -> Option<DeleteAclsResponse> {
+    fn refusal(request: Request) -> Option<Response> {
         Some(refuse_all(request.filters.len(), not_allowed()))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DeleteAclsRequest,
-    ) -> Reply<DeleteAclsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let count = request.filters.len();
         if node.config.authorizer.is_none() {
             return Reply::Now(refuse_all(count, disabled()));
@@ -83,15 +80,15 @@ fn refused((error, message): Refusal) -> DeleteAclsFilterResult {
     }
 }
 
-fn refuse_all(count: usize, refusal: Refusal) -> DeleteAclsResponse {
-    DeleteAclsResponse {
+fn refuse_all(count: usize, refusal: Refusal) -> Response {
+    Response {
         throttle_time_ms: 0,
         filter_results: vec![refused(refusal); count],
     }
 }
 
 /// `removed` has the rules of each filter that could be read.
-fn respond(read: &[Option<Filter>], removed: &[Vec<Acl>]) -> DeleteAclsResponse {
+fn respond(read: &[Option<Filter>], removed: &[Vec<Acl>]) -> Response {
     let mut removed = removed.iter();
     let results = read
         .iter()
@@ -103,7 +100,7 @@ fn respond(read: &[Option<Filter>], removed: &[Vec<Acl>]) -> DeleteAclsResponse 
             },
             None => refused(unknown_code()),
         });
-    DeleteAclsResponse {
+    Response {
         throttle_time_ms: 0,
         filter_results: results.collect(),
     }

@@ -7,7 +7,7 @@ use metadata::image::Acls;
 use model::acl::Operation;
 use wire::messages::delete_acls::DeleteAclsFilter;
 use wire::messages::describe_acls::{
-    AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse,
+    AclDescription, DescribeAclsRequest as Request, DescribeAclsResource, DescribeAclsResponse as Response,
 };
 
 use super::{Refusal, disabled, filter, not_allowed, unknown_code};
@@ -17,19 +17,15 @@ use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply
 pub struct DescribeAcls;
 
 impl Handler for DescribeAcls {
-    type Request = DescribeAclsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeAclsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
-    fn refusal(_: DescribeAclsRequest) -> Option<DescribeAclsResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(refused(not_allowed()))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: DescribeAclsRequest,
-    ) -> Reply<DescribeAclsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         if node.config.authorizer.is_none() {
             return Reply::Now(refused(disabled()));
         }
@@ -37,15 +33,15 @@ impl Handler for DescribeAcls {
     }
 }
 
-fn refused((error, message): Refusal) -> DescribeAclsResponse {
-    DescribeAclsResponse {
+fn refused((error, message): Refusal) -> Response {
+    Response {
         error_code: error.code(),
         error_message: Some(message),
-        ..DescribeAclsResponse::default()
+        ..Response::default()
     }
 }
 
-fn describe(acls: &Acls, request: DescribeAclsRequest) -> Result<DescribeAclsResponse, Refusal> {
+fn describe(acls: &Acls, request: Request) -> Result<Response, Refusal> {
     let given = DeleteAclsFilter {
         resource_type_filter: request.resource_type_filter,
         resource_name_filter: request.resource_name_filter,
@@ -83,8 +79,8 @@ fn describe(acls: &Acls, request: DescribeAclsRequest) -> Result<DescribeAclsRes
                 acls,
             },
         );
-    Ok(DescribeAclsResponse {
+    Ok(Response {
         resources: resources.collect(),
-        ..DescribeAclsResponse::default()
+        ..Response::default()
     })
 }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use controller::{ProducerIdError, allocate_producer_ids};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
-use wire::messages::allocate_producer_ids::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
+use wire::messages::allocate_producer_ids::{
+    AllocateProducerIdsRequest as Request, AllocateProducerIdsResponse as Response,
+};
 
 use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -14,37 +16,33 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct AllocateProducerIds;
 
 impl Handler for AllocateProducerIds {
-    type Request = AllocateProducerIdsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AllocateProducerIdsRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: AllocateProducerIdsRequest) -> Option<AllocateProducerIdsResponse> {
-        Some(AllocateProducerIdsResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..AllocateProducerIdsResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: AllocateProducerIdsRequest,
-    ) -> Reply<AllocateProducerIdsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let (id, epoch) = (BrokerId(request.broker_id), BrokerEpoch(request.broker_epoch));
         let decided = node
             .controller
             .ask_for_node(move |context, _, _| allocate_producer_ids(context, id, epoch));
         Reply::after(decided, Keeps::Bytes(0), move |reply| {
             Reply::Now(match outcome(reply, ProducerIdError::code) {
-                Ok(block) => AllocateProducerIdsResponse {
+                Ok(block) => Response {
                     throttle_time_ms: 0,
                     error_code: ErrorCode::None.code(),
                     producer_id_start: block.first.0,
                     producer_id_len: block.count,
                 },
-                Err((error, _)) => AllocateProducerIdsResponse {
+                Err((error, _)) => Response {
                     error_code: error.code(),
-                    ..AllocateProducerIdsResponse::default()
+                    ..Response::default()
                 },
             })
         })

@@ -9,8 +9,8 @@ use metadata::image::{LeaderRecovery, Partition};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch};
 use wire::messages::alter_partition::{
-    AlterPartitionRequest, AlterPartitionRequestPartitionData, AlterPartitionRequestTopicData,
-    AlterPartitionResponse, AlterPartitionResponsePartitionData, AlterPartitionResponseTopicData,
+    AlterPartitionRequest as Request, AlterPartitionRequestPartitionData, AlterPartitionRequestTopicData,
+    AlterPartitionResponse as Response, AlterPartitionResponsePartitionData, AlterPartitionResponseTopicData,
 };
 
 use super::outcome;
@@ -20,22 +20,18 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct AlterPartition;
 
 impl Handler for AlterPartition {
-    type Request = AlterPartitionRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AlterPartitionRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: AlterPartitionRequest) -> Option<AlterPartitionResponse> {
-        Some(AlterPartitionResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..AlterPartitionResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AlterPartitionRequest,
-    ) -> Reply<AlterPartitionResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let proposals: Vec<ProposedPartition> = request
             .topics
@@ -54,9 +50,9 @@ impl Handler for AlterPartition {
         Reply::after(decided, Keeps::Request, move |reply| {
             Reply::Now(match outcome(reply, BrokerError::code) {
                 Ok(results) => respond(&request, results),
-                Err((error, _)) => AlterPartitionResponse {
+                Err((error, _)) => Response {
                     error_code: error.code(),
-                    ..AlterPartitionResponse::default()
+                    ..Response::default()
                 },
             })
         })
@@ -87,7 +83,7 @@ fn proposal(
     }
 }
 
-fn respond(request: &AlterPartitionRequest, results: AlterPartitionReply) -> AlterPartitionResponse {
+fn respond(request: &Request, results: AlterPartitionReply) -> Response {
     let mut results = results.into_iter();
     let mut outcome = |partition: &AlterPartitionRequestPartitionData| match results.next() {
         Some(Ok(state)) => accepted(partition.partition_index, &state),
@@ -103,14 +99,14 @@ fn respond(request: &AlterPartitionRequest, results: AlterPartitionReply) -> Alt
         },
     };
     let topics = request.topics.iter();
-    AlterPartitionResponse {
+    Response {
         topics: topics
             .map(|topic| AlterPartitionResponseTopicData {
                 topic_id: topic.topic_id,
                 partitions: topic.partitions.iter().map(&mut outcome).collect(),
             })
             .collect(),
-        ..AlterPartitionResponse::default()
+        ..Response::default()
     }
 }
 

@@ -9,8 +9,8 @@ use model::{BrokerId, ErrorCode};
 use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::alter_partition_reassignments::{
-    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartitionResponse,
-    ReassignableTopicResponse,
+    AlterPartitionReassignmentsRequest as Request, AlterPartitionReassignmentsResponse as Response,
+    ReassignablePartitionResponse, ReassignableTopicResponse,
 };
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -24,11 +24,11 @@ const ROW_BYTES: usize = 250;
 pub struct AlterPartitionReassignments;
 
 impl Handler for AlterPartitionReassignments {
-    type Request = AlterPartitionReassignmentsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AlterPartitionReassignmentsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: AlterPartitionReassignmentsRequest) -> Option<AlterPartitionReassignmentsResponse> {
+    fn refusal(request: Request) -> Option<Response> {
         Some(refuse(
             &request,
             ErrorCode::ClusterAuthorizationFailed,
@@ -36,11 +36,7 @@ impl Handler for AlterPartitionReassignments {
         ))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: AlterPartitionReassignmentsRequest,
-    ) -> Reply<AlterPartitionReassignmentsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let mut budget = AnswerBudget::default();
         for topic in &request.topics {
             budget.take(&topic.partitions, ROW_BYTES + topic.name.len());
@@ -73,7 +69,7 @@ impl Handler for AlterPartitionReassignments {
     }
 }
 
-fn reassignments(request: &AlterPartitionReassignmentsRequest) -> Vec<Reassignment> {
+fn reassignments(request: &Request) -> Vec<Reassignment> {
     let mut all = Vec::new();
     for topic in &request.topics {
         let name: Arc<str> = Arc::from(&*topic.name);
@@ -90,12 +86,8 @@ fn reassignments(request: &AlterPartitionReassignmentsRequest) -> Vec<Reassignme
 }
 
 /// Clients look at the partitions, or at the whole.
-fn refuse(
-    request: &AlterPartitionReassignmentsRequest,
-    code: ErrorCode,
-    why: &str,
-) -> AlterPartitionReassignmentsResponse {
-    AlterPartitionReassignmentsResponse {
+fn refuse(request: &Request, code: ErrorCode, why: &str) -> Response {
+    Response {
         error_code: code.code(),
         error_message: Some(why.into()),
         ..respond(request, std::iter::repeat((code, None)))
@@ -103,10 +95,7 @@ fn refuse(
 }
 
 /// `errors` are in the order of the request.
-fn respond(
-    request: &AlterPartitionReassignmentsRequest,
-    mut errors: impl Iterator<Item = (ErrorCode, Option<Str>)>,
-) -> AlterPartitionReassignmentsResponse {
+fn respond(request: &Request, mut errors: impl Iterator<Item = (ErrorCode, Option<Str>)>) -> Response {
     let mut responses = Vec::new();
     for topic in &request.topics {
         let answered = topic.partitions.iter().zip(&mut errors);
@@ -122,10 +111,10 @@ fn respond(
             partitions: partitions.collect(),
         });
     }
-    AlterPartitionReassignmentsResponse {
+    Response {
         allow_replication_factor_change: request.allow_replication_factor_change,
         error_message: None,
         responses,
-        ..AlterPartitionReassignmentsResponse::default()
+        ..Response::default()
     }
 }

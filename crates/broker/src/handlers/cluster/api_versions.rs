@@ -13,7 +13,9 @@ use std::sync::Arc;
 use metadata::image::KRAFT_VERSION;
 use model::ErrorCode;
 use wire::api::ApiKey;
-use wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
+use wire::messages::api_versions::{
+    ApiVersion, ApiVersionsRequest as Request, ApiVersionsResponse as Response,
+};
 
 use super::features;
 use crate::config::ListenerUse;
@@ -26,19 +28,15 @@ use crate::handlers::APIS;
 pub struct ApiVersions;
 
 impl Handler for ApiVersions {
-    type Request = ApiVersionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ApiVersionsRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Open;
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ApiVersionsRequest,
-    ) -> Reply<ApiVersionsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Some(error) = refusal(node, context, &request) {
-            return Reply::Now(ApiVersionsResponse {
+            return Reply::Now(Response {
                 error_code: error as i16,
-                ..ApiVersionsResponse::default()
+                ..Response::default()
             });
         }
         if context.api_version >= 3 {
@@ -59,20 +57,20 @@ impl Handler for ApiVersions {
             .iter()
             .map(|(name, level)| (&**name, level))
             .chain(kraft_version);
-        Reply::Now(ApiVersionsResponse {
+        Reply::Now(Response {
             api_keys: served
                 .map(|api| advertised(&api.spec, node.config.network.versions))
                 .collect(),
             supported_features: features::supported(context.api_version, &node.config),
             finalized_features_epoch: image.position.offset.0,
             finalized_features: features::finalized(levels),
-            ..ApiVersionsResponse::default()
+            ..Response::default()
         })
     }
 }
 
 /// Why a request is answered with an error alone. The connection stays open.
-fn refusal(node: &Node, context: &RequestContext, request: &ApiVersionsRequest) -> Option<ErrorCode> {
+fn refusal(node: &Node, context: &RequestContext, request: &Request) -> Option<ErrorCode> {
     let software = [&request.client_software_name, &request.client_software_version];
     if context.api_version >= 3 && !software.into_iter().all(|word| is_software_word(word)) {
         return Some(ErrorCode::InvalidRequest);
@@ -87,11 +85,11 @@ fn refusal(node: &Node, context: &RequestContext, request: &ApiVersionsRequest) 
 }
 
 /// The answer to a version that is not served, to be written in the layout of version 0.
-pub(crate) fn unsupported_version() -> ApiVersionsResponse {
-    ApiVersionsResponse {
+pub(crate) fn unsupported_version() -> Response {
+    Response {
         error_code: ErrorCode::UnsupportedVersion as i16,
         api_keys: vec![advertised(&ApiVersions::SPEC, Versions::Stable)],
-        ..ApiVersionsResponse::default()
+        ..Response::default()
     }
 }
 

@@ -6,8 +6,9 @@ use controller::{BrokerError, PlacedReplica, PlacedReplicasReply, assign_replica
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
 use wire::messages::assign_replicas_to_dirs::{
-    AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, AssignReplicasToDirsResponseDirectoryData,
-    AssignReplicasToDirsResponsePartitionData, AssignReplicasToDirsResponseTopicData,
+    AssignReplicasToDirsRequest as Request, AssignReplicasToDirsResponse as Response,
+    AssignReplicasToDirsResponseDirectoryData, AssignReplicasToDirsResponsePartitionData,
+    AssignReplicasToDirsResponseTopicData,
 };
 
 use super::outcome;
@@ -17,22 +18,18 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct AssignReplicasToDirs;
 
 impl Handler for AssignReplicasToDirs {
-    type Request = AssignReplicasToDirsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AssignReplicasToDirsRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: AssignReplicasToDirsRequest) -> Option<AssignReplicasToDirsResponse> {
-        Some(AssignReplicasToDirsResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..AssignReplicasToDirsResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: AssignReplicasToDirsRequest,
-    ) -> Reply<AssignReplicasToDirsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let (id, epoch) = (BrokerId(request.broker_id), BrokerEpoch(request.broker_epoch));
         let replicas = replicas(&request);
         let decided = node
@@ -41,16 +38,16 @@ impl Handler for AssignReplicasToDirs {
         Reply::after(decided, Keeps::Request, move |reply| {
             Reply::Now(match outcome(reply, BrokerError::code) {
                 Ok(results) => respond(&request, &results),
-                Err((error, _)) => AssignReplicasToDirsResponse {
+                Err((error, _)) => Response {
                     error_code: error.code(),
-                    ..AssignReplicasToDirsResponse::default()
+                    ..Response::default()
                 },
             })
         })
     }
 }
 
-fn replicas(request: &AssignReplicasToDirsRequest) -> Vec<PlacedReplica> {
+fn replicas(request: &Request) -> Vec<PlacedReplica> {
     let mut replicas = Vec::new();
     for directory in &request.directories {
         for topic in &directory.topics {
@@ -65,10 +62,7 @@ fn replicas(request: &AssignReplicasToDirsRequest) -> Vec<PlacedReplica> {
 }
 
 /// The results stand in the order in which the request names the replicas.
-fn respond(
-    request: &AssignReplicasToDirsRequest,
-    results: &PlacedReplicasReply,
-) -> AssignReplicasToDirsResponse {
+fn respond(request: &Request, results: &PlacedReplicasReply) -> Response {
     let mut results = results.iter();
     let mut next = || match results.next() {
         Some(Ok(())) => ErrorCode::None,
@@ -95,8 +89,8 @@ fn respond(
             topics,
         });
     }
-    AssignReplicasToDirsResponse {
+    Response {
         directories,
-        ..AssignReplicasToDirsResponse::default()
+        ..Response::default()
     }
 }

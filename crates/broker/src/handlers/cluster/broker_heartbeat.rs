@@ -7,7 +7,9 @@ use std::sync::Arc;
 use controller::{BrokerError, BrokerHeartbeat as Heartbeat, BrokerWish, heartbeat};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode, Offset};
-use wire::messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use wire::messages::broker_heartbeat::{
+    BrokerHeartbeatRequest as Request, BrokerHeartbeatResponse as Response,
+};
 
 use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -16,22 +18,18 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct BrokerHeartbeat;
 
 impl Handler for BrokerHeartbeat {
-    type Request = BrokerHeartbeatRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<BrokerHeartbeatRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: BrokerHeartbeatRequest) -> Option<BrokerHeartbeatResponse> {
-        Some(BrokerHeartbeatResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..BrokerHeartbeatResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: BrokerHeartbeatRequest,
-    ) -> Reply<BrokerHeartbeatResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let beat = Heartbeat {
             id: BrokerId(request.broker_id),
             epoch: BrokerEpoch(request.broker_epoch),
@@ -50,16 +48,16 @@ impl Handler for BrokerHeartbeat {
             .ask_for_node(move |context, sessions, now_ms| heartbeat(context, sessions, now_ms, &beat));
         Reply::after(decided, Keeps::Bytes(0), move |reply| {
             Reply::Now(match outcome(reply, BrokerError::code) {
-                Ok(told) => BrokerHeartbeatResponse {
+                Ok(told) => Response {
                     throttle_time_ms: 0,
                     error_code: ErrorCode::None.code(),
                     is_caught_up: told.is_caught_up,
                     is_fenced: told.is_fenced,
                     should_shut_down: told.should_shut_down,
                 },
-                Err((error, _)) => BrokerHeartbeatResponse {
+                Err((error, _)) => Response {
                     error_code: error.code(),
-                    ..BrokerHeartbeatResponse::default()
+                    ..Response::default()
                 },
             })
         })

@@ -9,7 +9,9 @@ use controller::{BrokerError, BrokerRegistration as Registration, KeptLogs, regi
 use metadata::image::{Endpoint, LevelRange};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
-use wire::messages::broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
+use wire::messages::broker_registration::{
+    BrokerRegistrationRequest as Request, BrokerRegistrationResponse as Response,
+};
 
 use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -21,19 +23,15 @@ static REFUSALS: LogLimit = LogLimit::new();
 pub struct BrokerRegistration;
 
 impl Handler for BrokerRegistration {
-    type Request = BrokerRegistrationRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<BrokerRegistrationRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: BrokerRegistrationRequest) -> Option<BrokerRegistrationResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(respond(Err(ErrorCode::ClusterAuthorizationFailed)))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: BrokerRegistrationRequest,
-    ) -> Reply<BrokerRegistrationResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         if *request.cluster_id != *node.cluster_id {
             return Reply::Now(respond(Err(ErrorCode::InconsistentClusterId)));
         }
@@ -62,15 +60,15 @@ impl Handler for BrokerRegistration {
     }
 }
 
-fn respond(joined: Result<BrokerEpoch, ErrorCode>) -> BrokerRegistrationResponse {
-    BrokerRegistrationResponse {
+fn respond(joined: Result<BrokerEpoch, ErrorCode>) -> Response {
+    Response {
         throttle_time_ms: 0,
         error_code: joined.err().unwrap_or(ErrorCode::None).code(),
         broker_epoch: joined.map_or(-1, |epoch| epoch.0),
     }
 }
 
-fn registration(request: &BrokerRegistrationRequest) -> Registration {
+fn registration(request: &Request) -> Registration {
     let epoch = |epoch: i64| (epoch >= 0).then_some(BrokerEpoch(epoch));
     let mut kept = KeptLogs {
         previous_broker_epoch: epoch(request.previous_broker_epoch),

@@ -7,7 +7,7 @@ use metadata::image::{Endpoint, LevelRange};
 use model::ErrorCode;
 use model::acl::Operation;
 use wire::messages::controller_registration::{
-    ControllerRegistrationRequest, ControllerRegistrationResponse,
+    ControllerRegistrationRequest as Request, ControllerRegistrationResponse as Response,
 };
 
 use super::outcome;
@@ -18,23 +18,19 @@ use crate::handlers::CLUSTER_REFUSED;
 pub struct ControllerRegistration;
 
 impl Handler for ControllerRegistration {
-    type Request = ControllerRegistrationRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ControllerRegistrationRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: ControllerRegistrationRequest) -> Option<ControllerRegistrationResponse> {
-        Some(ControllerRegistrationResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             throttle_time_ms: 0,
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
             error_message: Some(CLUSTER_REFUSED.into()),
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: ControllerRegistrationRequest,
-    ) -> Reply<ControllerRegistrationResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let registration = registration(&request);
         let decided = node
             .controller
@@ -44,7 +40,7 @@ impl Handler for ControllerRegistration {
                 Ok(()) => (ErrorCode::None, None),
                 Err((error, message)) => (error, Some(message)),
             };
-            Reply::Now(ControllerRegistrationResponse {
+            Reply::Now(Response {
                 throttle_time_ms: 0,
                 error_code: error.code(),
                 error_message: message.map(Into::into),
@@ -53,7 +49,7 @@ impl Handler for ControllerRegistration {
     }
 }
 
-fn registration(request: &ControllerRegistrationRequest) -> Registration {
+fn registration(request: &Request) -> Registration {
     let endpoints = request.listeners.iter().map(|listener| Endpoint {
         name: Arc::from(&*listener.name),
         host: Arc::from(&*listener.host),

@@ -12,7 +12,7 @@ use metadata::image::{Endpoint, Image};
 use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
 use wire::messages::describe_cluster::{
-    DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
+    DescribeClusterBroker, DescribeClusterRequest as Request, DescribeClusterResponse as Response,
 };
 
 use crate::config::ListenerUse;
@@ -27,35 +27,31 @@ const CONTROLLERS: i8 = 2;
 pub struct DescribeCluster;
 
 impl Handler for DescribeCluster {
-    type Request = DescribeClusterRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeClusterRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::Cluster),
         (Operation::Alter, ResourceType::Cluster),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeClusterRequest,
-    ) -> Reply<DescribeClusterResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let expected = match context.listener().used_by {
             ListenerUse::Broker => BROKERS,
             ListenerUse::Controller => CONTROLLERS,
         };
         if expected == CONTROLLERS && !node.rights(context).may(Operation::Alter, Resource::CLUSTER) {
-            return Reply::Now(DescribeClusterResponse {
+            return Reply::Now(Response {
                 error_code: ErrorCode::ClusterAuthorizationFailed.code(),
                 error_message: Some(CLUSTER_REFUSED.into()),
-                ..DescribeClusterResponse::default()
+                ..Response::default()
             });
         }
         Reply::Now(
             match refusal(context.api_version, expected, request.endpoint_type) {
-                Some((error, message)) => DescribeClusterResponse {
+                Some((error, message)) => Response {
                     error_code: error as i16,
                     error_message: Some(message.into()),
-                    ..DescribeClusterResponse::default()
+                    ..Response::default()
                 },
                 None => describe(node, context, &request, expected),
             },
@@ -89,12 +85,7 @@ fn refusal(version: i16, expected: i8, asked: i8) -> Option<(ErrorCode, String)>
     Some((error, message))
 }
 
-fn describe(
-    node: &Node,
-    context: &RequestContext,
-    request: &DescribeClusterRequest,
-    kind: i8,
-) -> DescribeClusterResponse {
+fn describe(node: &Node, context: &RequestContext, request: &Request, kind: i8) -> Response {
     let image = node.metadata.image();
     let listener = &context.listener().name;
     let brokers = match kind {
@@ -116,7 +107,7 @@ fn describe(
             .as_ref()
             .map(|leader| leader.id.0),
     };
-    DescribeClusterResponse {
+    Response {
         endpoint_type: kind,
         cluster_id: (&*node.cluster_id).into(),
         controller_id: controller.unwrap_or(-1),
@@ -126,7 +117,7 @@ fn describe(
         } else {
             i32::MIN
         },
-        ..DescribeClusterResponse::default()
+        ..Response::default()
     }
 }
 

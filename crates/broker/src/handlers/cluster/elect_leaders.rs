@@ -9,7 +9,7 @@ use model::ErrorCode;
 use model::acl::Operation;
 use tokio::sync::oneshot;
 use wire::messages::elect_leaders::{
-    ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
+    ElectLeadersRequest as Request, ElectLeadersResponse as Response, PartitionResult, ReplicaElectionResult,
 };
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -22,19 +22,15 @@ const ROW_BYTES: usize = 200;
 pub struct ElectLeaders;
 
 impl Handler for ElectLeaders {
-    type Request = ElectLeadersRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ElectLeadersRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: ElectLeadersRequest) -> Option<ElectLeadersResponse> {
+    fn refusal(request: Request) -> Option<Response> {
         Some(refuse(&request, ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: ElectLeadersRequest,
-    ) -> Reply<ElectLeadersResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let election = match request.election_type {
             0 => ElectionType::Preferred,
             1 => ElectionType::Unclean,
@@ -73,7 +69,7 @@ impl Handler for ElectLeaders {
 }
 
 /// The first version has no error but those of the partitions.
-fn refuse(request: &ElectLeadersRequest, error: ErrorCode) -> ElectLeadersResponse {
+fn refuse(request: &Request, error: ErrorCode) -> Response {
     let partition = |index: &i32| PartitionResult {
         partition_id: *index,
         error_code: error.code(),
@@ -84,14 +80,14 @@ fn refuse(request: &ElectLeadersRequest, error: ErrorCode) -> ElectLeadersRespon
         topic: topic.topic.clone(),
         partition_result: topic.partitions.iter().map(partition).collect(),
     });
-    ElectLeadersResponse {
+    Response {
         error_code: error.code(),
         replica_election_results: refused.collect(),
-        ..ElectLeadersResponse::default()
+        ..Response::default()
     }
 }
 
-fn respond(results: &ElectionResults) -> ElectLeadersResponse {
+fn respond(results: &ElectionResults) -> Response {
     let partition = |(index, result): &(i32, Result<(), ElectionError>)| {
         let error = result.as_ref().err();
         PartitionResult {
@@ -104,8 +100,8 @@ fn respond(results: &ElectionResults) -> ElectLeadersResponse {
         topic: (&**topic).into(),
         partition_result: results.iter().map(partition).collect(),
     });
-    ElectLeadersResponse {
+    Response {
         replica_election_results: topics.collect(),
-        ..ElectLeadersResponse::default()
+        ..Response::default()
     }
 }

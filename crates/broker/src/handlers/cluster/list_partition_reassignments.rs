@@ -10,8 +10,8 @@ use model::acl::Operation;
 use model::{BrokerId, ErrorCode};
 use tokio::sync::oneshot;
 use wire::messages::list_partition_reassignments::{
-    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, OngoingPartitionReassignment,
-    OngoingTopicReassignment,
+    ListPartitionReassignmentsRequest as Request, ListPartitionReassignmentsResponse as Response,
+    OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -22,19 +22,15 @@ use crate::handlers::topics::{controller_code, deadline_ms};
 pub struct ListPartitionReassignments;
 
 impl Handler for ListPartitionReassignments {
-    type Request = ListPartitionReassignmentsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ListPartitionReassignmentsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
-    fn refusal(_: ListPartitionReassignmentsRequest) -> Option<ListPartitionReassignmentsResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(refuse(ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: ListPartitionReassignmentsRequest,
-    ) -> Reply<ListPartitionReassignmentsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let (sender, receiver) = oneshot::channel();
         node.controller.submit(
             deadline_ms(request.timeout_ms),
@@ -50,18 +46,15 @@ impl Handler for ListPartitionReassignments {
     }
 }
 
-fn refuse(code: ErrorCode, why: &str) -> ListPartitionReassignmentsResponse {
-    ListPartitionReassignmentsResponse {
+fn refuse(code: ErrorCode, why: &str) -> Response {
+    Response {
         error_code: code.code(),
         error_message: Some(why.into()),
-        ..ListPartitionReassignmentsResponse::default()
+        ..Response::default()
     }
 }
 
-fn respond(
-    request: &ListPartitionReassignmentsRequest,
-    known: &Topics,
-) -> ListPartitionReassignmentsResponse {
+fn respond(request: &Request, known: &Topics) -> Response {
     let mut named = BTreeSet::new();
     for topic in request.topics.iter().flatten() {
         if let Some(found) = known.by_name(&topic.name) {
@@ -88,9 +81,9 @@ fn respond(
             }),
         }
     }
-    ListPartitionReassignmentsResponse {
+    Response {
         error_message: None,
         topics,
-        ..ListPartitionReassignmentsResponse::default()
+        ..Response::default()
     }
 }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use controller::{BrokerError, unregister_broker};
 use model::acl::Operation;
 use model::{BrokerId, ErrorCode};
-use wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+use wire::messages::unregister_broker::{
+    UnregisterBrokerRequest as Request, UnregisterBrokerResponse as Response,
+};
 
 use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -15,23 +17,19 @@ use crate::handlers::CLUSTER_REFUSED;
 pub struct UnregisterBroker;
 
 impl Handler for UnregisterBroker {
-    type Request = UnregisterBrokerRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<UnregisterBrokerRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(_: UnregisterBrokerRequest) -> Option<UnregisterBrokerResponse> {
-        Some(UnregisterBrokerResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             throttle_time_ms: 0,
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
             error_message: Some(CLUSTER_REFUSED.into()),
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: UnregisterBrokerRequest,
-    ) -> Reply<UnregisterBrokerResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let id = BrokerId(request.broker_id);
         let decided = node
             .controller
@@ -41,7 +39,7 @@ impl Handler for UnregisterBroker {
                 Ok(()) => (ErrorCode::None, None),
                 Err((error, message)) => (error, Some(message)),
             };
-            Reply::Now(UnregisterBrokerResponse {
+            Reply::Now(Response {
                 throttle_time_ms: 0,
                 error_code: error.code(),
                 error_message: message.map(Into::into),

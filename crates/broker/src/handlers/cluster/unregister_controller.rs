@@ -5,7 +5,9 @@ use std::sync::Arc;
 use controller::{UnregisterControllerError, unregister_controller};
 use model::acl::Operation;
 use model::{BrokerId, ErrorCode};
-use wire::messages::unregister_controller::{UnregisterControllerRequest, UnregisterControllerResponse};
+use wire::messages::unregister_controller::{
+    UnregisterControllerRequest as Request, UnregisterControllerResponse as Response,
+};
 
 use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -15,23 +17,19 @@ use crate::handlers::CLUSTER_REFUSED;
 pub struct UnregisterController;
 
 impl Handler for UnregisterController {
-    type Request = UnregisterControllerRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<UnregisterControllerRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(_: UnregisterControllerRequest) -> Option<UnregisterControllerResponse> {
-        Some(UnregisterControllerResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             throttle_time_ms: 0,
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
             error_message: Some(CLUSTER_REFUSED.into()),
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: UnregisterControllerRequest,
-    ) -> Reply<UnregisterControllerResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let (id, active) = (BrokerId(request.controller_id), node.config.node_id);
         let decided = node
             .controller
@@ -41,7 +39,7 @@ impl Handler for UnregisterController {
                 Ok(()) => (ErrorCode::None, None),
                 Err((error, message)) => (error, Some(message)),
             };
-            Reply::Now(UnregisterControllerResponse {
+            Reply::Now(Response {
                 throttle_time_ms: 0,
                 error_code: error.code(),
                 error_message: message.map(Into::into),

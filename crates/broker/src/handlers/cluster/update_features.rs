@@ -12,7 +12,8 @@ use model::acl::Operation;
 use quorum::Change;
 use tokio::sync::oneshot;
 use wire::messages::update_features::{
-    FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
+    FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest as Request,
+    UpdateFeaturesResponse as Response,
 };
 
 use super::outcome;
@@ -26,23 +27,19 @@ use crate::handlers::topics::deadline_ms;
 pub struct UpdateFeatures;
 
 impl Handler for UpdateFeatures {
-    type Request = UpdateFeaturesRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<UpdateFeaturesRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(_: UpdateFeaturesRequest) -> Option<UpdateFeaturesResponse> {
-        Some(UpdateFeaturesResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
             error_message: Some(CLUSTER_REFUSED.into()),
-            ..UpdateFeaturesResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: UpdateFeaturesRequest,
-    ) -> Reply<UpdateFeaturesResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let updates: Vec<FeatureUpdate> = request
             .feature_updates
@@ -129,29 +126,25 @@ fn of_features((error, message): Refused) -> Refused {
     (error, format!("{KRAFT_VERSION}: {message}"))
 }
 
-fn response(
-    version: i16,
-    request: &UpdateFeaturesRequest,
-    outcome: Result<(), Refused>,
-) -> UpdateFeaturesResponse {
+fn response(version: i16, request: &Request, outcome: Result<(), Refused>) -> Response {
     match outcome {
-        Ok(()) => UpdateFeaturesResponse {
+        Ok(()) => Response {
             error_message: None,
             results: if version < 2 {
                 fine(&request.feature_updates)
             } else {
                 Vec::new()
             },
-            ..UpdateFeaturesResponse::default()
+            ..Response::default()
         },
         Err((error, message)) => {
             let message = format!(
                 "The update failed for all features since the following feature had an error: {message}"
             );
-            UpdateFeaturesResponse {
+            Response {
                 error_code: error.code(),
                 error_message: Some(message.into()),
-                ..UpdateFeaturesResponse::default()
+                ..Response::default()
             }
         }
     }

@@ -7,8 +7,8 @@ use model::ErrorCode;
 use model::acl::Operation;
 use tokio::sync::oneshot;
 use wire::messages::alter_client_quotas::{
-    AlterClientQuotasRequest, AlterClientQuotasRequestEntryData, AlterClientQuotasResponse,
-    AlterClientQuotasResponseEntryData,
+    AlterClientQuotasRequest as Request, AlterClientQuotasRequestEntryData,
+    AlterClientQuotasResponse as Response, AlterClientQuotasResponseEntryData,
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -19,22 +19,18 @@ use crate::handlers::topics::controller_code;
 pub struct AlterClientQuotas;
 
 impl Handler for AlterClientQuotas {
-    type Request = AlterClientQuotasRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AlterClientQuotasRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::AlterConfigs);
 
-    fn refusal(request: AlterClientQuotasRequest) -> Option<AlterClientQuotasResponse> {
-        Some(AlterClientQuotasResponse {
+    fn refusal(request: Request) -> Option<Response> {
+        Some(Response {
             entries: request.entries.into_iter().map(refused).collect(),
-            ..AlterClientQuotasResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: AlterClientQuotasRequest,
-    ) -> Reply<AlterClientQuotasResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let (sender, receiver) = oneshot::channel();
         let mode = if request.validate_only {
             Mode::ValidateOnly
@@ -65,9 +61,9 @@ impl Handler for AlterClientQuotas {
                 error_message: message.map(Into::into),
                 entity: entry.entity,
             });
-            Reply::Now(AlterClientQuotasResponse {
+            Reply::Now(Response {
                 entries: entries.collect(),
-                ..AlterClientQuotasResponse::default()
+                ..Response::default()
             })
         })
     }

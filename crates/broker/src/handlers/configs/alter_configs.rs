@@ -7,7 +7,8 @@ use controller::{AlterConfigs as Change, ConfigChange};
 use metadata::image::ConfigKind;
 use model::acl::{Operation, ResourceType};
 use wire::messages::alter_configs::{
-    AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
+    AlterConfigsRequest as Request, AlterConfigsResource, AlterConfigsResourceResponse,
+    AlterConfigsResponse as Response,
 };
 
 use super::altering::{Altering, Answered, alter};
@@ -17,52 +18,47 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct AlterConfigs;
 
 impl Handler for AlterConfigs {
-    type Request = AlterConfigsRequest;
-    const SPEC: ApiSpec =
-        ApiSpec::of::<AlterConfigsRequest>(Place::RequestHandler).by_broker_and_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler).by_broker_and_controller();
     const ACCESS: Access = Access::Each(&[
         (Operation::AlterConfigs, ResourceType::Topic),
         (Operation::AlterConfigs, ResourceType::Group),
         (Operation::AlterConfigs, ResourceType::Cluster),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AlterConfigsRequest,
-    ) -> Reply<AlterConfigsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         alter::<AlterConfigs>(node, context, request)
     }
 }
 
 impl Altering for AlterConfigs {
-    fn changes(request: &AlterConfigsRequest) -> Vec<Change> {
+    fn changes(request: &Request) -> Vec<Change> {
         request.resources.iter().map(change).collect()
     }
 
-    fn validates_only(request: &AlterConfigsRequest) -> bool {
+    fn validates_only(request: &Request) -> bool {
         request.validate_only
     }
 
-    fn leave_out(request: &mut AlterConfigsRequest, done: &[bool]) {
+    fn leave_out(request: &mut Request, done: &[bool]) {
         let mut done = done.iter();
         request.resources.retain(|_| done.next() == Some(&false));
     }
 
-    fn response(results: Vec<Answered>) -> AlterConfigsResponse {
+    fn response(results: Vec<Answered>) -> Response {
         let result = |answered: Answered| AlterConfigsResourceResponse {
             error_code: answered.error_code,
             error_message: answered.error_message,
             resource_type: answered.resource_type,
             resource_name: answered.resource_name,
         };
-        AlterConfigsResponse {
+        Response {
             throttle_time_ms: 0,
             responses: results.into_iter().map(result).collect(),
         }
     }
 
-    fn results(response: AlterConfigsResponse) -> Vec<Answered> {
+    fn results(response: Response) -> Vec<Answered> {
         let result = |result: AlterConfigsResourceResponse| Answered {
             resource_type: result.resource_type,
             resource_name: result.resource_name,

@@ -8,7 +8,8 @@ use metadata::image::QuotaEntity;
 use model::ErrorCode;
 use model::acl::Operation;
 use wire::messages::describe_client_quotas::{
-    DescribeClientQuotasRequest, DescribeClientQuotasResponse, EntityData, EntryData, ValueData,
+    DescribeClientQuotasRequest as Request, DescribeClientQuotasResponse as Response, EntityData, EntryData,
+    ValueData,
 };
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -21,22 +22,18 @@ const TEXT: usize = 200;
 pub struct DescribeClientQuotas;
 
 impl Handler for DescribeClientQuotas {
-    type Request = DescribeClientQuotasRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeClientQuotasRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Cluster(Operation::DescribeConfigs);
 
-    fn refusal(_: DescribeClientQuotasRequest) -> Option<DescribeClientQuotasResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(refused(
             ErrorCode::ClusterAuthorizationFailed,
             CLUSTER_REFUSED.to_owned(),
         ))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: DescribeClientQuotasRequest,
-    ) -> Reply<DescribeClientQuotasResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let filter = match Filter::of(&request) {
             Ok(filter) => filter,
             Err((error, message)) => return Reply::Now(refused(error, message)),
@@ -53,20 +50,20 @@ impl Handler for DescribeClientQuotas {
             budget.take(std::slice::from_ref(&entry), TEXT + names);
             entries.push(entry);
         }
-        Reply::Now(DescribeClientQuotasResponse {
+        Reply::Now(Response {
             error_message: None,
             entries: Some(entries),
-            ..DescribeClientQuotasResponse::default()
+            ..Response::default()
         })
     }
 }
 
-fn refused(error: ErrorCode, message: String) -> DescribeClientQuotasResponse {
-    DescribeClientQuotasResponse {
+fn refused(error: ErrorCode, message: String) -> Response {
+    Response {
         error_code: error.code(),
         error_message: Some(message.into()),
         entries: None,
-        ..DescribeClientQuotasResponse::default()
+        ..Response::default()
     }
 }
 
@@ -99,7 +96,7 @@ enum Part<'r> {
 }
 
 impl Filter<'_> {
-    fn of(request: &DescribeClientQuotasRequest) -> Result<Filter<'_>, (ErrorCode, String)> {
+    fn of(request: &Request) -> Result<Filter<'_>, (ErrorCode, String)> {
         let invalid = |message: String| (ErrorCode::InvalidRequest, message);
         let mut parts = BTreeMap::new();
         for component in &request.components {

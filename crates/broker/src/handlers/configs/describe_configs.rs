@@ -20,8 +20,8 @@ use model::config::{
 use model::{ErrorCode, validate_topic_name};
 use wire::Str;
 use wire::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse,
-    DescribeConfigsResult, DescribeConfigsSynonym,
+    DescribeConfigsRequest as Request, DescribeConfigsResource, DescribeConfigsResourceResult,
+    DescribeConfigsResponse as Response, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
 use super::{BROKER_LOGGER, Refusal, authorize};
@@ -38,19 +38,15 @@ const TOPIC_BYTES: usize = 10_000;
 pub struct DescribeConfigs;
 
 impl Handler for DescribeConfigs {
-    type Request = DescribeConfigsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeConfigsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[
         (Operation::DescribeConfigs, ResourceType::Topic),
         (Operation::DescribeConfigs, ResourceType::Group),
         (Operation::DescribeConfigs, ResourceType::Cluster),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeConfigsRequest,
-    ) -> Reply<DescribeConfigsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         Reply::Now(describe(
             &node.rights(context),
             &node.metadata.image(),
@@ -61,12 +57,7 @@ impl Handler for DescribeConfigs {
 }
 
 /// Answers a request from the image.
-fn describe(
-    rights: &Rights,
-    image: &Image,
-    node: &NodeConfig,
-    request: &DescribeConfigsRequest,
-) -> DescribeConfigsResponse {
+fn describe(rights: &Rights, image: &Image, node: &NodeConfig, request: &Request) -> Response {
     // Tools ask for all topics in one request.
     let mut budget = AnswerBudget::default().widened(image.topics.len().saturating_mul(TOPIC_BYTES));
     let mut seen = BTreeSet::new();
@@ -111,7 +102,7 @@ fn describe(
             }
         })
         .collect();
-    DescribeConfigsResponse {
+    Response {
         throttle_time_ms: 0,
         results,
     }
@@ -121,7 +112,7 @@ fn describe(
 struct Description<'a> {
     image: &'a Image,
     node: &'a NodeConfig,
-    request: &'a DescribeConfigsRequest,
+    request: &'a Request,
     resource: &'a DescribeConfigsResource,
     /// The keys it asks for; none asks for all.
     keys: BTreeSet<&'a str>,
@@ -336,7 +327,7 @@ mod tests {
     use metadata::{Delta, MetadataRecord};
     use wire::internal::metadata_log::{ConfigRecord, TopicRecord};
 
-    fn asked(request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
+    fn asked(request: &Request) -> Response {
         describe(&Rights::all(), &image(), &node(), request)
     }
 
@@ -374,7 +365,7 @@ mod tests {
     }
 
     fn ask(kind: i8, name: &str, keys: Option<&[&str]>) -> DescribeConfigsResult {
-        let request = DescribeConfigsRequest {
+        let request = Request {
             resources: vec![DescribeConfigsResource {
                 resource_type: kind,
                 resource_name: name.into(),
@@ -482,10 +473,10 @@ mod tests {
             resource_name: format!("group-{number}").into(),
             configuration_keys: None,
         };
-        let request = DescribeConfigsRequest {
+        let request = Request {
             resources: (0..20_000).map(resource).collect(),
             include_documentation: true,
-            ..DescribeConfigsRequest::default()
+            ..Request::default()
         };
         let results = asked(&request).results;
         assert_eq!(results.len(), 20_000);
@@ -503,9 +494,9 @@ mod tests {
             resource_name: "1".into(),
             configuration_keys: None,
         };
-        let request = DescribeConfigsRequest {
+        let request = Request {
             resources: vec![broker; 60_000],
-            ..DescribeConfigsRequest::default()
+            ..Request::default()
         };
         assert_eq!(asked(&request).results.len(), 1);
     }

@@ -6,8 +6,8 @@ use controller::{AlterConfigs as Change, Amendment, ConfigChange, ConfigOperatio
 use metadata::image::ConfigKind;
 use model::acl::{Operation, ResourceType};
 use wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest,
-    IncrementalAlterConfigsResponse,
+    AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest as Request,
+    IncrementalAlterConfigsResponse as Response,
 };
 
 use super::altering::{Altering, Answered, alter};
@@ -17,9 +17,8 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct IncrementalAlterConfigs;
 
 impl Handler for IncrementalAlterConfigs {
-    type Request = IncrementalAlterConfigsRequest;
-    const SPEC: ApiSpec =
-        ApiSpec::of::<IncrementalAlterConfigsRequest>(Place::RequestHandler).by_broker_and_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler).by_broker_and_controller();
     const ACCESS: Access = Access::Each(&[
         (Operation::AlterConfigs, ResourceType::Topic),
         (Operation::AlterConfigs, ResourceType::Group),
@@ -27,43 +26,39 @@ impl Handler for IncrementalAlterConfigs {
         (Operation::ClusterAction, ResourceType::Cluster),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: IncrementalAlterConfigsRequest,
-    ) -> Reply<IncrementalAlterConfigsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         alter::<IncrementalAlterConfigs>(node, context, request)
     }
 }
 
 impl Altering for IncrementalAlterConfigs {
-    fn changes(request: &IncrementalAlterConfigsRequest) -> Vec<Change> {
+    fn changes(request: &Request) -> Vec<Change> {
         request.resources.iter().map(change).collect()
     }
 
-    fn validates_only(request: &IncrementalAlterConfigsRequest) -> bool {
+    fn validates_only(request: &Request) -> bool {
         request.validate_only
     }
 
-    fn leave_out(request: &mut IncrementalAlterConfigsRequest, done: &[bool]) {
+    fn leave_out(request: &mut Request, done: &[bool]) {
         let mut done = done.iter();
         request.resources.retain(|_| done.next() == Some(&false));
     }
 
-    fn response(results: Vec<Answered>) -> IncrementalAlterConfigsResponse {
+    fn response(results: Vec<Answered>) -> Response {
         let result = |answered: Answered| AlterConfigsResourceResponse {
             error_code: answered.error_code,
             error_message: answered.error_message,
             resource_type: answered.resource_type,
             resource_name: answered.resource_name,
         };
-        IncrementalAlterConfigsResponse {
+        Response {
             throttle_time_ms: 0,
             responses: results.into_iter().map(result).collect(),
         }
     }
 
-    fn results(response: IncrementalAlterConfigsResponse) -> Vec<Answered> {
+    fn results(response: Response) -> Vec<Answered> {
         let result = |result: AlterConfigsResourceResponse| Answered {
             resource_type: result.resource_type,
             resource_name: result.resource_name,

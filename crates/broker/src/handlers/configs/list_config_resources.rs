@@ -11,7 +11,7 @@ use metadata::image::ConfigKind;
 use model::ErrorCode;
 use model::acl::Operation;
 use wire::messages::list_config_resources::{
-    ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
+    ConfigResource, ListConfigResourcesRequest as Request, ListConfigResourcesResponse as Response,
 };
 
 use super::BROKER_LOGGER;
@@ -32,22 +32,18 @@ const NAME: usize = 50;
 pub struct ListConfigResources;
 
 impl Handler for ListConfigResources {
-    type Request = ListConfigResourcesRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ListConfigResourcesRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Cluster(Operation::DescribeConfigs);
 
-    fn refusal(_: ListConfigResourcesRequest) -> Option<ListConfigResourcesResponse> {
-        Some(ListConfigResourcesResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..ListConfigResourcesResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ListConfigResourcesRequest,
-    ) -> Reply<ListConfigResourcesResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let mut kinds: BTreeSet<ConfigKind> = request.resource_types.into_iter().map(ConfigKind).collect();
         if context.api_version == 0 {
             kinds = [ConfigKind::CLIENT_METRICS].into();
@@ -59,7 +55,7 @@ impl Handler for ListConfigResources {
             Ok(resources) => (ErrorCode::None, resources),
             Err(error) => (error, Vec::new()),
         };
-        Reply::Now(ListConfigResourcesResponse {
+        Reply::Now(Response {
             throttle_time_ms: 0,
             error_code: error.code(),
             config_resources,

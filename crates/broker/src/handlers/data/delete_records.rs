@@ -14,8 +14,8 @@ use model::{ErrorCode, Offset, is_internal};
 use replication::ProduceOutcome;
 use wire::Str;
 use wire::messages::delete_records::{
-    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse,
-    DeleteRecordsTopicResult,
+    DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest as Request,
+    DeleteRecordsResponse as Response, DeleteRecordsTopicResult,
 };
 
 use crate::dispatch::{
@@ -34,16 +34,12 @@ const COMMIT_WAIT_MAX_MS: i64 = 2_000;
 pub struct DeleteRecords;
 
 impl Handler for DeleteRecords {
-    type Request = DeleteRecordsRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<DeleteRecordsRequest>(Place::RequestHandler);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[(Operation::Delete, ResourceType::Topic)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DeleteRecordsRequest,
-    ) -> Reply<DeleteRecordsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         delete_records(
             node.replicas(),
             &node.metadata.image(),
@@ -57,8 +53,8 @@ pub(crate) fn delete_records(
     replicas: &Arc<Replicas>,
     image: &Image,
     rights: &Rights,
-    request: &DeleteRecordsRequest,
-) -> Reply<DeleteRecordsResponse> {
+    request: &Request,
+) -> Reply<Response> {
     let waits = Waits::default();
     let mut slots = 0..;
     for (name, partitions) in distinct(request) {
@@ -103,8 +99,8 @@ fn delete_committed(
     replicas: &Arc<Replicas>,
     image: &Image,
     rights: &Rights,
-    request: &DeleteRecordsRequest,
-) -> Reply<DeleteRecordsResponse> {
+    request: &Request,
+) -> Reply<Response> {
     let waits = Waits::default();
     let mut all = Vec::new();
     let topics = distinct(request);
@@ -151,7 +147,7 @@ fn delete_committed(
 }
 
 /// What is asked, by topics. Of a partition that is named again the last counts, as in Apache Kafka.
-fn distinct(request: &DeleteRecordsRequest) -> Vec<(&str, Vec<&DeleteRecordsPartition>)> {
+fn distinct(request: &Request) -> Vec<(&str, Vec<&DeleteRecordsPartition>)> {
     let mut named = BTreeMap::<&str, BTreeSet<i32>>::new();
     let mut topics = Vec::new();
     for topic in request.topics.iter().rev() {
@@ -215,11 +211,7 @@ fn result(partition_index: i32, outcome: Result<Offset, ErrorCode>) -> DeleteRec
 }
 
 /// The answer with what became of the partitions that waited for their followers.
-fn answer(
-    names: Vec<(Str, usize)>,
-    mut all: Vec<Asked>,
-    ends: Vec<(usize, SlotEnd)>,
-) -> DeleteRecordsResponse {
+fn answer(names: Vec<(Str, usize)>, mut all: Vec<Asked>, ends: Vec<(usize, SlotEnd)>) -> Response {
     for (slot, end) in ends {
         let Some(Asked {
             partition: Some(partition),
@@ -249,8 +241,8 @@ fn answer(
         name,
         partitions: results.by_ref().take(count).collect(),
     });
-    DeleteRecordsResponse {
+    Response {
         topics: topics.collect(),
-        ..DeleteRecordsResponse::default()
+        ..Response::default()
     }
 }

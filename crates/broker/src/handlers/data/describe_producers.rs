@@ -12,7 +12,8 @@ use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, validate_topic_name};
 use storage::ActiveProducer;
 use wire::messages::describe_producers::{
-    DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
+    DescribeProducersRequest as Request, DescribeProducersResponse as Response, PartitionResponse,
+    ProducerState, TopicResponse,
 };
 
 use crate::dispatch::{
@@ -25,15 +26,11 @@ use crate::replicas::{Hosted, Topics, TransactionOrigin};
 pub struct DescribeProducers;
 
 impl Handler for DescribeProducers {
-    type Request = DescribeProducersRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeProducersRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Topic)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeProducersRequest,
-    ) -> Reply<DescribeProducersResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (image, topics) = (node.metadata.image(), node.replicas().topics());
         let mut budget = AnswerBudget::default();
         let mut seen = BTreeSet::new();
@@ -73,9 +70,9 @@ impl Handler for DescribeProducers {
                 name: asked.name,
             }
         });
-        Reply::Now(DescribeProducersResponse {
+        Reply::Now(Response {
             topics: answers.collect(),
-            ..DescribeProducersResponse::default()
+            ..Response::default()
         })
     }
 }

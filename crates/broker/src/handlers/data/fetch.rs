@@ -17,7 +17,7 @@ use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, Uuid};
 use replication::{Isolation, PartitionFetch, SessionRequest, Source, TopicNaming};
 use storage::FirstBatch;
 use wire::Str;
-use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse};
+use wire::messages::fetch::{FetchPartition, FetchRequest as Request, FetchResponse as Response};
 
 use answer::{refuse_all, response};
 
@@ -45,9 +45,9 @@ const READ_COMMITTED: i8 = 1;
 pub struct Fetch;
 
 impl Handler for Fetch {
-    type Request = FetchRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<FetchRequest>(Place::Inline)
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline)
         .pipelined()
         .not_on_controller();
     const ACCESS: Access = Access::Each(&[
@@ -55,14 +55,14 @@ impl Handler for Fetch {
         (Operation::ClusterAction, ResourceType::Cluster),
     ]);
 
-    fn charge(request: &FetchRequest) -> Charge {
+    fn charge(request: &Request) -> Charge {
         match request.replica_id.max(request.replica_state.replica_id) {
             id if id >= 0 => Charge::Exempt,
             _ => Charge::Fetched,
         }
     }
 
-    fn handle(node: &Arc<Node>, context: &RequestContext, request: FetchRequest) -> Reply<FetchResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let allowance = match Fetch::charge(&request) {
             Charge::Fetched => node.quotas.fetch_allowance(&node.metadata.image(), context),
             _ => None,
@@ -80,9 +80,9 @@ impl Handler for Fetch {
 pub(super) fn fetch_through(
     listener: &str,
     mut guide: Guide,
-    request: &FetchRequest,
+    request: &Request,
     allowance: Option<i32>,
-) -> Reply<FetchResponse> {
+) -> Reply<Response> {
     if follower(request, guide.version).is_some() {
         if guide.rights.on_cluster(Operation::ClusterAction).is_err() {
             return Reply::Now(refuse_all(request, ErrorCode::TopicAuthorizationFailed));
@@ -96,7 +96,7 @@ pub(super) fn fetch_through(
 }
 
 /// The broker that fetches, with its epoch if it says that; `None` for a consumer.
-fn follower(request: &FetchRequest, version: i16) -> Option<(BrokerId, Option<BrokerEpoch>)> {
+fn follower(request: &Request, version: i16) -> Option<(BrokerId, Option<BrokerEpoch>)> {
     let (id, epoch) = match version {
         REPLICA_STATE_VERSION.. => (
             request.replica_state.replica_id,
@@ -109,7 +109,7 @@ fn follower(request: &FetchRequest, version: i16) -> Option<(BrokerId, Option<Br
 }
 
 /// `allowance` is what a quota leaves, in bytes.
-pub(crate) fn fetch(guide: Guide, request: &FetchRequest, allowance: Option<i32>) -> Reply<FetchResponse> {
+pub(crate) fn fetch(guide: Guide, request: &Request, allowance: Option<i32>) -> Reply<Response> {
     let parts = parts(request, &guide, allowance);
     match guide.replicas.prepare_fetch(parts) {
         Ok(round) => Waiting {
@@ -142,14 +142,14 @@ type Step = fn(&Arc<Round>) -> Option<FetchAnswer>;
 
 impl Waiting {
     /// Reads here, or has a request handler do so where that may take a disk's time.
-    fn read(self, step: Step) -> Reply<FetchResponse> {
+    fn read(self, step: Step) -> Reply<Response> {
         match self.round.reads() {
             Reads::Warm => self.read_here(step),
             Reads::Cold => Reply::Blocking(Box::new(move || self.read_here(step))),
         }
     }
 
-    fn read_here(mut self, step: Step) -> Reply<FetchResponse> {
+    fn read_here(mut self, step: Step) -> Reply<Response> {
         if let Some(answer) = step(&self.round) {
             self.is_over = true;
             return Reply::Now(response(answer, &self.guide));
@@ -162,8 +162,8 @@ impl Waiting {
     }
 }
 
-impl Awaited<FetchResponse> for Waiting {
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<FetchResponse>> {
+impl Awaited<Response> for Waiting {
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<Response>> {
         ready!(self.round.poll_called(context));
         self.is_over = true;
         let waiting = Waiting {
@@ -183,7 +183,7 @@ impl Drop for Waiting {
     }
 }
 
-fn parts(request: &FetchRequest, guide: &Guide, allowance: Option<i32>) -> FetchParts {
+fn parts(request: &Request, guide: &Guide, allowance: Option<i32>) -> FetchParts {
     let version = guide.version;
     let naming = match version {
         TOPIC_ID_VERSION.. => TopicNaming::ById,
@@ -248,7 +248,7 @@ fn parts(request: &FetchRequest, guide: &Guide, allowance: Option<i32>) -> Fetch
     }
 }
 
-fn asker(request: &FetchRequest, version: i16) -> Asker {
+fn asker(request: &Request, version: i16) -> Asker {
     match follower(request, version) {
         Some((id, broker_epoch)) => Asker::Follower { id, broker_epoch },
         None => Asker::Consumer {

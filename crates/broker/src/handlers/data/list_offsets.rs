@@ -13,8 +13,8 @@ use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, LeaderEpoch};
 use replication::{FoundOffset, Isolation, OffsetQuery, OffsetsRefused};
 use wire::messages::list_offsets::{
-    ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
-    ListOffsetsTopicResponse,
+    ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest as Request,
+    ListOffsetsResponse as Response, ListOffsetsTopicResponse,
 };
 
 use super::guide::{Guide, Named};
@@ -32,28 +32,24 @@ const NOT_AVAILABLE_VERSION: i16 = 5;
 pub struct ListOffsets;
 
 impl Handler for ListOffsets {
-    type Request = ListOffsetsRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<ListOffsetsRequest>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::Topic)]);
 
-    fn charge(request: &ListOffsetsRequest) -> Charge {
+    fn charge(request: &Request) -> Charge {
         match request.replica_id >= 0 {
             true => Charge::Exempt,
             false => Charge::Time,
         }
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ListOffsetsRequest,
-    ) -> Reply<ListOffsetsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         list_offsets(Guide::of(node, context), request)
     }
 }
 
-pub(crate) fn list_offsets(guide: Guide, mut request: ListOffsetsRequest) -> Reply<ListOffsetsResponse> {
+pub(crate) fn list_offsets(guide: Guide, mut request: Request) -> Reply<Response> {
     if request.replica_id != CONSUMER && !guide.rights.are_a_brokers() {
         request.replica_id = CONSUMER;
     }
@@ -71,7 +67,7 @@ pub(crate) fn list_offsets(guide: Guide, mut request: ListOffsetsRequest) -> Rep
 }
 
 /// The partitions asked for their end whose watermark is behind what was acknowledged.
-fn owing(topics: &Topics, guide: &Guide, request: &ListOffsetsRequest) -> Vec<Arc<HostedPartition>> {
+fn owing(topics: &Topics, guide: &Guide, request: &Request) -> Vec<Arc<HostedPartition>> {
     let looks_at_end =
         |asked: &&ListOffsetsPartition| query_of(asked, guide.version).is_some_and(OffsetQuery::looks_at_end);
     let asked = request.topics.iter().flat_map(|topic| {
@@ -101,7 +97,7 @@ fn query_of(asked: &ListOffsetsPartition, version: i16) -> Option<OffsetQuery> {
     (version >= first_version).then_some(query)
 }
 
-fn answer(guide: &Guide, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+fn answer(guide: &Guide, request: &Request) -> Response {
     let topics = guide.replicas.topics();
     let isolation = match (request.replica_id, request.isolation_level) {
         (CONSUMER, READ_COMMITTED) => Isolation::ReadCommitted,
@@ -127,14 +123,14 @@ fn answer(guide: &Guide, request: &ListOffsetsRequest) -> ListOffsetsResponse {
             partitions: partitions.collect(),
         }
     });
-    ListOffsetsResponse {
+    Response {
         topics: answers.collect(),
-        ..ListOffsetsResponse::default()
+        ..Response::default()
     }
 }
 
 /// The partitions that a request names more than once.
-fn asked_twice(request: &ListOffsetsRequest) -> BTreeSet<(&str, i32)> {
+fn asked_twice(request: &Request) -> BTreeSet<(&str, i32)> {
     let mut seen = BTreeSet::new();
     let asked = request.topics.iter().flat_map(|topic| {
         topic

@@ -10,8 +10,8 @@ use model::{ErrorCode, LeaderEpoch};
 use storage::EpochEnd;
 use tokio::time::timeout;
 use wire::messages::offset_for_leader_epoch::{
-    EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
-    OffsetForLeaderTopicResult,
+    EpochEndOffset, OffsetForLeaderEpochRequest as Request, OffsetForLeaderEpochResponse as Response,
+    OffsetForLeaderPartition, OffsetForLeaderTopicResult,
 };
 
 use super::guide::{Guide, Named};
@@ -26,35 +26,28 @@ const CATCH_UP: Duration = Duration::from_millis(500);
 pub struct OffsetForLeaderEpoch;
 
 impl Handler for OffsetForLeaderEpoch {
-    type Request = OffsetForLeaderEpochRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<OffsetForLeaderEpochRequest>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::Topic),
         (Operation::ClusterAction, ResourceType::Cluster),
     ]);
 
-    fn charge(request: &OffsetForLeaderEpochRequest) -> Charge {
+    fn charge(request: &Request) -> Charge {
         match request.replica_id >= 0 {
             true => Charge::Exempt,
             false => Charge::Time,
         }
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: OffsetForLeaderEpochRequest,
-    ) -> Reply<OffsetForLeaderEpochResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         when_known(Guide::of(node, context), request)
     }
 }
 
 /// Answers at once, or when the metadata has reached the epochs that the client knows.
-pub(super) fn when_known(
-    mut guide: Guide,
-    request: OffsetForLeaderEpochRequest,
-) -> Reply<OffsetForLeaderEpochResponse> {
+pub(super) fn when_known(mut guide: Guide, request: Request) -> Reply<Response> {
     if guide.rights.are_a_brokers() {
         guide.rights = Rights::all();
     }
@@ -71,7 +64,7 @@ pub(super) fn when_known(
     Reply::of_future(answer, Keeps::Request)
 }
 
-fn is_known(image: &Image, rights: &Rights, request: &OffsetForLeaderEpochRequest) -> bool {
+fn is_known(image: &Image, rights: &Rights, request: &Request) -> bool {
     request.topics.iter().all(|topic| {
         // To be kept waiting would tell that it exists.
         let known = image
@@ -84,10 +77,7 @@ fn is_known(image: &Image, rights: &Rights, request: &OffsetForLeaderEpochReques
     })
 }
 
-pub(super) fn offset_for_leader_epoch(
-    guide: &Guide,
-    request: &OffsetForLeaderEpochRequest,
-) -> OffsetForLeaderEpochResponse {
+pub(super) fn offset_for_leader_epoch(guide: &Guide, request: &Request) -> Response {
     let topics = guide.replicas.topics();
     let answers = request.topics.iter().map(|topic| {
         let allowed = guide.rights.on_topic(Operation::Describe, &topic.topic);
@@ -104,9 +94,9 @@ pub(super) fn offset_for_leader_epoch(
                 .collect(),
         }
     });
-    OffsetForLeaderEpochResponse {
+    Response {
         topics: answers.collect(),
-        ..OffsetForLeaderEpochResponse::default()
+        ..Response::default()
     }
 }
 

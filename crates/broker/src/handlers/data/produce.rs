@@ -22,8 +22,8 @@ use replication::{Accepted, Acks, AppendRefused};
 use storage::{AppendError, JudgedBatches};
 use wire::Str;
 use wire::messages::produce::{
-    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceData,
-    TopicProduceResponse,
+    PartitionProduceData, PartitionProduceResponse, ProduceRequest as Request, ProduceResponse as Response,
+    TopicProduceData, TopicProduceResponse,
 };
 use wire::records::{Attributes, BatchHeader, Codec};
 
@@ -53,9 +53,9 @@ const INLINE_UNPACKED_MAX: usize = 2 << 20;
 pub struct Produce;
 
 impl Handler for Produce {
-    type Request = ProduceRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<ProduceRequest>(Place::InlineWhileFast)
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast)
         .pipelined()
         .advertised_from(0);
     const ACCESS: Access = Access::Each(&[
@@ -63,11 +63,11 @@ impl Handler for Produce {
         (Operation::Write, ResourceType::TransactionalId),
     ]);
 
-    fn charge(_: &ProduceRequest) -> Charge {
+    fn charge(_: &Request) -> Charge {
         Charge::Produced
     }
 
-    fn handle(node: &Arc<Node>, context: &RequestContext, request: ProduceRequest) -> Reply<ProduceResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let guide = Guide::of(node, context);
         if !guide.rights.are_unbounded() && !may_transact(&guide.rights, &request) {
             return match Acks::from_number(request.acks) {
@@ -93,11 +93,11 @@ impl Handler for Produce {
 }
 
 #[cfg(test)]
-pub(super) fn produce(guide: Guide, request: ProduceRequest) -> Reply<ProduceResponse> {
+pub(super) fn produce(guide: Guide, request: Request) -> Reply<Response> {
     append(guide, request, Answers::NONE)
 }
 
-fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<ProduceResponse> {
+fn append(guide: Guide, request: Request, enlisted: Answers) -> Reply<Response> {
     let Some(acks) = Acks::from_number(request.acks) else {
         return Reply::Now(refuse_allowed(&request, &guide, ErrorCode::InvalidRequiredAcks));
     };
@@ -118,9 +118,9 @@ fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<Pro
         left_from: None,
     };
     let data = request.topic_data;
-    let mut response = ProduceResponse {
+    let mut response = Response {
         responses: data.iter().map(|topic| append.topic(&topics, topic)).collect(),
-        ..ProduceResponse::default()
+        ..Response::default()
     };
     let Some(left_from) = append.left_from.take() else {
         return append.reply(response);
@@ -132,7 +132,7 @@ fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<Pro
 }
 
 /// Refuses with `code` what is not refused for want of rights.
-fn refuse_allowed(request: &ProduceRequest, guide: &Guide, code: ErrorCode) -> ProduceResponse {
+fn refuse_allowed(request: &Request, guide: &Guide, code: ErrorCode) -> Response {
     refuse_all(request, |topic| {
         let named = named(guide.version, &topic.name, topic.topic_id);
         guide.allows(Operation::Write, named).err().unwrap_or(code)
@@ -144,8 +144,8 @@ fn after_handover(
     held: impl Future<Output = ()> + Send + 'static,
     guide: Guide,
     acks: Acks,
-    request: ProduceRequest,
-) -> Reply<ProduceResponse> {
+    request: Request,
+) -> Reply<Response> {
     let refused = async move {
         held.await;
         match acks {
@@ -194,7 +194,7 @@ impl From<ErrorCode> for Refusal {
 
 impl Append {
     /// What the appends come to, once all are done.
-    fn reply(self, response: ProduceResponse) -> Reply<ProduceResponse> {
+    fn reply(self, response: Response) -> Reply<Response> {
         let guide = self.guide;
         match (self.acks, self.waits) {
             (Acks::None, _) if has_error(&response) => Reply::Close("a produce with acks=0 failed"),
@@ -219,7 +219,7 @@ impl Append {
         topics: &Topics,
         data: &[TopicProduceData],
         left_from: usize,
-        response: &mut ProduceResponse,
+        response: &mut Response,
     ) {
         self.unpacked_max = usize::MAX;
         self.slots = 0;

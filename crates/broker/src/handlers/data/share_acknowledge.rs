@@ -12,8 +12,8 @@ use std::sync::Arc;
 use model::acl::{Operation, ResourceType};
 use share::{PartitionId, SessionError, Step};
 use wire::messages::share_acknowledge::{
-    LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
-    ShareAcknowledgeTopicResponse,
+    LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeRequest as Request,
+    ShareAcknowledgeResponse as Response, ShareAcknowledgeTopicResponse,
 };
 
 use super::guide::Guide;
@@ -25,36 +25,32 @@ use crate::share_partitions::{GroupSettings, Refusal};
 pub struct ShareAcknowledge;
 
 impl Handler for ShareAcknowledge {
-    type Request = ShareAcknowledgeRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<ShareAcknowledgeRequest>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Read, ResourceType::Group),
         (Operation::Read, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ShareAcknowledgeRequest,
-    ) -> Reply<ShareAcknowledgeResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let guide = Guide::of(node, context);
         match note(node, &guide, &request) {
             Ok((noted, lock_ms)) => {
                 let answer = async move { Reply::Now(response(noted.outcomes().await, lock_ms, &guide)) };
                 Reply::of_future(answer, Keeps::Request)
             }
-            Err(why) => Reply::Now(ShareAcknowledgeResponse {
+            Err(why) => Reply::Now(Response {
                 error_code: why.code.code(),
                 error_message: why.message,
-                ..ShareAcknowledgeResponse::default()
+                ..Response::default()
             }),
         }
     }
 }
 
 /// Yields the duration of a lock too.
-fn note(node: &Node, guide: &Guide, request: &ShareAcknowledgeRequest) -> Result<(Noted, i64), Refusal> {
+fn note(node: &Node, guide: &Guide, request: &Request) -> Result<(Noted, i64), Refusal> {
     let member = member(
         node,
         &guide.rights,
@@ -89,7 +85,7 @@ fn note(node: &Node, guide: &Guide, request: &ShareAcknowledgeRequest) -> Result
     Ok((noted, rules.lock_ms))
 }
 
-fn response(outcomes: Outcomes, lock_ms: i64, guide: &Guide) -> ShareAcknowledgeResponse {
+fn response(outcomes: Outcomes, lock_ms: i64, guide: &Guide) -> Response {
     let mut directions = Directions::new(guide);
     let partitions = outcomes.into_iter().map(|(id, outcome)| {
         let (error_code, error_message, leader) = outcome
@@ -114,12 +110,12 @@ fn response(outcomes: Outcomes, lock_ms: i64, guide: &Guide) -> ShareAcknowledge
         port: place.port,
         rack: place.rack,
     });
-    ShareAcknowledgeResponse {
+    Response {
         acquisition_lock_timeout_ms: i32::try_from(lock_ms).unwrap_or(i32::MAX),
         responses: topics
             .map(|(topic_id, partitions)| ShareAcknowledgeTopicResponse { topic_id, partitions })
             .collect(),
         node_endpoints: endpoints.collect(),
-        ..ShareAcknowledgeResponse::default()
+        ..Response::default()
     }
 }

@@ -15,8 +15,8 @@ use model::acl::{Operation, ResourceType};
 use share::{AcquireMode, Ask, Member, PartitionId, Step};
 use storage::FirstBatch;
 use wire::messages::share_fetch::{
-    AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest, ShareFetchResponse,
-    ShareFetchableTopicResponse,
+    AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest as Request,
+    ShareFetchResponse as Response, ShareFetchableTopicResponse,
 };
 
 use super::fetch::MAX_WAIT_MS;
@@ -32,23 +32,19 @@ use crate::share_partitions::{Delivery, GroupSettings, Refusal, ShareLimits, Sha
 pub struct ShareFetch;
 
 impl Handler for ShareFetch {
-    type Request = ShareFetchRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<ShareFetchRequest>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Read, ResourceType::Group),
         (Operation::Read, ResourceType::Topic),
     ]);
 
-    fn charge(_: &ShareFetchRequest) -> Charge {
+    fn charge(_: &Request) -> Charge {
         Charge::Fetched
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ShareFetchRequest,
-    ) -> Reply<ShareFetchResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let limits = limits(node, context, &request);
         match begin(node, context, &request, limits) {
             Ok((noted, round, answer)) if noted.is_empty() => answer.go_on(round),
@@ -73,7 +69,7 @@ impl Handler for ShareFetch {
     }
 }
 
-fn limits(node: &Node, context: &RequestContext, request: &ShareFetchRequest) -> ShareLimits {
+fn limits(node: &Node, context: &RequestContext, request: &Request) -> ShareLimits {
     let allowance = node.quotas.fetch_allowance(&node.metadata.image(), context);
     let allowed = node
         .replicas()
@@ -88,7 +84,7 @@ fn limits(node: &Node, context: &RequestContext, request: &ShareFetchRequest) ->
     }
 }
 
-fn ask(request: &ShareFetchRequest, member: &Member) -> Result<Ask, Refusal> {
+fn ask(request: &Request, member: &Member) -> Result<Ask, Refusal> {
     let numbers = [
         request.max_bytes,
         request.min_bytes,
@@ -113,7 +109,7 @@ fn ask(request: &ShareFetchRequest, member: &Member) -> Result<Ask, Refusal> {
 }
 
 /// The partitions that a request names, and what it says of their records.
-fn read_partitions(request: &ShareFetchRequest) -> (BTreeSet<PartitionId>, Said) {
+fn read_partitions(request: &Request) -> (BTreeSet<PartitionId>, Said) {
     let (mut named, mut said) = (BTreeSet::new(), Said::new(request.is_renew_ack));
     for topic in &request.topics {
         for partition in &topic.partitions {
@@ -134,7 +130,7 @@ fn read_partitions(request: &ShareFetchRequest) -> (BTreeSet<PartitionId>, Said)
     (named, said)
 }
 
-fn forgotten(request: &ShareFetchRequest) -> Vec<PartitionId> {
+fn forgotten(request: &Request) -> Vec<PartitionId> {
     let topics = request.forgotten_topics_data.iter();
     let all = topics.flat_map(|topic| {
         let topic_id = topic.topic_id;
@@ -150,7 +146,7 @@ fn forgotten(request: &ShareFetchRequest) -> Vec<PartitionId> {
 fn begin(
     node: &Arc<Node>,
     context: &RequestContext,
-    request: &ShareFetchRequest,
+    request: &Request,
     limits: ShareLimits,
 ) -> Result<(Noted, Option<ShareRound>, Answer), Refusal> {
     let guide = Guide::of(node, context);
@@ -212,7 +208,7 @@ struct Answer {
 
 impl Answer {
     /// Has the round look here, or a request handler do so where that may take a disk's time.
-    fn go_on(self, round: Option<ShareRound>) -> Reply<ShareFetchResponse> {
+    fn go_on(self, round: Option<ShareRound>) -> Reply<Response> {
         let Some(round) = round else {
             return Reply::Now(self.with(Vec::new()));
         };
@@ -222,7 +218,7 @@ impl Answer {
         }
     }
 
-    fn pass(self, mut round: ShareRound) -> Reply<ShareFetchResponse> {
+    fn pass(self, mut round: ShareRound) -> Reply<Response> {
         if let Some(found) = round.pass() {
             return Reply::Now(self.with(found));
         }
@@ -233,7 +229,7 @@ impl Answer {
         Reply::of_future(called, Keeps::Request)
     }
 
-    fn with(self, found: Vec<(PartitionId, Result<Delivery, Refusal>)>) -> ShareFetchResponse {
+    fn with(self, found: Vec<(PartitionId, Result<Delivery, Refusal>)>) -> Response {
         let blank = |id: PartitionId| PartitionData {
             partition_index: id.index,
             ..PartitionData::default()
@@ -270,13 +266,13 @@ impl Answer {
             port: place.port,
             rack: place.rack,
         });
-        ShareFetchResponse {
+        Response {
             acquisition_lock_timeout_ms: i32::try_from(self.lock_ms).unwrap_or(i32::MAX),
             responses: topics
                 .map(|(topic_id, partitions)| ShareFetchableTopicResponse { topic_id, partitions })
                 .collect(),
             node_endpoints: endpoints.collect(),
-            ..ShareFetchResponse::default()
+            ..Response::default()
         }
     }
 }
@@ -291,10 +287,10 @@ fn deliver(delivery: Delivery, data: &mut PartitionData) {
     data.records = delivery.records;
 }
 
-fn refuse(why: Refusal) -> ShareFetchResponse {
-    ShareFetchResponse {
+fn refuse(why: Refusal) -> Response {
+    Response {
         error_code: why.code.code(),
         error_message: why.message,
-        ..ShareFetchResponse::default()
+        ..Response::default()
     }
 }

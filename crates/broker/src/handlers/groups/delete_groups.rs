@@ -11,7 +11,9 @@ use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
 use tokio::sync::oneshot;
 use wire::Str;
-use wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
+use wire::messages::delete_groups::{
+    DeletableGroupResult, DeleteGroupsRequest as Request, DeleteGroupsResponse as Response,
+};
 
 use super::{MISMATCH, code, own};
 use crate::coordinators::{Waiter, ask_group};
@@ -23,15 +25,11 @@ use crate::handlers::share::see_through;
 pub struct DeleteGroups;
 
 impl Handler for DeleteGroups {
-    type Request = DeleteGroupsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DeleteGroupsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[(Operation::Delete, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DeleteGroupsRequest,
-    ) -> Reply<DeleteGroupsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let rights = node.rights(context);
         // All at once: those of one shard share its syncs.
         let asked: Vec<_> = distinct(request.groups_names.iter())
@@ -57,9 +55,9 @@ impl Handler for DeleteGroups {
                     error_message: None,
                 });
             }
-            Reply::Now(DeleteGroupsResponse {
+            Reply::Now(Response {
                 results,
-                ..DeleteGroupsResponse::default()
+                ..Response::default()
             })
         };
         Reply::of_future(answers, Keeps::Request)

@@ -11,7 +11,8 @@ use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
 use wire::Str;
 use wire::messages::describe_groups::{
-    DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
+    DescribeGroupsRequest as Request, DescribeGroupsResponse as Response, DescribedGroup,
+    DescribedGroupMember,
 };
 
 use super::text;
@@ -25,15 +26,11 @@ const MEMBER_TEXT: usize = 200;
 pub struct DescribeGroups;
 
 impl Handler for DescribeGroups {
-    type Request = DescribeGroupsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeGroupsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeGroupsRequest,
-    ) -> Reply<DescribeGroupsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.groups.iter()).map(|group_id| {
             if let Err(error) = rights.on_group(Operation::Describe, group_id) {
@@ -49,9 +46,9 @@ impl Handler for DescribeGroups {
             }
             described
         });
-        Reply::Now(DescribeGroupsResponse {
+        Reply::Now(Response {
             groups: groups.collect(),
-            ..DescribeGroupsResponse::default()
+            ..Response::default()
         })
     }
 }

@@ -13,7 +13,9 @@ use metadata::Image;
 use model::acl::{Operation, ResourceType};
 use model::{CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE, partition_for_id};
 use wire::Str;
-use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
+use wire::messages::find_coordinator::{
+    Coordinator, FindCoordinatorRequest as Request, FindCoordinatorResponse as Response,
+};
 
 use crate::cluster::{auto_create, refusal};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
@@ -48,19 +50,15 @@ fn allowed(rights: &Rights, key_type: i8, key: &str) -> Result<(), ErrorCode> {
 pub struct FindCoordinator;
 
 impl Handler for FindCoordinator {
-    type Request = FindCoordinatorRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<FindCoordinatorRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::Group),
         (Operation::Describe, ResourceType::TransactionalId),
         (Operation::ClusterAction, ResourceType::Cluster),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: FindCoordinatorRequest,
-    ) -> Reply<FindCoordinatorResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (image, rights) = (node.metadata.image(), node.rights(context));
         let keys = match context.api_version {
             ..4 => std::slice::from_ref(&request.key),
@@ -89,12 +87,7 @@ impl Handler for FindCoordinator {
     }
 }
 
-fn respond(
-    image: &Image,
-    context: &RequestContext,
-    rights: &Rights,
-    request: &FindCoordinatorRequest,
-) -> FindCoordinatorResponse {
+fn respond(image: &Image, context: &RequestContext, rights: &Rights, request: &Request) -> Response {
     if context.api_version >= 4 {
         let found = request.coordinator_keys.iter().map(|key| {
             match find(image, context, rights, request.key_type, key) {
@@ -114,31 +107,31 @@ fn respond(
                 },
             }
         });
-        return FindCoordinatorResponse {
+        return Response {
             coordinators: found.collect(),
-            ..FindCoordinatorResponse::default()
+            ..Response::default()
         };
     }
     match find(image, context, rights, request.key_type, &request.key) {
-        Ok((node_id, host, port)) => FindCoordinatorResponse {
+        Ok((node_id, host, port)) => Response {
             error_message: Some(ErrorCode::None.name().into()),
             node_id,
             host,
             port,
-            ..FindCoordinatorResponse::default()
+            ..Response::default()
         },
-        Err(error) => FindCoordinatorResponse {
+        Err(error) => Response {
             error_code: error.code(),
             error_message: Some(error.name().into()),
             node_id: -1,
             port: -1,
-            ..FindCoordinatorResponse::default()
+            ..Response::default()
         },
     }
 }
 
 /// Says in the answer why there is no coordinator.
-fn explain(response: &mut FindCoordinatorResponse, reason: &str) {
+fn explain(response: &mut Response, reason: &str) {
     const UNAVAILABLE: i16 = ErrorCode::CoordinatorNotAvailable.code();
     if response.error_code == UNAVAILABLE {
         response.error_message = Some(reason.into());
@@ -251,10 +244,10 @@ mod tests {
 
     #[test]
     fn errors_stand_where_their_version_has_a_place_for_them() {
-        let request = FindCoordinatorRequest {
+        let request = Request {
             key: "g".into(),
             coordinator_keys: vec!["g".into()],
-            ..FindCoordinatorRequest::default()
+            ..Request::default()
         };
         let code = ErrorCode::CoordinatorNotAvailable.code();
         let old = respond(

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
+use wire::messages::heartbeat::{HeartbeatRequest as Request, HeartbeatResponse as Response};
 
 use super::{code, own, own_some};
 use crate::coordinators::Unavailable;
@@ -19,15 +19,11 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct Heartbeat;
 
 impl Handler for Heartbeat {
-    type Request = HeartbeatRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<HeartbeatRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: HeartbeatRequest,
-    ) -> Reply<HeartbeatResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
             return Reply::Now(response(error));
         }
@@ -49,9 +45,9 @@ impl Handler for Heartbeat {
     }
 }
 
-fn response(error: ErrorCode) -> HeartbeatResponse {
-    HeartbeatResponse {
+fn response(error: ErrorCode) -> Response {
+    Response {
         error_code: error.code(),
-        ..HeartbeatResponse::default()
+        ..Response::default()
     }
 }

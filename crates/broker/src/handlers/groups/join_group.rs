@@ -14,7 +14,9 @@ use bytes::Bytes;
 use coordinator::{Answer, Joined, Newcomers, Protocol, Rejoins};
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
+use wire::messages::join_group::{
+    JoinGroupRequest as Request, JoinGroupResponse as Response, JoinGroupResponseMember,
+};
 
 use super::{MISMATCH, ask, code, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -26,15 +28,11 @@ const PREFIX_BYTES_MAX: usize = 255;
 pub struct JoinGroup;
 
 impl Handler for JoinGroup {
-    type Request = JoinGroupRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<JoinGroupRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: JoinGroupRequest,
-    ) -> Reply<JoinGroupResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
             return Reply::Now(refused(version, error, ""));
@@ -68,7 +66,7 @@ impl Handler for JoinGroup {
     }
 }
 
-fn to_domain(context: &RequestContext, request: &JoinGroupRequest, unique: &str) -> coordinator::JoinGroup {
+fn to_domain(context: &RequestContext, request: &Request, unique: &str) -> coordinator::JoinGroup {
     let version = context.api_version;
     let client_id = context.client_id();
     let protocols = request.protocols.iter().map(|protocol| Protocol {
@@ -108,13 +106,13 @@ fn to_domain(context: &RequestContext, request: &JoinGroupRequest, unique: &str)
     }
 }
 
-fn accepted(joined: Joined) -> JoinGroupResponse {
+fn accepted(joined: Joined) -> Response {
     let members = joined.members.iter().map(|member| JoinGroupResponseMember {
         member_id: text(&member.member),
         group_instance_id: member.instance.as_ref().map(text),
         metadata: member.metadata.clone(),
     });
-    JoinGroupResponse {
+    Response {
         generation_id: joined.generation,
         protocol_type: joined.protocol_type.as_ref().map(text),
         protocol_name: Some(joined.protocol.as_ref().map(text).unwrap_or_default()),
@@ -122,12 +120,12 @@ fn accepted(joined: Joined) -> JoinGroupResponse {
         skip_assignment: joined.skip_assignment,
         member_id: text(&joined.member),
         members: members.collect(),
-        ..JoinGroupResponse::default()
+        ..Response::default()
     }
 }
 
-fn refused(version: i16, error: ErrorCode, member: &str) -> JoinGroupResponse {
-    JoinGroupResponse {
+fn refused(version: i16, error: ErrorCode, member: &str) -> Response {
+    Response {
         error_code: error.code(),
         member_id: member.into(),
         protocol_name: if version >= 7 {
@@ -135,7 +133,7 @@ fn refused(version: i16, error: ErrorCode, member: &str) -> JoinGroupResponse {
         } else {
             Some(wire::Str::new())
         },
-        ..JoinGroupResponse::default()
+        ..Response::default()
     }
 }
 

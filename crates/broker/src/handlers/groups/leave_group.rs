@@ -8,7 +8,9 @@ use std::sync::Arc;
 use coordinator::{Answer, LeavingMember, LeftMember};
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
+use wire::messages::leave_group::{
+    LeaveGroupRequest as Request, LeaveGroupResponse as Response, MemberResponse,
+};
 
 use super::{MISMATCH, ask, code, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -17,15 +19,11 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct LeaveGroup;
 
 impl Handler for LeaveGroup {
-    type Request = LeaveGroupRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<LeaveGroupRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: LeaveGroupRequest,
-    ) -> Reply<LeaveGroupResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
             return Reply::Now(refused(error));
         }
@@ -64,7 +62,7 @@ impl Handler for LeaveGroup {
     }
 }
 
-fn answered(version: i16, left: &[LeftMember]) -> LeaveGroupResponse {
+fn answered(version: i16, left: &[LeftMember]) -> Response {
     let error = |member: &LeftMember| member.result.err().map_or(ErrorCode::None, code);
     if version <= 2 {
         return refused(left.first().map_or(ErrorCode::None, error));
@@ -74,15 +72,15 @@ fn answered(version: i16, left: &[LeftMember]) -> LeaveGroupResponse {
         group_instance_id: member.instance.as_ref().map(text),
         error_code: error(member).code(),
     });
-    LeaveGroupResponse {
+    Response {
         members: members.collect(),
-        ..LeaveGroupResponse::default()
+        ..Response::default()
     }
 }
 
-fn refused(error: ErrorCode) -> LeaveGroupResponse {
-    LeaveGroupResponse {
+fn refused(error: ErrorCode) -> Response {
+    Response {
         error_code: error.code(),
-        ..LeaveGroupResponse::default()
+        ..Response::default()
     }
 }

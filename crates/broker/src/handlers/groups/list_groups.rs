@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use coordinator::GroupFilter;
 use model::acl::{Operation, Resource, ResourceType};
-use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
+use wire::messages::list_groups::{
+    ListGroupsRequest as Request, ListGroupsResponse as Response, ListedGroup,
+};
 
 use super::text;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -15,19 +17,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct ListGroups;
 
 impl Handler for ListGroups {
-    type Request = ListGroupsRequest;
+    type Request = Request;
     // There may be very many groups.
-    const SPEC: ApiSpec = ApiSpec::of::<ListGroupsRequest>(Place::RequestHandler);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::Cluster),
         (Operation::Describe, ResourceType::Group),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ListGroupsRequest,
-    ) -> Reply<ListGroupsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let words = |filter: &[wire::Str]| filter.iter().map(ToString::to_string).collect();
         let filter = GroupFilter {
             states: words(&request.states_filter),
@@ -39,13 +37,13 @@ impl Handler for ListGroups {
             sees_all || rights.could(Operation::Describe, Resource::group(&it.group))
         };
         Reply::Now(match node.groups().look_everywhere(|shard| shard.list(&filter)) {
-            Ok(shards) => ListGroupsResponse {
+            Ok(shards) => Response {
                 groups: shards.into_iter().flatten().filter(is_seen).map(listed).collect(),
-                ..ListGroupsResponse::default()
+                ..Response::default()
             },
-            Err(unavailable) => ListGroupsResponse {
+            Err(unavailable) => Response {
                 error_code: unavailable.code().code(),
-                ..ListGroupsResponse::default()
+                ..Response::default()
             },
         })
     }

@@ -15,8 +15,8 @@ use metadata::Image;
 use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, Uuid};
 use wire::messages::offset_commit::{
-    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
-    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
+    OffsetCommitRequest as Request, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+    OffsetCommitResponse as Response, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
 use super::{MISMATCH, ask, code, own, own_some};
@@ -26,18 +26,14 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct OffsetCommit;
 
 impl Handler for OffsetCommit {
-    type Request = OffsetCommitRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<OffsetCommitRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[
         (Operation::Read, ResourceType::Group),
         (Operation::Read, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: OffsetCommitRequest,
-    ) -> Reply<OffsetCommitResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let (image, rights) = (node.metadata.image(), node.rights(context));
         let admitted = rights
@@ -195,7 +191,7 @@ pub(in crate::handlers) fn judge_topic(
 }
 
 /// The answer, with what became of each offset that was given to the group.
-fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> OffsetCommitResponse {
+fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> Response {
     let topics = judged.into_iter().map(|(mut topic, partitions)| {
         let partitions = partitions.into_iter().map(|(partition_index, judgement)| {
             let error_code = judgement.map_or_else(|error| error, &committed).code();
@@ -207,8 +203,8 @@ fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> Offse
         topic.partitions = partitions.collect();
         topic
     });
-    OffsetCommitResponse {
+    Response {
         topics: topics.collect(),
-        ..OffsetCommitResponse::default()
+        ..Response::default()
     }
 }

@@ -9,8 +9,8 @@ use metadata::Image;
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
 use wire::messages::offset_delete::{
-    OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse, OffsetDeleteResponsePartition,
-    OffsetDeleteResponseTopic,
+    OffsetDeleteRequest as Request, OffsetDeleteRequestTopic, OffsetDeleteResponse as Response,
+    OffsetDeleteResponsePartition, OffsetDeleteResponseTopic,
 };
 
 use super::{MISMATCH, ask, code, own};
@@ -20,18 +20,14 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct OffsetDelete;
 
 impl Handler for OffsetDelete {
-    type Request = OffsetDeleteRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<OffsetDeleteRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[
         (Operation::Delete, ResourceType::Group),
         (Operation::Read, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: OffsetDeleteRequest,
-    ) -> Reply<OffsetDeleteResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (image, rights) = (node.metadata.image(), node.rights(context));
         if let Err(error) = rights.on_group(Operation::Delete, &request.group_id) {
             return Reply::Now(refused(error));
@@ -88,7 +84,7 @@ fn judge(image: &Image, rights: &Rights, topic: &OffsetDeleteRequestTopic) -> Ju
     (answer, known)
 }
 
-fn respond(judged: Vec<Judged>, results: &[Result<(), SubscribedTopic>]) -> OffsetDeleteResponse {
+fn respond(judged: Vec<Judged>, results: &[Result<(), SubscribedTopic>]) -> Response {
     let topics = judged.into_iter().zip(results).map(|((mut topic, _), result)| {
         if let Err(SubscribedTopic) = result {
             for partition in &mut topic.partitions {
@@ -99,15 +95,15 @@ fn respond(judged: Vec<Judged>, results: &[Result<(), SubscribedTopic>]) -> Offs
         }
         topic
     });
-    OffsetDeleteResponse {
+    Response {
         topics: topics.collect(),
-        ..OffsetDeleteResponse::default()
+        ..Response::default()
     }
 }
 
-fn refused(error: ErrorCode) -> OffsetDeleteResponse {
-    OffsetDeleteResponse {
+fn refused(error: ErrorCode) -> Response {
+    Response {
         error_code: error.code(),
-        ..OffsetDeleteResponse::default()
+        ..Response::default()
     }
 }

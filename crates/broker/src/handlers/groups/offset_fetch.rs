@@ -21,9 +21,9 @@ use model::{ErrorCode, Uuid};
 use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::offset_fetch::{
-    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
-    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
-    OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+    OffsetFetchRequest as Request, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+    OffsetFetchResponse as Response, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
+    OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 
 use super::{MISMATCH, code, own, own_some, text};
@@ -36,18 +36,14 @@ use crate::dispatch::{
 pub struct OffsetFetch;
 
 impl Handler for OffsetFetch {
-    type Request = OffsetFetchRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<OffsetFetchRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::Group),
         (Operation::Describe, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: OffsetFetchRequest,
-    ) -> Reply<OffsetFetchResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let stability = if request.require_stable {
             Stability::Required
@@ -95,7 +91,7 @@ struct Asking {
 }
 
 impl Asking {
-    fn go_on(mut self) -> Reply<OffsetFetchResponse> {
+    fn go_on(mut self) -> Reply<Response> {
         while let Some(group) = self.left.next() {
             let mut answer = match self.ask(&group) {
                 Ok(answer) => answer,
@@ -202,7 +198,7 @@ impl Asking {
 }
 
 /// Before v8 the request is about one group.
-fn single_group(request: OffsetFetchRequest) -> OffsetFetchRequestGroup {
+fn single_group(request: Request) -> OffsetFetchRequestGroup {
     let topics = request.topics.map(|topics| {
         let topics = topics.into_iter().map(|topic| OffsetFetchRequestTopics {
             name: topic.name,
@@ -340,11 +336,11 @@ fn refused_topic(topic: &OffsetFetchRequestTopics, error: ErrorCode) -> OffsetFe
     }
 }
 
-fn response(version: i16, mut groups: Vec<OffsetFetchResponseGroup>) -> OffsetFetchResponse {
+fn response(version: i16, mut groups: Vec<OffsetFetchResponseGroup>) -> Response {
     if version >= 8 {
-        return OffsetFetchResponse {
+        return Response {
             groups,
-            ..OffsetFetchResponse::default()
+            ..Response::default()
         };
     }
     let group = groups.pop().unwrap_or_default();
@@ -362,10 +358,10 @@ fn response(version: i16, mut groups: Vec<OffsetFetchResponseGroup>) -> OffsetFe
             })
             .collect(),
     });
-    OffsetFetchResponse {
+    Response {
         topics: topics.collect(),
         error_code: group.error_code,
-        ..OffsetFetchResponse::default()
+        ..Response::default()
     }
 }
 

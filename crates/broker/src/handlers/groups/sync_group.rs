@@ -10,7 +10,7 @@ use bytes::Bytes;
 use coordinator::Answer;
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use wire::messages::sync_group::{SyncGroupRequest as Request, SyncGroupResponse as Response};
 
 use super::{MISMATCH, ask, code, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -19,15 +19,11 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct SyncGroup;
 
 impl Handler for SyncGroup {
-    type Request = SyncGroupRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<SyncGroupRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: SyncGroupRequest,
-    ) -> Reply<SyncGroupResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let says_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
         if context.api_version >= 5 && !says_protocol {
             return Reply::Now(refused(ErrorCode::InconsistentGroupProtocol));
@@ -55,11 +51,11 @@ impl Handler for SyncGroup {
             &request.group_id,
             move |shard, now, waiter| shard.sync(now, sync, waiter),
             |answer| match answer {
-                Ok(Answer::Sync(Ok(synced))) => SyncGroupResponse {
+                Ok(Answer::Sync(Ok(synced))) => Response {
                     protocol_type: synced.protocol_type.as_ref().map(text),
                     protocol_name: synced.protocol.as_ref().map(text),
                     assignment: synced.assignment,
-                    ..SyncGroupResponse::default()
+                    ..Response::default()
                 },
                 Ok(Answer::Sync(Err(error))) => refused(code(error)),
                 Ok(_) => refused(MISMATCH),
@@ -69,9 +65,9 @@ impl Handler for SyncGroup {
     }
 }
 
-fn refused(error: ErrorCode) -> SyncGroupResponse {
-    SyncGroupResponse {
+fn refused(error: ErrorCode) -> Response {
+    Response {
         error_code: error.code(),
-        ..SyncGroupResponse::default()
+        ..Response::default()
     }
 }

@@ -12,7 +12,7 @@ use model::ErrorCode;
 use model::acl::Operation;
 use quorum::{Applicant, Change, Voter, VoterEndpoint};
 use tokio::sync::oneshot;
-use wire::messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
+use wire::messages::add_raft_voter::{AddRaftVoterRequest as Request, AddRaftVoterResponse as Response};
 use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 
 use super::voters::{self, Refused};
@@ -25,36 +25,32 @@ use crate::peers::{Address, Lane, PeerError};
 pub struct AddRaftVoter;
 
 impl Handler for AddRaftVoter {
-    type Request = AddRaftVoterRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AddRaftVoterRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(_: AddRaftVoterRequest) -> Option<AddRaftVoterResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         let refused = (ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED.to_owned());
         Some(response(Err(refused)))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: AddRaftVoterRequest,
-    ) -> Reply<AddRaftVoterResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let node = node.clone();
         let added = async move { Reply::Now(response(add(&node, request).await)) };
         Reply::of_future(added, Keeps::Request)
     }
 }
 
-fn response(outcome: Result<(), Refused>) -> AddRaftVoterResponse {
+fn response(outcome: Result<(), Refused>) -> Response {
     let (error_code, error_message) = voters::told(outcome);
-    AddRaftVoterResponse {
+    Response {
         throttle_time_ms: 0,
         error_code,
         error_message,
     }
 }
 
-async fn add(node: &Node, request: AddRaftVoterRequest) -> Result<(), Refused> {
+async fn add(node: &Node, request: Request) -> Result<(), Refused> {
     voters::check_cluster(node, request.cluster_id.as_ref())?;
     let voter = described(node, &request)?;
     // Nobody is connected to who does not follow the log.
@@ -74,7 +70,7 @@ async fn add(node: &Node, request: AddRaftVoterRequest) -> Result<(), Refused> {
     voters::change(node, Change::Add(applicant), ack, timeout).await
 }
 
-fn described(node: &Node, request: &AddRaftVoterRequest) -> Result<Voter, Refused> {
+fn described(node: &Node, request: &Request) -> Result<Voter, Refused> {
     let endpoints = request.listeners.iter().map(|listener| VoterEndpoint {
         name: listener.name.clone(),
         host: listener.host.clone(),

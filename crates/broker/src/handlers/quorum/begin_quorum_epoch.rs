@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::Operation;
-use wire::messages::begin_quorum_epoch::{BeginQuorumEpochRequest, BeginQuorumEpochResponse};
+use wire::messages::begin_quorum_epoch::{
+    BeginQuorumEpochRequest as Request, BeginQuorumEpochResponse as Response,
+};
 
 use super::ask;
 use crate::controller::messages::epochs;
@@ -14,19 +16,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct BeginQuorumEpoch;
 
 impl Handler for BeginQuorumEpoch {
-    type Request = BeginQuorumEpochRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<BeginQuorumEpochRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: BeginQuorumEpochRequest) -> Option<BeginQuorumEpochResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(epochs::begin_refused(ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: BeginQuorumEpochRequest,
-    ) -> Reply<BeginQuorumEpochResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         match epochs::begin_asked(&node.member.me, request) {
             Ok(asked) => ask(node, context, asked, |response, listener| {
                 epochs::begin_response(&response, listener)

@@ -11,7 +11,7 @@ use quorum::raft::{ReplicaProgress, VoterSet};
 use quorum_controller::QuorumController;
 use wire::Str;
 use wire::messages::describe_quorum::{
-    DescribeQuorumRequest, DescribeQuorumRequestTopicData, DescribeQuorumResponse,
+    DescribeQuorumRequest as Request, DescribeQuorumRequestTopicData, DescribeQuorumResponse as Response,
     DescribeQuorumResponsePartitionData, DescribeQuorumResponseTopicData, Listener, Node as QuorumNode,
     ReplicaState,
 };
@@ -31,23 +31,19 @@ const REFUSED_MAX: usize = 100;
 pub struct DescribeQuorum;
 
 impl Handler for DescribeQuorum {
-    type Request = DescribeQuorumRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeQuorumRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
-    fn refusal(_: DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
-        Some(DescribeQuorumResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
             error_message: Some(CLUSTER_REFUSED.into()),
-            ..DescribeQuorumResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: DescribeQuorumRequest,
-    ) -> Reply<DescribeQuorumResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let is_known = match request.topics.as_slice() {
             [topic] => {
                 &*topic.topic_name == CLUSTER_METADATA
@@ -69,17 +65,17 @@ impl Handler for DescribeQuorum {
     }
 }
 
-fn unknown(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
+fn unknown(request: &Request) -> Response {
     let named: usize = request
         .topics
         .iter()
         .map(|topic| 1 + topic.partitions.len())
         .sum();
     if named > REFUSED_MAX {
-        return DescribeQuorumResponse {
+        return Response {
             error_code: ErrorCode::UnknownTopicOrPartition.code(),
             error_message: Some(ONLY_ONE.into()),
-            ..DescribeQuorumResponse::default()
+            ..Response::default()
         };
     }
     let partitions = |topic: &DescribeQuorumRequestTopicData| {
@@ -99,13 +95,13 @@ fn unknown(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
             topic_name: topic.topic_name.clone(),
             partitions: partitions(topic),
         });
-    DescribeQuorumResponse {
+    Response {
         topics: topics.collect(),
-        ..DescribeQuorumResponse::default()
+        ..Response::default()
     }
 }
 
-fn describe(node: &QuorumController) -> DescribeQuorumResponse {
+fn describe(node: &QuorumController) -> Response {
     let raft = node.raft();
     let mut partition = DescribeQuorumResponsePartitionData {
         partition_index: 0,
@@ -129,7 +125,7 @@ fn describe(node: &QuorumController) -> DescribeQuorumResponse {
             partition.high_watermark = -1;
         }
     }
-    DescribeQuorumResponse {
+    Response {
         error_code: 0,
         error_message: NOTHING_WRONG,
         topics: vec![DescribeQuorumResponseTopicData {
@@ -137,7 +133,7 @@ fn describe(node: &QuorumController) -> DescribeQuorumResponse {
             partitions: vec![partition],
         }],
         nodes,
-        ..DescribeQuorumResponse::default()
+        ..Response::default()
     }
 }
 

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::Operation;
-use wire::messages::end_quorum_epoch::{EndQuorumEpochRequest, EndQuorumEpochResponse};
+use wire::messages::end_quorum_epoch::{
+    EndQuorumEpochRequest as Request, EndQuorumEpochResponse as Response,
+};
 
 use super::ask;
 use crate::controller::messages::epochs;
@@ -14,19 +16,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct EndQuorumEpoch;
 
 impl Handler for EndQuorumEpoch {
-    type Request = EndQuorumEpochRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<EndQuorumEpochRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: EndQuorumEpochRequest) -> Option<EndQuorumEpochResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(epochs::end_refused(ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: EndQuorumEpochRequest,
-    ) -> Reply<EndQuorumEpochResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         match epochs::end_asked(&node.member.me, request) {
             Ok(asked) => ask(node, context, asked, |response, listener| {
                 epochs::end_response(&response, listener)

@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use model::ErrorCode;
 use model::acl::Operation;
 use wire::Segment;
-use wire::messages::envelope::{EnvelopeRequest, EnvelopeResponse};
+use wire::messages::envelope::{EnvelopeRequest as Request, EnvelopeResponse as Response};
 
 use crate::config::ListenerUse;
 use crate::dispatch::{
@@ -25,19 +25,15 @@ const LENGTH_BYTES: usize = 4;
 pub struct Envelope;
 
 impl Handler for Envelope {
-    type Request = EnvelopeRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<EnvelopeRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: EnvelopeRequest) -> Option<EnvelopeResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(refused(ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: EnvelopeRequest,
-    ) -> Reply<EnvelopeResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         static FORWARDED: LazyLock<ApiTable> = LazyLock::new(|| ApiTable::new(APIS, ListenerUse::Broker));
         if !node.controller.is_active() {
             return Reply::Now(refused(ErrorCode::NotController));
@@ -55,16 +51,16 @@ impl Handler for Envelope {
     }
 }
 
-fn refused(error: ErrorCode) -> EnvelopeResponse {
-    EnvelopeResponse {
+fn refused(error: ErrorCode) -> Response {
+    Response {
         response_data: None,
         error_code: error.code(),
-        ..EnvelopeResponse::default()
+        ..Response::default()
     }
 }
 
 /// The client behind the broker.
-fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<ConnectionInfo>> {
+fn client(context: &RequestContext, request: &Request) -> Option<Arc<ConnectionInfo>> {
     let (principal, proof) = match &request.request_principal {
         Some(data) => read_principal(data.clone())?,
         None => (ANONYMOUS.to_owned(), Proof::None),
@@ -135,7 +131,7 @@ fn read_principal(data: Bytes) -> Option<(String, Proof)> {
 }
 
 /// The answer to the client, once it is there.
-fn reply(node: &Arc<Node>, outcome: Outcome) -> Reply<EnvelopeResponse> {
+fn reply(node: &Arc<Node>, outcome: Outcome) -> Reply<Response> {
     match outcome {
         Outcome::Answer(frame) => Reply::Now(answer(node, &frame)),
         Outcome::Pending(pending) => Reply::Later {
@@ -153,7 +149,7 @@ fn reply(node: &Arc<Node>, outcome: Outcome) -> Reply<EnvelopeResponse> {
     }
 }
 
-fn answer(node: &Node, frame: &[Segment]) -> EnvelopeResponse {
+fn answer(node: &Node, frame: &[Segment]) -> Response {
     let mut bytes = BytesMut::new();
     for segment in frame {
         if let Segment::Bytes(part) = segment {
@@ -163,7 +159,7 @@ fn answer(node: &Node, frame: &[Segment]) -> EnvelopeResponse {
     // A client is answered once the image has its change, which may be before the controller has said how far it is.
     let acted_on = node.metadata.image().position.offset.0.saturating_add(1);
     let committed_end = acted_on.max(node.controller.standing().borrow().committed_end.0);
-    EnvelopeResponse {
+    Response {
         response_data: Some(bytes.freeze().slice(LENGTH_BYTES..)),
         error_code: 0,
         committed_end,
@@ -175,8 +171,8 @@ struct Enveloped {
     pending: Box<dyn Pending>,
 }
 
-impl Awaited<EnvelopeResponse> for Enveloped {
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<EnvelopeResponse>> {
+impl Awaited<Response> for Enveloped {
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<Response>> {
         let outcome = ready!(self.pending.poll(context));
         Poll::Ready(reply(&self.node, outcome))
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::Operation;
-use wire::messages::fetch::{FetchRequest, FetchResponse};
+use wire::messages::fetch::{FetchRequest as Request, FetchResponse as Response};
 
 use super::ask;
 use crate::controller::messages::fetch;
@@ -14,15 +14,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct FetchMetadata;
 
 impl Handler for FetchMetadata {
-    type Request = FetchRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<FetchRequest>(Place::Inline).not_on_broker();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).not_on_broker();
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: FetchRequest) -> Option<FetchResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(fetch::refused(ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(node: &Arc<Node>, context: &RequestContext, request: FetchRequest) -> Reply<FetchResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let named = request.cluster_id.as_deref();
         let is_of_cluster = named.is_some_and(|named| node.member.me.is_named_by(named));
         match fetch::asked(&node.member.me, context.api_version, request) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::Operation;
-use wire::messages::fetch_snapshot::{FetchSnapshotRequest, FetchSnapshotResponse};
+use wire::messages::fetch_snapshot::{FetchSnapshotRequest as Request, FetchSnapshotResponse as Response};
 
 use super::ask;
 use crate::controller::messages::fetch_snapshot;
@@ -14,19 +14,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct FetchSnapshot;
 
 impl Handler for FetchSnapshot {
-    type Request = FetchSnapshotRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<FetchSnapshotRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: FetchSnapshotRequest) -> Option<FetchSnapshotResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(fetch_snapshot::refused(ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: FetchSnapshotRequest,
-    ) -> Reply<FetchSnapshotResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         match fetch_snapshot::asked(&node.member.me, request) {
             Ok((asked, snapshot)) => ask(node, context, asked, move |response, listener| {
                 fetch_snapshot::response(response, snapshot, listener)

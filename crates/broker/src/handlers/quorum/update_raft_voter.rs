@@ -7,7 +7,9 @@ use std::sync::Arc;
 use model::ErrorCode;
 use model::acl::Operation;
 use quorum::{Applicant, Change, VoterEndpoint};
-use wire::messages::update_raft_voter::{CurrentLeader, UpdateRaftVoterRequest, UpdateRaftVoterResponse};
+use wire::messages::update_raft_voter::{
+    CurrentLeader, UpdateRaftVoterRequest as Request, UpdateRaftVoterResponse as Response,
+};
 
 use super::voters;
 use crate::controller::Ack;
@@ -17,26 +19,22 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct UpdateRaftVoter;
 
 impl Handler for UpdateRaftVoter {
-    type Request = UpdateRaftVoterRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<UpdateRaftVoterRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: UpdateRaftVoterRequest) -> Option<UpdateRaftVoterResponse> {
-        Some(UpdateRaftVoterResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..UpdateRaftVoterResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: UpdateRaftVoterRequest,
-    ) -> Reply<UpdateRaftVoterResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (node, listener) = (node.clone(), context.listener().name.clone());
         let updated = async move {
             let error = update(&node, request).await.err().unwrap_or(ErrorCode::None);
-            Reply::Now(UpdateRaftVoterResponse {
+            Reply::Now(Response {
                 throttle_time_ms: 0,
                 error_code: error.code(),
                 current_leader: current_leader(&node, &listener),
@@ -46,13 +44,13 @@ impl Handler for UpdateRaftVoter {
     }
 }
 
-async fn update(node: &Node, request: UpdateRaftVoterRequest) -> Result<(), ErrorCode> {
+async fn update(node: &Node, request: Request) -> Result<(), ErrorCode> {
     let change = Change::Update(applicant(node, &request)?);
     let changed = voters::change(node, change, Ack::Appended, voters::patience(node)).await;
     changed.map_err(|(error, _)| error)
 }
 
-fn applicant(node: &Node, request: &UpdateRaftVoterRequest) -> Result<Applicant, ErrorCode> {
+fn applicant(node: &Node, request: &Request) -> Result<Applicant, ErrorCode> {
     node.member.me.is_of(request.cluster_id.as_ref())?;
     let epoch = node.controller.standing().borrow().epoch;
     match request.current_leader_epoch.cmp(&epoch.0) {

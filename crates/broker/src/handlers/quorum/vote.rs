@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::Operation;
-use wire::messages::vote::{VoteRequest, VoteResponse};
+use wire::messages::vote::{VoteRequest as Request, VoteResponse as Response};
 
 use super::ask;
 use crate::controller::messages::vote;
@@ -14,15 +14,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct Vote;
 
 impl Handler for Vote {
-    type Request = VoteRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<VoteRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: VoteRequest) -> Option<VoteResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(vote::refused(ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(node: &Arc<Node>, context: &RequestContext, request: VoteRequest) -> Reply<VoteResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         match vote::asked(&node.member.me, request) {
             Ok(asked) => ask(node, context, asked, |response, listener| {
                 vote::response(&response, listener)

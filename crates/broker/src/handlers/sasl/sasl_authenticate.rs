@@ -6,7 +6,9 @@
 use std::sync::Arc;
 
 use model::ErrorCode;
-use wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+use wire::messages::sasl_authenticate::{
+    SaslAuthenticateRequest as Request, SaslAuthenticateResponse as Response,
+};
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
@@ -14,19 +16,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct SaslAuthenticate;
 
 impl Handler for SaslAuthenticate {
-    type Request = SaslAuthenticateRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<SaslAuthenticateRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Open;
 
-    fn handle(
-        _: &Arc<Node>,
-        _: &RequestContext,
-        _: SaslAuthenticateRequest,
-    ) -> Reply<SaslAuthenticateResponse> {
-        Reply::Now(SaslAuthenticateResponse {
+    fn handle(_: &Arc<Node>, _: &RequestContext, _: Request) -> Reply<Response> {
+        Reply::Now(Response {
             error_code: ErrorCode::IllegalSaslState.code(),
             error_message: Some("SaslAuthenticate request received after successful authentication".into()),
-            ..SaslAuthenticateResponse::default()
+            ..Response::default()
         })
     }
 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use model::ErrorCode;
-use wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+use wire::messages::sasl_handshake::{SaslHandshakeRequest as Request, SaslHandshakeResponse as Response};
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
@@ -15,12 +15,12 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct SaslHandshake;
 
 impl Handler for SaslHandshake {
-    type Request = SaslHandshakeRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<SaslHandshakeRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Open;
 
-    fn handle(_: &Arc<Node>, _: &RequestContext, _: SaslHandshakeRequest) -> Reply<SaslHandshakeResponse> {
-        Reply::Now(SaslHandshakeResponse {
+    fn handle(_: &Arc<Node>, _: &RequestContext, _: Request) -> Reply<Response> {
+        Reply::Now(Response {
             error_code: ErrorCode::IllegalSaslState.code(),
             mechanisms: Vec::new(),
         })

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use model::{ErrorCode, Uuid};
 use wire::messages::get_telemetry_subscriptions::{
-    GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse,
+    GetTelemetrySubscriptionsRequest as Request, GetTelemetrySubscriptionsResponse as Response,
 };
 use wire::records::Codec;
 
@@ -19,35 +19,27 @@ const CODECS: [Codec; 4] = [Codec::Zstd, Codec::Lz4, Codec::Gzip, Codec::Snappy]
 pub struct GetTelemetrySubscriptions;
 
 impl Handler for GetTelemetrySubscriptions {
-    type Request = GetTelemetrySubscriptionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<Self::Request>(Place::RequestHandler).advertised_with_collector();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler).advertised_with_collector();
     const ACCESS: Access = Access::Open;
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: Self::Request,
-    ) -> Reply<GetTelemetrySubscriptionsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let answer = subscribe(node, context, request.client_instance_id);
-        Reply::Now(answer.unwrap_or_else(|error| GetTelemetrySubscriptionsResponse {
+        Reply::Now(answer.unwrap_or_else(|error| Response {
             error_code: error.code(),
-            ..GetTelemetrySubscriptionsResponse::default()
+            ..Response::default()
         }))
     }
 }
 
-fn subscribe(
-    node: &Node,
-    context: &RequestContext,
-    id: Uuid,
-) -> Result<GetTelemetrySubscriptionsResponse, ErrorCode> {
+fn subscribe(node: &Node, context: &RequestContext, id: Uuid) -> Result<Response, ErrorCode> {
     let id = match id.is_zero() {
         true => random_uuid().map_err(|_| ErrorCode::UnknownServerError)?,
         false => id,
     };
     let (image, sender) = (node.metadata.image(), sender(node, context, id));
     let subscription = node.telemetry.subscribe(&image.configs, &sender).map_err(code)?;
-    Ok(GetTelemetrySubscriptionsResponse {
+    Ok(Response {
         client_instance_id: id,
         subscription_id: subscription.id,
         accepted_compression_types: CODECS.map(Codec::id).to_vec(),
@@ -55,6 +47,6 @@ fn subscribe(
         telemetry_max_bytes: i32::try_from(node.config.telemetry_max_bytes).unwrap_or(i32::MAX),
         delta_temporality: true,
         requested_metrics: subscription.metrics.into_iter().map(Into::into).collect(),
-        ..GetTelemetrySubscriptionsResponse::default()
+        ..Response::default()
     })
 }

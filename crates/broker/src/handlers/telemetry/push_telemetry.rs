@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use model::{ErrorCode, Uuid};
-use wire::messages::push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
+use wire::messages::push_telemetry::{PushTelemetryRequest as Request, PushTelemetryResponse as Response};
 
 use super::{code, sender};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -13,15 +13,11 @@ use crate::telemetry::Push;
 pub struct PushTelemetry;
 
 impl Handler for PushTelemetry {
-    type Request = PushTelemetryRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<Self::Request>(Place::RequestHandler).advertised_with_collector();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler).advertised_with_collector();
     const ACCESS: Access = Access::Open;
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: PushTelemetryRequest,
-    ) -> Reply<PushTelemetryResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let push = Push {
             subscription_id: request.subscription_id,
             is_last: request.terminating,
@@ -36,9 +32,9 @@ impl Handler for PushTelemetry {
                 node.telemetry.push(&image.configs, &sender, &push).map_err(code)
             }
         };
-        Reply::Now(PushTelemetryResponse {
+        Reply::Now(Response {
             error_code: taken.err().unwrap_or(ErrorCode::None).code(),
-            ..PushTelemetryResponse::default()
+            ..Response::default()
         })
     }
 }

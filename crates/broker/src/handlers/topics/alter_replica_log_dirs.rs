@@ -11,8 +11,8 @@ use ::metadata::Image;
 use model::acl::Operation;
 use model::{ErrorCode, TopicPartition};
 use wire::messages::alter_replica_log_dirs::{
-    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
-    AlterReplicaLogDirsResponse,
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest as Request,
+    AlterReplicaLogDirsResponse as Response,
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -22,12 +22,12 @@ use crate::replicas::MoveRefused;
 pub struct AlterReplicaLogDirs;
 
 impl Handler for AlterReplicaLogDirs {
-    type Request = AlterReplicaLogDirsRequest;
+    type Request = Request;
     // It makes folders.
-    const SPEC: ApiSpec = ApiSpec::of::<AlterReplicaLogDirsRequest>(Place::RequestHandler);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: AlterReplicaLogDirsRequest) -> Option<AlterReplicaLogDirsResponse> {
+    fn refusal(request: Request) -> Option<Response> {
         let topics = request.dirs.into_iter().flat_map(|dir| dir.topics);
         let results = topics.map(|topic| AlterReplicaLogDirTopicResult {
             topic_name: topic.name,
@@ -35,17 +35,13 @@ impl Handler for AlterReplicaLogDirs {
                 .map(|index| result(index, ErrorCode::ClusterAuthorizationFailed))
                 .collect(),
         });
-        Some(AlterReplicaLogDirsResponse {
+        Some(Response {
             throttle_time_ms: 0,
             results: results.collect(),
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: AlterReplicaLogDirsRequest,
-    ) -> Reply<AlterReplicaLogDirsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let paths: Vec<PathBuf> = request.dirs.iter().map(|dir| PathBuf::from(&*dir.path)).collect();
         // A partition that is named twice goes where it was named last.
         let mut asked = BTreeMap::new();
@@ -72,7 +68,7 @@ impl Handler for AlterReplicaLogDirs {
                 topic_name: name.into(),
                 partitions,
             });
-        Reply::Now(AlterReplicaLogDirsResponse {
+        Reply::Now(Response {
             throttle_time_ms: 0,
             results: results.collect(),
         })

@@ -9,7 +9,7 @@ use model::acl::{Operation, ResourceType};
 use model::{BrokerId, ErrorCode};
 use tokio::sync::oneshot;
 use wire::messages::create_partitions::{
-    CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsResponse,
+    CreatePartitionsAssignment, CreatePartitionsRequest as Request, CreatePartitionsResponse as Response,
     CreatePartitionsTopicResult,
 };
 
@@ -20,21 +20,17 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct CreatePartitions;
 
 impl Handler for CreatePartitions {
-    type Request = CreatePartitionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<CreatePartitionsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Each(&[(Operation::Alter, ResourceType::Topic)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        mut request: CreatePartitionsRequest,
-    ) -> Reply<CreatePartitionsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, mut request: Request) -> Reply<Response> {
         let admitted = match quota::admit(node, context, Self::SPEC.key) {
             Ok(admitted) => admitted,
             Err(exhausted) => {
                 let (error, message) = (ErrorCode::ThrottlingQuotaExceeded, exhausted.to_string());
                 let refused = |name: &str| outcome(name, error, Some(message.clone()));
-                return Reply::Now(CreatePartitionsResponse {
+                return Reply::Now(Response {
                     throttle_time_ms: exhausted.0,
                     results: request.topics.iter().map(|topic| refused(&topic.name)).collect(),
                 });
@@ -70,7 +66,7 @@ impl Handler for CreatePartitions {
                 }
             };
             results.extend(forbidden);
-            Reply::Now(CreatePartitionsResponse {
+            Reply::Now(Response {
                 throttle_time_ms: admitted.pause(),
                 results,
             })
@@ -79,10 +75,7 @@ impl Handler for CreatePartitions {
 }
 
 /// Takes the topics out that may not be altered, and yields their answers.
-fn take_forbidden(
-    rights: &Rights,
-    request: &mut CreatePartitionsRequest,
-) -> Vec<CreatePartitionsTopicResult> {
+fn take_forbidden(rights: &Rights, request: &mut Request) -> Vec<CreatePartitionsTopicResult> {
     let may = |name: &str| rights.on_topic(Operation::Alter, name).is_ok();
     let refused = take_refused(&mut request.topics, |topic| &topic.name, may).into_iter();
     let words = |error: ErrorCode| (error == ErrorCode::InvalidRequest).then(|| DUPLICATE.to_owned());
@@ -91,7 +84,7 @@ fn take_forbidden(
         .collect()
 }
 
-fn commands(request: &CreatePartitionsRequest) -> Vec<Command> {
+fn commands(request: &Request) -> Vec<Command> {
     let brokers = |assignment: &CreatePartitionsAssignment| {
         assignment
             .broker_ids

@@ -16,7 +16,8 @@ use model::config::{ConfigKey, topic_keys};
 use model::{BrokerId, ErrorCode};
 use tokio::sync::oneshot;
 use wire::messages::create_topics::{
-    CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
+    CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest as Request,
+    CreateTopicsResponse as Response,
 };
 
 use super::{DUPLICATE, controller_code, deadline_ms, quota, take_refused};
@@ -32,25 +33,21 @@ const SETTING_TEXT: usize = 100;
 pub struct CreateTopics;
 
 impl Handler for CreateTopics {
-    type Request = CreateTopicsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<CreateTopicsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Each(&[
         (Operation::Create, ResourceType::Cluster),
         (Operation::Create, ResourceType::Topic),
         (Operation::DescribeConfigs, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        mut request: CreateTopicsRequest,
-    ) -> Reply<CreateTopicsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, mut request: Request) -> Reply<Response> {
         let admitted = match quota::admit(node, context, Self::SPEC.key) {
             Ok(admitted) => admitted,
             Err(exhausted) => {
                 let error = ErrorCode::ThrottlingQuotaExceeded;
                 let refused = |topic| refused(topic, error, Some(exhausted.to_string()));
-                return Reply::Now(CreateTopicsResponse {
+                return Reply::Now(Response {
                     throttle_time_ms: exhausted.0,
                     topics: request.topics.iter().map(refused).collect(),
                 });
@@ -87,7 +84,7 @@ impl Handler for CreateTopics {
                 log(&rights, mode, &topics);
                 hide_settings(&rights, &mut topics);
                 topics.extend(forbidden);
-                CreateTopicsResponse {
+                Response {
                     throttle_time_ms: admitted.pause(),
                     topics,
                 }
@@ -97,7 +94,7 @@ impl Handler for CreateTopics {
 }
 
 /// Takes the topics out that may not be made, and yields their answers.
-fn take_forbidden(rights: &Rights, request: &mut CreateTopicsRequest) -> Vec<CreatableTopicResult> {
+fn take_forbidden(rights: &Rights, request: &mut Request) -> Vec<CreatableTopicResult> {
     let may = |name: &str| rights.may_create_topic(name);
     let refused = take_refused(&mut request.topics, |topic| &topic.name, may).into_iter();
     let results = refused.map(|(name, error)| CreatableTopicResult {

@@ -12,7 +12,9 @@ use model::acl::{Operation, Resource, ResourceType};
 use model::{ErrorCode, Uuid};
 use tokio::sync::oneshot;
 use wire::Str;
-use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
+use wire::messages::delete_topics::{
+    DeletableTopicResult, DeleteTopicsRequest as Request, DeleteTopicsResponse as Response,
+};
 
 use super::{controller_code, deadline_ms, quota};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
@@ -22,19 +24,15 @@ use crate::handlers::permissions::TOPIC_REFUSED;
 pub struct DeleteTopics;
 
 impl Handler for DeleteTopics {
-    type Request = DeleteTopicsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DeleteTopicsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Each(&[
         (Operation::Delete, ResourceType::Cluster),
         (Operation::Delete, ResourceType::Topic),
         (Operation::Describe, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DeleteTopicsRequest,
-    ) -> Reply<DeleteTopicsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let topics = references(context.api_version, &request);
         if !node.config.topics.delete_enable {
             let error = if context.api_version < 3 {
@@ -48,7 +46,7 @@ impl Handler for DeleteTopics {
             Ok(admitted) => admitted,
             Err(exhausted) => {
                 let error = ErrorCode::ThrottlingQuotaExceeded;
-                return Reply::Now(DeleteTopicsResponse {
+                return Reply::Now(Response {
                     throttle_time_ms: exhausted.0,
                     ..all_refused(&topics, error, &exhausted.to_string())
                 });
@@ -69,7 +67,7 @@ impl Handler for DeleteTopics {
                 Ok(decided) => respond(&rights, decided),
                 Err(error) => all_refused(&topics, controller_code(error), &error.to_string()),
             };
-            Reply::Now(DeleteTopicsResponse {
+            Reply::Now(Response {
                 throttle_time_ms: admitted.pause(),
                 ..response
             })
@@ -77,7 +75,7 @@ impl Handler for DeleteTopics {
     }
 }
 
-fn references(version: i16, request: &DeleteTopicsRequest) -> Vec<TopicReference> {
+fn references(version: i16, request: &Request) -> Vec<TopicReference> {
     let name = |name: &Str| Arc::from(&**name);
     if version < 6 {
         let names = request.topic_names.iter();
@@ -142,7 +140,7 @@ fn refusal(image: &Image, rights: &Rights, topic: &TopicReference) -> Option<Top
     }
 }
 
-fn respond(rights: &Rights, (results, forbidden): Decided) -> DeleteTopicsResponse {
+fn respond(rights: &Rights, (results, forbidden): Decided) -> Response {
     let result = |topic: DeletedTopic| {
         let reference = TopicReference {
             name: topic.name,
@@ -161,18 +159,18 @@ fn respond(rights: &Rights, (results, forbidden): Decided) -> DeleteTopicsRespon
         }
     };
     let refused = all_refused(&forbidden, ErrorCode::TopicAuthorizationFailed, TOPIC_REFUSED);
-    DeleteTopicsResponse {
+    Response {
         throttle_time_ms: 0,
         responses: results.into_iter().map(result).chain(refused.responses).collect(),
     }
 }
 
-fn all_refused(topics: &[TopicReference], error: ErrorCode, message: &str) -> DeleteTopicsResponse {
+fn all_refused(topics: &[TopicReference], error: ErrorCode, message: &str) -> Response {
     let responses = topics
         .iter()
         .map(|topic| outcome(topic, error, Some(message)))
         .collect();
-    DeleteTopicsResponse {
+    Response {
         throttle_time_ms: 0,
         responses,
     }

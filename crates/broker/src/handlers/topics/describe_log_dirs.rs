@@ -13,8 +13,8 @@ use std::sync::Arc;
 use model::ErrorCode;
 use model::acl::Operation;
 use wire::messages::describe_log_dirs::{
-    DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
-    DescribeLogDirsTopic,
+    DescribeLogDirsPartition, DescribeLogDirsRequest as Request, DescribeLogDirsResponse as Response,
+    DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -24,35 +24,31 @@ use crate::replicas::{DirContent, FutureContent};
 pub struct DescribeLogDirs;
 
 /// What the balancer and its commands ask for, which costs nothing for each partition.
-fn balancing(node: &Node) -> DescribeLogDirsResponse {
+fn balancing(node: &Node) -> Response {
     let sync_time_us = node.replicas().sync_time_us();
     let draining = node.metadata.image().draining_brokers();
-    DescribeLogDirsResponse {
+    Response {
         sync_time_us: sync_time_us.and_then(|us| i64::try_from(us).ok()).unwrap_or(-1),
         draining_brokers: draining.iter().map(|id| id.0).collect(),
         balancer_state: node.metrics.balancing.state().into(),
-        ..DescribeLogDirsResponse::default()
+        ..Response::default()
     }
 }
 
 impl Handler for DescribeLogDirs {
-    type Request = DescribeLogDirsRequest;
+    type Request = Request;
     // It asks the file systems for their room.
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeLogDirsRequest>(Place::RequestHandler);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
-    fn refusal(_: DescribeLogDirsRequest) -> Option<DescribeLogDirsResponse> {
-        Some(DescribeLogDirsResponse {
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response {
             error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..DescribeLogDirsResponse::default()
+            ..Response::default()
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: DescribeLogDirsRequest,
-    ) -> Reply<DescribeLogDirsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         if request.asks_for_balancing {
             return Reply::Now(balancing(node));
         }
@@ -80,9 +76,9 @@ impl Handler for DescribeLogDirs {
         for future in &futures {
             add_future(&mut results, future);
         }
-        Reply::Now(DescribeLogDirsResponse {
+        Reply::Now(Response {
             results,
-            ..DescribeLogDirsResponse::default()
+            ..Response::default()
         })
     }
 }

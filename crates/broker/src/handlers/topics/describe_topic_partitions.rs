@@ -11,7 +11,7 @@ use model::acl::{Operation, Resource, ResourceType};
 use model::{ErrorCode, is_internal, validate_topic_name};
 use wire::Str;
 use wire::messages::describe_topic_partitions::{
-    Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
+    Cursor, DescribeTopicPartitionsRequest as Request, DescribeTopicPartitionsResponse as Response,
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 
@@ -22,15 +22,11 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct DescribeTopicPartitions;
 
 impl Handler for DescribeTopicPartitions {
-    type Request = DescribeTopicPartitionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeTopicPartitionsRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::Topic)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeTopicPartitionsRequest,
-    ) -> Reply<DescribeTopicPartitionsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (image, rights) = (node.metadata.image(), node.rights(context));
         let (connection, limit) = (
             context.connection.clone(),
@@ -52,12 +48,7 @@ impl Handler for DescribeTopicPartitions {
     }
 }
 
-fn describe(
-    view: &View<'_>,
-    rights: &Rights,
-    request: &DescribeTopicPartitionsRequest,
-    limit: usize,
-) -> DescribeTopicPartitionsResponse {
+fn describe(view: &View<'_>, rights: &Rights, request: &Request, limit: usize) -> Response {
     let is_wrong = |cursor: &Cursor| {
         let is_asked_for = request.topics.iter().any(|topic| topic.name == cursor.topic_name);
         cursor.partition_index < 0 || !(request.topics.is_empty() || is_asked_for)
@@ -67,7 +58,7 @@ fn describe(
             .topics
             .iter()
             .map(|topic| without_partitions(&topic.name, ErrorCode::InvalidRequest));
-        return DescribeTopicPartitionsResponse {
+        return Response {
             topics: refused.collect(),
             ..Default::default()
         };
@@ -79,7 +70,7 @@ fn describe(
         view,
         rights,
         left: asked.min(limit.max(1)),
-        answer: DescribeTopicPartitionsResponse::default(),
+        answer: Response::default(),
     };
     let from = request.cursor.as_ref().map_or("", |cursor| &*cursor.topic_name);
     let first_partition = |name: &str| match &request.cursor {
@@ -125,7 +116,7 @@ struct Page<'a> {
     view: &'a View<'a>,
     rights: &'a Rights,
     left: usize,
-    answer: DescribeTopicPartitionsResponse,
+    answer: Response,
 }
 
 impl Page<'_> {

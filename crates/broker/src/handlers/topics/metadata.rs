@@ -19,7 +19,7 @@ use model::acl::{Operation, Resource, ResourceType};
 use model::{BrokerId, ErrorCode, Uuid, is_internal, validate_topic_name};
 use wire::Str;
 use wire::messages::metadata::{
-    MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
+    MetadataRequest as Request, MetadataRequestTopic, MetadataResponse as Response, MetadataResponseBroker,
     MetadataResponsePartition, MetadataResponseTopic,
 };
 
@@ -40,8 +40,8 @@ const PARTITION_LISTS: usize = 48;
 pub struct Metadata;
 
 impl Handler for Metadata {
-    type Request = MetadataRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<MetadataRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::Topic),
         (Operation::Create, ResourceType::Topic),
@@ -49,11 +49,7 @@ impl Handler for Metadata {
         (Operation::Describe, ResourceType::Cluster),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: MetadataRequest,
-    ) -> Reply<MetadataResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let question = Question {
             version: context.api_version,
             listener: context.listener().name.clone(),
@@ -85,7 +81,7 @@ struct Question {
     rights: Rights,
     /// `auto.create.topics.enable`.
     auto_create: bool,
-    request: MetadataRequest,
+    request: Request,
 }
 
 impl Question {
@@ -128,7 +124,7 @@ impl Question {
     }
 
     /// The answer, made where it holds up nobody.
-    fn reply(self, image: Arc<Image>) -> Reply<MetadataResponse> {
+    fn reply(self, image: Arc<Image>) -> Reply<Response> {
         if self.is_large(&image) {
             Reply::blocking(move || self.answer(&image))
         } else {
@@ -152,13 +148,13 @@ impl Question {
         }
     }
 
-    fn answer(&self, image: &Image) -> MetadataResponse {
+    fn answer(&self, image: &Image) -> Response {
         if let Some(topics) = self.topics()
             && self.is_wrong()
         {
-            return MetadataResponse {
+            return Response {
                 topics: topics.iter().map(refused).collect(),
-                ..MetadataResponse::default()
+                ..Response::default()
             };
         }
         let mut budget = AnswerBudget::default();
@@ -186,7 +182,7 @@ impl Question {
                     .collect()
             }
         };
-        MetadataResponse {
+        Response {
             throttle_time_ms: 0,
             brokers,
             cluster_id: Some(self.cluster_id.as_ref().into()),
@@ -400,9 +396,9 @@ mod tests {
                 name: Some((*name).into()),
                 ..MetadataRequestTopic::default()
             };
-            let request = MetadataRequest {
+            let request = Request {
                 topics: names.map(|names| names.iter().map(topic).collect()),
-                ..MetadataRequest::default()
+                ..Request::default()
             };
             let question = Question {
                 version: 12,

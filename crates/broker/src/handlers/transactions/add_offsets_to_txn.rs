@@ -6,7 +6,9 @@ use std::sync::Arc;
 use coordinator::{AddPartitions, TransactionVersion};
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+use wire::messages::add_offsets_to_txn::{
+    AddOffsetsToTxnRequest as Request, AddOffsetsToTxnResponse as Response,
+};
 
 use super::{ask, identity, may_commit, offsets_partition};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -15,21 +17,17 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct AddOffsetsToTxn;
 
 impl Handler for AddOffsetsToTxn {
-    type Request = AddOffsetsToTxnRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AddOffsetsToTxnRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[
         (Operation::Write, ResourceType::TransactionalId),
         (Operation::Read, ResourceType::Group),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AddOffsetsToTxnRequest,
-    ) -> Reply<AddOffsetsToTxnResponse> {
-        let answer = |code: ErrorCode| AddOffsetsToTxnResponse {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        let answer = |code: ErrorCode| Response {
             error_code: code.code(),
-            ..AddOffsetsToTxnResponse::default()
+            ..Response::default()
         };
         if let Err(code) = may_commit(
             &node.rights(context),

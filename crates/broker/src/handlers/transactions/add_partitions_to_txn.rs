@@ -16,9 +16,9 @@ use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, is_internal};
 use tokio::sync::oneshot;
 use wire::messages::add_partitions_to_txn::{
-    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
-    AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
-    AddPartitionsToTxnTransaction,
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest as Request,
+    AddPartitionsToTxnResponse as Response, AddPartitionsToTxnResult, AddPartitionsToTxnTopic,
+    AddPartitionsToTxnTopicResult, AddPartitionsToTxnTransaction,
 };
 
 use super::{Refused, answer_of, identity, submit};
@@ -28,34 +28,30 @@ use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Repl
 pub struct AddPartitionsToTxn;
 
 impl Handler for AddPartitionsToTxn {
-    type Request = AddPartitionsToTxnRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AddPartitionsToTxnRequest>(Place::InlineWhileFast).pipelined();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast).pipelined();
     const ACCESS: Access = Access::Each(&[
         (Operation::Write, ResourceType::TransactionalId),
         (Operation::Write, ResourceType::Topic),
         (Operation::ClusterAction, ResourceType::Cluster),
     ]);
 
-    fn charge(request: &AddPartitionsToTxnRequest) -> Charge {
+    fn charge(request: &Request) -> Charge {
         match !request.transactions.is_empty() {
             true => Charge::Exempt,
             false => Charge::Time,
         }
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AddPartitionsToTxnRequest,
-    ) -> Reply<AddPartitionsToTxnResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (version, rights) = (context.api_version, node.rights(context));
         if version < 4 {
             return add_own(node.clone(), rights, version, request);
         }
         if let Err(code) = rights.on_cluster(Operation::ClusterAction) {
-            return Reply::Now(AddPartitionsToTxnResponse {
+            return Reply::Now(Response {
                 error_code: code.code(),
-                ..AddPartitionsToTxnResponse::default()
+                ..Response::default()
             });
         }
         let begun = request
@@ -71,9 +67,9 @@ impl Handler for AddPartitionsToTxn {
                     transactional_id: transaction.transactional_id,
                 });
             }
-            Reply::Now(AddPartitionsToTxnResponse {
+            Reply::Now(Response {
                 results_by_transaction: results,
-                ..AddPartitionsToTxnResponse::default()
+                ..Response::default()
             })
         };
         Reply::of_future(answer, Keeps::Request)
@@ -81,12 +77,7 @@ impl Handler for AddPartitionsToTxn {
 }
 
 /// A producer's request keeps its turn: records behind it count on their partitions being in.
-fn add_own(
-    node: Arc<Node>,
-    rights: Rights,
-    version: i16,
-    request: AddPartitionsToTxnRequest,
-) -> Reply<AddPartitionsToTxnResponse> {
+fn add_own(node: Arc<Node>, rights: Rights, version: i16, request: Request) -> Reply<Response> {
     let own = AddPartitionsToTxnTransaction {
         transactional_id: request.v3_and_below_transactional_id,
         producer_id: request.v3_and_below_producer_id,
@@ -96,9 +87,9 @@ fn add_own(
     };
     let answer = async move {
         let adding = add_allowed(&node, &rights, version, &own);
-        Reply::Now(AddPartitionsToTxnResponse {
+        Reply::Now(Response {
             results_by_topic_v3_and_below: adding.results(version, &own.topics).await,
-            ..AddPartitionsToTxnResponse::default()
+            ..Response::default()
         })
     };
     Reply::of_future(answer, Keeps::Turn)

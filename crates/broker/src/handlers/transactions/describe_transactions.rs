@@ -8,7 +8,8 @@ use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
 use wire::Str;
 use wire::messages::describe_transactions::{
-    DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
+    DescribeTransactionsRequest as Request, DescribeTransactionsResponse as Response, TopicData,
+    TransactionState,
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
@@ -18,18 +19,14 @@ use crate::handlers::distinct;
 pub struct DescribeTransactions;
 
 impl Handler for DescribeTransactions {
-    type Request = DescribeTransactionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeTransactionsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::TransactionalId),
         (Operation::Describe, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeTransactionsRequest,
-    ) -> Reply<DescribeTransactionsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let rights = node.rights(context);
         let describe = |id: &Str| {
             let mut state = find(node, &rights, id).unwrap_or_else(|error| TransactionState {
@@ -42,9 +39,9 @@ impl Handler for DescribeTransactions {
                 ..state
             }
         };
-        Reply::Now(DescribeTransactionsResponse {
+        Reply::Now(Response {
             transaction_states: distinct(request.transactional_ids.iter()).map(describe).collect(),
-            ..DescribeTransactionsResponse::default()
+            ..Response::default()
         })
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use coordinator::{EndTransaction, ProducerIdentity, TransactionError, TransactionVersion};
 use model::acl::{Operation, ResourceType};
-use wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
+use wire::messages::end_txn::{EndTxnRequest as Request, EndTxnResponse as Response};
 
 use super::{Refused, ask, fresh_id, identity};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
@@ -15,18 +15,18 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 pub struct EndTxn;
 
 impl Handler for EndTxn {
-    type Request = EndTxnRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<EndTxnRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[(Operation::Write, ResourceType::TransactionalId)]);
 
-    fn handle(node: &Arc<Node>, context: &RequestContext, request: EndTxnRequest) -> Reply<EndTxnResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Err(code) = node
             .rights(context)
             .on_transaction(Operation::Write, &request.transactional_id)
         {
-            return Reply::Now(EndTxnResponse {
+            return Reply::Now(Response {
                 error_code: code.code(),
-                ..EndTxnResponse::default()
+                ..Response::default()
             });
         }
         let version = context.api_version;
@@ -43,14 +43,14 @@ impl Handler for EndTxn {
         let node = node.clone();
         let answer = async move {
             Reply::Now(match carry_out(&node, end).await {
-                Ok(producer) => EndTxnResponse {
+                Ok(producer) => Response {
                     producer_id: producer.id.0,
                     producer_epoch: producer.epoch.0,
-                    ..EndTxnResponse::default()
+                    ..Response::default()
                 },
-                Err(refused) => EndTxnResponse {
+                Err(refused) => Response {
                     error_code: refused.code(version, 2).code(),
-                    ..EndTxnResponse::default()
+                    ..Response::default()
                 },
             })
         };

@@ -10,7 +10,9 @@ use std::sync::Arc;
 use coordinator::{InitProducer, ProducerIdentity, TransactionError};
 use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
-use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use wire::messages::init_producer_id::{
+    InitProducerIdRequest as Request, InitProducerIdResponse as Response,
+};
 
 use super::{Refused, ask, fresh_id, identity};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
@@ -20,20 +22,16 @@ use crate::replicas::Taken;
 pub struct InitProducerId;
 
 impl Handler for InitProducerId {
-    type Request = InitProducerIdRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<InitProducerIdRequest>(Place::InlineWhileFast);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[
         (Operation::Write, ResourceType::TransactionalId),
         (Operation::IdempotentWrite, ResourceType::Cluster),
         (Operation::Write, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: InitProducerIdRequest,
-    ) -> Reply<InitProducerIdResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Err(code) = allowed(&node.rights(context), request.transactional_id.as_deref()) {
             return Reply::Now(answer(Err(code)));
         }
@@ -102,17 +100,17 @@ async fn initialize(node: &Node, mut init: InitProducer) -> Result<ProducerIdent
     }
 }
 
-fn answer(producer: Result<ProducerIdentity, ErrorCode>) -> InitProducerIdResponse {
+fn answer(producer: Result<ProducerIdentity, ErrorCode>) -> Response {
     match producer {
-        Ok(producer) => InitProducerIdResponse {
+        Ok(producer) => Response {
             producer_id: producer.id.0,
             producer_epoch: producer.epoch.0,
-            ..InitProducerIdResponse::default()
+            ..Response::default()
         },
-        Err(code) => InitProducerIdResponse {
+        Err(code) => Response {
             error_code: code as i16,
             producer_epoch: -1,
-            ..InitProducerIdResponse::default()
+            ..Response::default()
         },
     }
 }

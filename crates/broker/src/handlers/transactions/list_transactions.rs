@@ -13,7 +13,8 @@ use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
 use wire::Str;
 use wire::messages::list_transactions::{
-    ListTransactionsRequest, ListTransactionsResponse, SearchedPartition, TransactionState,
+    ListTransactionsRequest as Request, ListTransactionsResponse as Response, SearchedPartition,
+    TransactionState,
 };
 
 use crate::dispatch::{
@@ -28,15 +29,11 @@ pub(crate) const MATCHING_MAX: Duration = Duration::from_secs(2);
 pub struct ListTransactions;
 
 impl Handler for ListTransactions {
-    type Request = ListTransactionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ListTransactionsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::TransactionalId)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ListTransactionsRequest,
-    ) -> Reply<ListTransactionsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let pattern = request.transactional_id_pattern.as_deref();
         let pattern = match pattern.filter(|pattern| !pattern.is_empty()).map(whole) {
             Some(None) => return failed(ErrorCode::InvalidRegularExpression),
@@ -94,19 +91,19 @@ impl Handler for ListTransactions {
                 listed.extend(row);
             }
         }
-        Reply::Now(ListTransactionsResponse {
+        Reply::Now(Response {
             unknown_state_filters: filter.unknown_states,
             transaction_states: listed,
             searched,
-            ..ListTransactionsResponse::default()
+            ..Response::default()
         })
     }
 }
 
-fn failed(error: ErrorCode) -> Reply<ListTransactionsResponse> {
-    Reply::Now(ListTransactionsResponse {
+fn failed(error: ErrorCode) -> Reply<Response> {
+    Reply::Now(Response {
         error_code: error.code(),
-        ..ListTransactionsResponse::default()
+        ..Response::default()
     })
 }
 
@@ -120,7 +117,7 @@ struct Filter {
 }
 
 impl Filter {
-    fn of(request: &ListTransactionsRequest) -> Filter {
+    fn of(request: &Request) -> Filter {
         let state = |name: &str| State::ALL.into_iter().find(|state| state.name() == name);
         let names = request.state_filters.iter();
         Filter {

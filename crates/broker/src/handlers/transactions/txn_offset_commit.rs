@@ -12,7 +12,7 @@ use model::acl::{Operation, ResourceType};
 use tokio::sync::oneshot;
 use wire::messages::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::txn_offset_commit::{
-    TxnOffsetCommitRequest, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponse,
+    TxnOffsetCommitRequest as Request, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponse as Response,
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 
@@ -27,19 +27,15 @@ use crate::replicas::Verification;
 pub struct TxnOffsetCommit;
 
 impl Handler for TxnOffsetCommit {
-    type Request = TxnOffsetCommitRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<TxnOffsetCommitRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[
         (Operation::Write, ResourceType::TransactionalId),
         (Operation::Read, ResourceType::Group),
         (Operation::Read, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: TxnOffsetCommitRequest,
-    ) -> Reply<TxnOffsetCommitResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let mut offsets = Offered::default();
         let judged: Vec<Judged> = {
@@ -85,7 +81,7 @@ async fn carry_out(
     node: &Arc<Node>,
     version: i16,
     client: IpAddr,
-    request: &TxnOffsetCommitRequest,
+    request: &Request,
     commit: CommitOffsets,
 ) -> Result<Committed, ErrorCode> {
     let producer = identity(request.producer_id, request.producer_epoch);
@@ -156,7 +152,7 @@ fn as_commit(topic: &TxnOffsetCommitRequestTopic) -> OffsetCommitRequestTopic {
     }
 }
 
-fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> TxnOffsetCommitResponse {
+fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> Response {
     let topics = judged.into_iter().map(|(topic, partitions)| {
         let partitions =
             partitions
@@ -171,8 +167,8 @@ fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> TxnOf
             partitions: partitions.collect(),
         }
     });
-    TxnOffsetCommitResponse {
+    Response {
         topics: topics.collect(),
-        ..TxnOffsetCommitResponse::default()
+        ..Response::default()
     }
 }

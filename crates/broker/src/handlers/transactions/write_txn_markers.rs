@@ -15,7 +15,7 @@ use storage::Origin;
 use tokio::sync::oneshot;
 use wire::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
-    WritableTxnMarkerTopicResult, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
+    WritableTxnMarkerTopicResult, WriteTxnMarkersRequest as Request, WriteTxnMarkersResponse as Response,
 };
 use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
 
@@ -35,24 +35,20 @@ const PATIENCE_MS: i64 = 25_000;
 pub struct WriteTxnMarkers;
 
 impl Handler for WriteTxnMarkers {
-    type Request = WriteTxnMarkersRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<WriteTxnMarkersRequest>(Place::InlineWhileFast).pipelined();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast).pipelined();
     const ACCESS: Access = Access::Each(&[
         (Operation::ClusterAction, ResourceType::Cluster),
         (Operation::Alter, ResourceType::Cluster),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: WriteTxnMarkersRequest,
-    ) -> Reply<WriteTxnMarkersResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let rights = node.rights(context);
         if !rights.could(Operation::Alter, Resource::CLUSTER)
             && let Err(code) = rights.on_cluster(Operation::ClusterAction)
         {
             let markers = request.markers.iter().map(|marker| refused(marker, code));
-            return Reply::Now(WriteTxnMarkersResponse {
+            return Reply::Now(Response {
                 markers: markers.collect(),
             });
         }
@@ -61,7 +57,7 @@ impl Handler for WriteTxnMarkers {
             .markers
             .iter()
             .map(|marker| write(node, marker, &mut waiting));
-        let mut response = WriteTxnMarkersResponse {
+        let mut response = Response {
             markers: markers.collect(),
         };
         let replicas = node.replicas().clone();

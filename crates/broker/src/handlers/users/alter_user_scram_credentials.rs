@@ -9,8 +9,8 @@ use model::ErrorCode;
 use model::acl::Operation;
 use security::credential::{Credential, ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
 use wire::messages::alter_user_scram_credentials::{
-    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
-    ScramCredentialUpsertion,
+    AlterUserScramCredentialsRequest as Request, AlterUserScramCredentialsResponse as Response,
+    AlterUserScramCredentialsResult, ScramCredentialUpsertion,
 };
 
 use super::decided;
@@ -20,19 +20,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct AlterUserScramCredentials;
 
 impl Handler for AlterUserScramCredentials {
-    type Request = AlterUserScramCredentialsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AlterUserScramCredentialsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: AlterUserScramCredentialsRequest) -> Option<AlterUserScramCredentialsResponse> {
+    fn refusal(request: Request) -> Option<Response> {
         Some(refused(&request, ErrorCode::ClusterAuthorizationFailed, None))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AlterUserScramCredentialsRequest,
-    ) -> Reply<AlterUserScramCredentialsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (node, rights) = (node.clone(), node.rights(context));
         // Not by its place: what comes in an Envelope runs where that does.
         Reply::Blocking(Box::new(move || {
@@ -91,7 +87,7 @@ pub(crate) fn checked_iterations(iterations: i32) -> Result<u32, ScramError> {
 }
 
 /// Deletions come first, as in Apache Kafka.
-fn changes(request: &AlterUserScramCredentialsRequest) -> Vec<ScramChange> {
+fn changes(request: &Request) -> Vec<ScramChange> {
     let deletions = request.deletions.iter().map(|deletion| ScramChange {
         user: Arc::from(&*deletion.name),
         wish: known(deletion.mechanism).map(|mechanism| ScramWish::Delete(mechanism.code())),
@@ -114,11 +110,7 @@ fn known(mechanism: i8) -> Result<ScramMechanism, ScramError> {
 }
 
 /// The same answer for every user that is named.
-fn refused(
-    request: &AlterUserScramCredentialsRequest,
-    error: ErrorCode,
-    words: Option<&str>,
-) -> AlterUserScramCredentialsResponse {
+fn refused(request: &Request, error: ErrorCode, words: Option<&str>) -> Response {
     let deleted = request.deletions.iter().map(|deletion| &*deletion.name);
     let set = request.upsertions.iter().map(|upsertion| &*upsertion.name);
     let users: BTreeSet<&str> = deleted.chain(set).collect();
@@ -133,10 +125,8 @@ fn result(user: &str, error: ErrorCode, words: Option<&str>) -> AlterUserScramCr
     }
 }
 
-fn response(
-    results: impl Iterator<Item = AlterUserScramCredentialsResult>,
-) -> AlterUserScramCredentialsResponse {
-    AlterUserScramCredentialsResponse {
+fn response(results: impl Iterator<Item = AlterUserScramCredentialsResult>) -> Response {
+    Response {
         throttle_time_ms: 0,
         results: results.collect(),
     }

@@ -6,7 +6,9 @@ use controller::{CreateToken, TokenError, create_token};
 use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
 use security::credential::token_hmac;
-use wire::messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
+use wire::messages::create_delegation_token::{
+    CreateDelegationTokenRequest as Request, CreateDelegationTokenResponse as Response,
+};
 
 use super::decided;
 use super::tokens::{NO_TIME, USER, check_proof, is_for_another, pass_on, secret_key, split};
@@ -16,20 +18,15 @@ use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestConte
 pub struct CreateDelegationToken;
 
 impl Handler for CreateDelegationToken {
-    type Request = CreateDelegationTokenRequest;
-    const SPEC: ApiSpec =
-        ApiSpec::of::<CreateDelegationTokenRequest>(Place::Inline).by_broker_and_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_broker_and_controller();
     const ACCESS: Access = Access::Each(&[(Operation::CreateTokens, ResourceType::User)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: CreateDelegationTokenRequest,
-    ) -> Reply<CreateDelegationTokenResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let about = about(context, &request);
         let owner = format!("{}:{}", about.principal_type, about.principal_name);
         if let Err(error) = check(node, context, &request, &about.principal_type, &owner) {
-            return Reply::Now(CreateDelegationTokenResponse {
+            return Reply::Now(Response {
                 issue_timestamp_ms: NO_TIME,
                 expiry_timestamp_ms: NO_TIME,
                 max_timestamp_ms: NO_TIME,
@@ -62,7 +59,7 @@ impl Handler for CreateDelegationToken {
                 }
             },
             move |reply| match reply.and_then(|made| made.map_err(TokenError::code)) {
-                Ok((id, token)) => CreateDelegationTokenResponse {
+                Ok((id, token)) => Response {
                     issue_timestamp_ms: token.issue_timestamp_ms,
                     expiry_timestamp_ms: token.expiration_timestamp_ms,
                     max_timestamp_ms: token.max_timestamp_ms,
@@ -77,7 +74,7 @@ impl Handler for CreateDelegationToken {
 }
 
 /// What every answer says: whose the token is to be, and who asked.
-fn about(context: &RequestContext, request: &CreateDelegationTokenRequest) -> CreateDelegationTokenResponse {
+fn about(context: &RequestContext, request: &Request) -> Response {
     let requester = split(context.principal());
     let (principal_type, principal_name) = match &request.owner_principal_name {
         Some(name) if !name.is_empty() => (
@@ -86,17 +83,17 @@ fn about(context: &RequestContext, request: &CreateDelegationTokenRequest) -> Cr
         ),
         _ => requester.clone(),
     };
-    CreateDelegationTokenResponse {
+    Response {
         principal_type,
         principal_name,
         token_requester_principal_type: requester.0,
         token_requester_principal_name: requester.1,
-        ..CreateDelegationTokenResponse::default()
+        ..Response::default()
     }
 }
 
-fn refused(about: CreateDelegationTokenResponse, error: ErrorCode) -> CreateDelegationTokenResponse {
-    CreateDelegationTokenResponse {
+fn refused(about: Response, error: ErrorCode) -> Response {
+    Response {
         error_code: error.code(),
         ..about
     }
@@ -105,7 +102,7 @@ fn refused(about: CreateDelegationTokenResponse, error: ErrorCode) -> CreateDele
 fn check(
     node: &Node,
     context: &RequestContext,
-    request: &CreateDelegationTokenRequest,
+    request: &Request,
     owner_kind: &str,
     owner: &str,
 ) -> Result<(), ErrorCode> {

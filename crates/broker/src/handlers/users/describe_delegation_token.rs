@@ -9,8 +9,8 @@ use model::acl::{Operation, Resource, ResourceType};
 use security::Secret;
 use security::credential::token_hmac;
 use wire::messages::describe_delegation_token::{
-    DescribeDelegationTokenRequest, DescribeDelegationTokenResponse, DescribedDelegationToken,
-    DescribedDelegationTokenRenewer,
+    DescribeDelegationTokenRequest as Request, DescribeDelegationTokenResponse as Response,
+    DescribedDelegationToken, DescribedDelegationTokenRenewer,
 };
 
 use super::tokens::{check_proof, secret_key, split};
@@ -25,23 +25,19 @@ const TEXT: usize = 100;
 pub struct DescribeDelegationToken;
 
 impl Handler for DescribeDelegationToken {
-    type Request = DescribeDelegationTokenRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeDelegationTokenRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::DelegationToken),
         (Operation::DescribeTokens, ResourceType::User),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeDelegationTokenRequest,
-    ) -> Reply<DescribeDelegationTokenResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (error, tokens) = match tokens(node, context, &request) {
             Ok(tokens) => (ErrorCode::None, tokens),
             Err(error) => (error, Vec::new()),
         };
-        Reply::Now(DescribeDelegationTokenResponse {
+        Reply::Now(Response {
             error_code: error.code(),
             tokens,
             throttle_time_ms: 0,
@@ -52,7 +48,7 @@ impl Handler for DescribeDelegationToken {
 fn tokens(
     node: &Node,
     context: &RequestContext,
-    request: &DescribeDelegationTokenRequest,
+    request: &Request,
 ) -> Result<Vec<DescribedDelegationToken>, ErrorCode> {
     check_proof(context)?;
     let key = secret_key(node)?;

@@ -8,8 +8,8 @@ use model::ErrorCode;
 use model::acl::Operation;
 use security::credential::ScramMechanism;
 use wire::messages::describe_user_scram_credentials::{
-    CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
-    DescribeUserScramCredentialsResult,
+    CredentialInfo, DescribeUserScramCredentialsRequest as Request,
+    DescribeUserScramCredentialsResponse as Response, DescribeUserScramCredentialsResult,
 };
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
@@ -21,18 +21,18 @@ const TEXT: usize = 100;
 pub struct DescribeUserScramCredentials;
 
 impl Handler for DescribeUserScramCredentials {
-    type Request = DescribeUserScramCredentialsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeUserScramCredentialsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
-    fn refusal(request: DescribeUserScramCredentialsRequest) -> Option<DescribeUserScramCredentialsResponse> {
+    fn refusal(request: Request) -> Option<Response> {
         let error_code = ErrorCode::ClusterAuthorizationFailed.code();
         let result = DescribeUserScramCredentialsResult {
             error_code,
             error_message: None,
             ..DescribeUserScramCredentialsResult::default()
         };
-        Some(DescribeUserScramCredentialsResponse {
+        Some(Response {
             throttle_time_ms: 0,
             error_code,
             error_message: None,
@@ -40,11 +40,7 @@ impl Handler for DescribeUserScramCredentials {
         })
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: DescribeUserScramCredentialsRequest,
-    ) -> Reply<DescribeUserScramCredentialsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let image = node.metadata.image();
         let mut times_named: BTreeMap<&str, usize> = BTreeMap::new();
         for user in request.users.iter().flatten() {
@@ -56,19 +52,19 @@ impl Handler for DescribeUserScramCredentials {
         let (mut budget, mut results) = (AnswerBudget::default(), Vec::new());
         for (user, times) in times_named {
             if let Err(full) = budget.check() {
-                return Reply::Now(DescribeUserScramCredentialsResponse {
+                return Reply::Now(Response {
                     error_code: full.code().code(),
                     error_message: Some(full.to_string().into()),
-                    ..DescribeUserScramCredentialsResponse::default()
+                    ..Response::default()
                 });
             }
             let one = described(&image.scram, user, times);
             budget.take(std::slice::from_ref(&one), TEXT + 2 * user.len());
             results.push(one);
         }
-        Reply::Now(DescribeUserScramCredentialsResponse {
+        Reply::Now(Response {
             results,
-            ..DescribeUserScramCredentialsResponse::default()
+            ..Response::default()
         })
     }
 }
