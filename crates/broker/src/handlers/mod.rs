@@ -5,9 +5,11 @@ pub mod acls;
 pub mod cluster;
 pub mod configs;
 pub mod data;
+mod deciding;
 pub mod groups;
 mod permissions;
 pub mod quorum;
+mod refusal;
 pub mod sasl;
 pub mod share;
 pub mod telemetry;
@@ -18,6 +20,7 @@ pub mod users;
 use std::collections::BTreeSet;
 
 use crate::dispatch::{Api, api};
+pub(crate) use refusal::{Refusable, Refusal};
 
 /// The words that go with CLUSTER_AUTHORIZATION_FAILED.
 const CLUSTER_REFUSED: &str = "Cluster authorization failed.";

@@ -9,8 +9,9 @@ use wire::messages::create_acls::{
     AclCreation, AclCreationResult, CreateAclsRequest as Request, CreateAclsResponse as Response,
 };
 
-use super::{Refusal, disabled, not_allowed, of_decision, undecided, unknown_code};
+use super::{disabled, unknown_code};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusal;
 
 /// The handler.
 pub struct CreateAcls;
@@ -21,7 +22,7 @@ impl Handler for CreateAcls {
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
     fn refusal(request: Request) -> Option<Response> {
-        Some(refuse_all(request.creations.len(), not_allowed()))
+        Some(refuse_all(request.creations.len(), Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
@@ -30,7 +31,7 @@ impl Handler for CreateAcls {
             return Reply::Now(refuse_all(count, disabled()));
         }
         if count > ACLS_PER_REQUEST_MAX {
-            return Reply::Now(refuse_all(count, of_decision(&AclError::TooManyMade)));
+            return Reply::Now(refuse_all(count, AclError::TooManyMade.into()));
         }
         let read: Vec<Option<Rule>> = request.creations.iter().map(rule).collect();
         let rules: Vec<Rule> = read.iter().flatten().cloned().collect();
@@ -50,7 +51,7 @@ impl Handler for CreateAcls {
                         made.for_each(|(rule, _)| rights.did(format_args!("made the ACL {rule}")));
                         respond(&read, &decided)
                     }
-                    Err(error) => refuse_all(count, undecided(error)),
+                    Err(error) => refuse_all(count, error.into()),
                 };
                 drop(sender.send(response));
             },
@@ -72,10 +73,10 @@ fn rule(given: &AclCreation) -> Option<Rule> {
     })
 }
 
-fn refused((error, message): Refusal) -> AclCreationResult {
+fn refused(why: Refusal) -> AclCreationResult {
     AclCreationResult {
-        error_code: error.code(),
-        error_message: Some(message),
+        error_code: why.code.code(),
+        error_message: why.message,
     }
 }
 
@@ -93,7 +94,7 @@ fn respond(read: &[Option<Rule>], decided: &[Result<(), AclError>]) -> Response 
         .iter()
         .map(|rule| match rule.as_ref().and_then(|_| decided.next()) {
             Some(Ok(())) => AclCreationResult::default(),
-            Some(Err(error)) => refused(of_decision(error)),
+            Some(Err(error)) => refused(Refusal::new(error.code(), error)),
             None => refused(unknown_code()),
         });
     Response {

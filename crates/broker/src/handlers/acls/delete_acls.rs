@@ -12,8 +12,10 @@ use wire::messages::delete_acls::{
     DeleteAclsResponse as Response,
 };
 
-use super::{Refusal, disabled, filter, not_allowed, of_decision, undecided, unknown_code};
+use super::{disabled, filter, unknown_code};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::deciding::outcome;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct DeleteAcls;
@@ -24,7 +26,7 @@ impl Handler for DeleteAcls {
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
     fn refusal(request: Request) -> Option<Response> {
-        Some(refuse_all(request.filters.len(), not_allowed()))
+        Some(refuse_all(request.filters.len(), Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
@@ -33,7 +35,7 @@ impl Handler for DeleteAcls {
             return Reply::Now(refuse_all(count, disabled()));
         }
         if count > ACLS_PER_REQUEST_MAX {
-            return Reply::Now(refuse_all(count, of_decision(&AclError::TooManyFilters)));
+            return Reply::Now(refuse_all(count, AclError::TooManyFilters.into()));
         }
         let read: Vec<Option<Filter>> = request.filters.iter().map(filter).collect();
         let filters: Vec<Filter> = read.iter().flatten().cloned().collect();
@@ -44,14 +46,7 @@ impl Handler for DeleteAcls {
             move |context, _| delete_acls(context, &filters),
             // The audit log is told here: also of a client that does not wait for its answer.
             move |reply| {
-                let removed = match reply {
-                    Ok(Ok(removed)) => {
-                        audit(&rights, &removed);
-                        Ok(removed)
-                    }
-                    Ok(Err(error)) => Err(of_decision(&error)),
-                    Err(error) => Err(undecided(error)),
-                };
+                let removed = outcome(reply).inspect(|removed| audit(&rights, removed));
                 drop(sender.send(removed));
             },
         );
@@ -72,18 +67,10 @@ fn audit(rights: &Rights, removed: &[Vec<Acl>]) {
     }
 }
 
-fn refused((error, message): Refusal) -> DeleteAclsFilterResult {
-    DeleteAclsFilterResult {
-        error_code: error.code(),
-        error_message: Some(message),
-        matching_acls: Vec::new(),
-    }
-}
-
 fn refuse_all(count: usize, refusal: Refusal) -> Response {
     Response {
         throttle_time_ms: 0,
-        filter_results: vec![refused(refusal); count],
+        filter_results: vec![DeleteAclsFilterResult::refused(refusal); count],
     }
 }
 
@@ -98,7 +85,7 @@ fn respond(read: &[Option<Filter>], removed: &[Vec<Acl>]) -> Response {
                 error_message: None,
                 matching_acls: acls.iter().map(matching).collect(),
             },
-            None => refused(unknown_code()),
+            None => DeleteAclsFilterResult::refused(unknown_code()),
         });
     Response {
         throttle_time_ms: 0,

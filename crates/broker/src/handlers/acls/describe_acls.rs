@@ -10,8 +10,9 @@ use wire::messages::describe_acls::{
     AclDescription, DescribeAclsRequest as Request, DescribeAclsResource, DescribeAclsResponse as Response,
 };
 
-use super::{Refusal, disabled, filter, not_allowed, unknown_code};
+use super::{disabled, filter, unknown_code};
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct DescribeAcls;
@@ -22,22 +23,14 @@ impl Handler for DescribeAcls {
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(refused(not_allowed()))
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         if node.config.authorizer.is_none() {
-            return Reply::Now(refused(disabled()));
+            return Reply::refused(disabled());
         }
-        Reply::Now(describe(&node.metadata.image().acls, request).unwrap_or_else(refused))
-    }
-}
-
-fn refused((error, message): Refusal) -> Response {
-    Response {
-        error_code: error.code(),
-        error_message: Some(message),
-        ..Response::default()
+        Reply::Now(describe(&node.metadata.image().acls, request).unwrap_or_else(Response::refused))
     }
 }
 
@@ -57,9 +50,7 @@ fn describe(acls: &Acls, request: Request) -> Result<Response, Refusal> {
         AnswerBudget::default().widened(acls.count().saturating_mul(size_of::<AclDescription>()));
     let mut by_resource = BTreeMap::<(i8, &str, i8), Vec<AclDescription>>::new();
     for (_, acl) in acls.candidates(&filter).filter(|(_, acl)| acl.fits(&filter)) {
-        if let Err(full) = budget.check() {
-            return Err((full.code(), full.to_string().into()));
-        }
+        budget.check()?;
         let described = AclDescription {
             principal: (&*acl.principal).into(),
             host: (&*acl.host).into(),

@@ -11,38 +11,18 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::{ANY_CODE, Filter, Operation, PatternFilter, Permission, ResourceType};
-use wire::Str;
 use wire::messages::delete_acls::DeleteAclsFilter;
 
-use super::topics::controller_code;
-use crate::controller::ControllerError;
-
-/// Why nothing is done: the code, and the words.
-type Refusal = (ErrorCode, Str);
-
-fn not_allowed() -> Refusal {
-    (
-        ErrorCode::ClusterAuthorizationFailed,
-        Str::from_static(super::CLUSTER_REFUSED),
-    )
-}
+use crate::handlers::Refusal;
 
 fn disabled() -> Refusal {
     let text = "No Authorizer is configured on the broker: see authorizer.class.name";
-    (ErrorCode::SecurityDisabled, Str::from_static(text))
+    Refusal::fixed(ErrorCode::SecurityDisabled, text)
 }
 
 fn unknown_code() -> Refusal {
     let text = "Invalid resource type, pattern type, operation or permission type";
-    (ErrorCode::InvalidRequest, Str::from_static(text))
-}
-
-fn undecided(error: ControllerError) -> Refusal {
-    (controller_code(error), error.to_string().into())
-}
-
-fn of_decision(error: &controller::AclError) -> Refusal {
-    (error.code(), error.to_string().into())
+    Refusal::fixed(ErrorCode::InvalidRequest, text)
 }
 
 /// A filter of the wire, if all its codes are known.

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use controller::{ProducerIdError, allocate_producer_ids};
+use controller::allocate_producer_ids;
 use model::acl::Operation;
-use model::{BrokerEpoch, BrokerId, ErrorCode};
+use model::{BrokerEpoch, BrokerId};
 use wire::messages::allocate_producer_ids::{
     AllocateProducerIdsRequest as Request, AllocateProducerIdsResponse as Response,
 };
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::deciding::answer_with;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct AllocateProducerIds;
@@ -21,10 +22,7 @@ impl Handler for AllocateProducerIds {
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
@@ -32,19 +30,10 @@ impl Handler for AllocateProducerIds {
         let decided = node
             .controller
             .ask_for_node(move |context, _, _| allocate_producer_ids(context, id, epoch));
-        Reply::after(decided, Keeps::Bytes(0), move |reply| {
-            Reply::Now(match outcome(reply, ProducerIdError::code) {
-                Ok(block) => Response {
-                    throttle_time_ms: 0,
-                    error_code: ErrorCode::None.code(),
-                    producer_id_start: block.first.0,
-                    producer_id_len: block.count,
-                },
-                Err((error, _)) => Response {
-                    error_code: error.code(),
-                    ..Response::default()
-                },
-            })
+        answer_with(decided, Keeps::Bytes(0), |block| Response {
+            producer_id_start: block.first.0,
+            producer_id_len: block.count,
+            ..Response::default()
         })
     }
 }

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use controller::{AlterPartitionReply, BrokerError, ProposedPartition, alter_partition};
+use controller::{AlterPartitionReply, ProposedPartition, alter_partition};
 use metadata::image::{LeaderRecovery, Partition};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch};
@@ -13,8 +13,9 @@ use wire::messages::alter_partition::{
     AlterPartitionResponse as Response, AlterPartitionResponsePartitionData, AlterPartitionResponseTopicData,
 };
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::deciding::answer_with;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct AlterPartition;
@@ -25,10 +26,7 @@ impl Handler for AlterPartition {
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
@@ -36,26 +34,13 @@ impl Handler for AlterPartition {
         let proposals: Vec<ProposedPartition> = request
             .topics
             .iter()
-            .flat_map(|topic| {
-                topic
-                    .partitions
-                    .iter()
-                    .map(|partition| proposal(version, topic, partition))
-            })
+            .flat_map(|topic| topic.partitions.iter().map(|it| proposal(version, topic, it)))
             .collect();
         let (id, epoch) = (BrokerId(request.broker_id), BrokerEpoch(request.broker_epoch));
         let decided = node
             .controller
             .ask_for_node(move |context, _, _| alter_partition(context, id, epoch, &proposals));
-        Reply::after(decided, Keeps::Request, move |reply| {
-            Reply::Now(match outcome(reply, BrokerError::code) {
-                Ok(results) => respond(&request, results),
-                Err((error, _)) => Response {
-                    error_code: error.code(),
-                    ..Response::default()
-                },
-            })
-        })
+        answer_with(decided, Keeps::Request, move |results| respond(&request, results))
     }
 }
 
@@ -85,18 +70,15 @@ fn proposal(
 
 fn respond(request: &Request, results: AlterPartitionReply) -> Response {
     let mut results = results.into_iter();
-    let mut outcome = |partition: &AlterPartitionRequestPartitionData| match results.next() {
-        Some(Ok(state)) => accepted(partition.partition_index, &state),
-        Some(Err(error)) => AlterPartitionResponsePartitionData {
-            partition_index: partition.partition_index,
-            error_code: error.code().code(),
-            ..AlterPartitionResponsePartitionData::default()
-        },
-        None => AlterPartitionResponsePartitionData {
-            partition_index: partition.partition_index,
-            error_code: ErrorCode::UnknownServerError.code(),
-            ..AlterPartitionResponsePartitionData::default()
-        },
+    let mut outcome = |partition: &AlterPartitionRequestPartitionData| {
+        let result = results.next().map(|result| result.map_err(|error| error.code()));
+        match result.unwrap_or(Err(ErrorCode::UnknownServerError)) {
+            Ok(state) => accepted(partition.partition_index, &state),
+            Err(code) => AlterPartitionResponsePartitionData {
+                partition_index: partition.partition_index,
+                ..AlterPartitionResponsePartitionData::refused(code)
+            },
+        }
     };
     let topics = request.topics.iter();
     Response {

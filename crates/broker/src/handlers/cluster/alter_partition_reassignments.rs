@@ -4,18 +4,16 @@
 use std::sync::Arc;
 
 use controller::{Reassignment, ReplicationFactorChange, alter_reassignments};
+use model::BrokerId;
 use model::acl::Operation;
-use model::{BrokerId, ErrorCode};
-use tokio::sync::oneshot;
-use wire::Str;
 use wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest as Request, AlterPartitionReassignmentsResponse as Response,
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
-use crate::handlers::topics::{controller_code, deadline_ms};
+use crate::handlers::deciding::{deadline_ms, submit};
+use crate::handlers::{Refusable, Refusal};
 
 /// What the answer for a partition takes, but for its topic's name, which an error repeats.
 const ROW_BYTES: usize = 250;
@@ -29,11 +27,7 @@ impl Handler for AlterPartitionReassignments {
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
     fn refusal(request: Request) -> Option<Response> {
-        Some(refuse(
-            &request,
-            ErrorCode::ClusterAuthorizationFailed,
-            CLUSTER_REFUSED,
-        ))
+        Some(refuse(&request, Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
@@ -42,29 +36,19 @@ impl Handler for AlterPartitionReassignments {
             budget.take(&topic.partitions, ROW_BYTES + topic.name.len());
         }
         if let Err(full) = budget.check() {
-            return Reply::Now(refuse(&request, full.code(), &full.to_string()));
+            return Reply::Now(refuse(&request, full.into()));
         }
         let wanted = reassignments(&request);
         let factor = match request.allow_replication_factor_change {
             true => ReplicationFactorChange::Allowed,
             false => ReplicationFactorChange::Refused,
         };
-        let (sender, receiver) = oneshot::channel();
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            move |context, _| alter_reassignments(context, &wanted, factor),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| match reply {
-            Ok(results) => Reply::blocking(move || {
-                let errors = results.into_iter().map(|result| match result {
-                    Ok(()) => (ErrorCode::None, None),
-                    Err(error) => (error.code(), Some(Str::from(error.to_string()))),
-                });
-                respond(&request, errors)
-            }),
-            Err(error) => Reply::Now(refuse(&request, controller_code(error), &error.to_string())),
+        let decided = submit(node, deadline_ms(request.timeout_ms), move |context, _| {
+            alter_reassignments(context, &wanted, factor)
+        });
+        Reply::after(decided, Keeps::Request, move |reply| match reply {
+            Ok(results) => Reply::blocking(move || respond(&request, results.into_iter())),
+            Err(error) => Reply::Now(refuse(&request, error.into())),
         })
     }
 }
@@ -86,26 +70,24 @@ fn reassignments(request: &Request) -> Vec<Reassignment> {
 }
 
 /// Clients look at the partitions, or at the whole.
-fn refuse(request: &Request, code: ErrorCode, why: &str) -> Response {
+fn refuse(request: &Request, why: Refusal) -> Response {
+    let each = respond(request, std::iter::repeat(Err(why.code)));
     Response {
-        error_code: code.code(),
-        error_message: Some(why.into()),
-        ..respond(request, std::iter::repeat((code, None)))
+        error_code: why.code.code(),
+        error_message: why.message,
+        ..each
     }
 }
 
-/// `errors` are in the order of the request.
-fn respond(request: &Request, mut errors: impl Iterator<Item = (ErrorCode, Option<Str>)>) -> Response {
+/// `results` are in the order of the request.
+fn respond(request: &Request, mut results: impl Iterator<Item = Result<(), impl Into<Refusal>>>) -> Response {
     let mut responses = Vec::new();
     for topic in &request.topics {
-        let answered = topic.partitions.iter().zip(&mut errors);
-        let partitions = answered.map(
-            |(partition, (code, error_message))| ReassignablePartitionResponse {
-                partition_index: partition.partition_index,
-                error_code: code.code(),
-                error_message,
-            },
-        );
+        let answered = topic.partitions.iter().zip(&mut results);
+        let partitions = answered.map(|(partition, result)| ReassignablePartitionResponse {
+            partition_index: partition.partition_index,
+            ..ReassignablePartitionResponse::telling(result)
+        });
         responses.push(ReassignableTopicResponse {
             name: topic.name.clone(),
             partitions: partitions.collect(),

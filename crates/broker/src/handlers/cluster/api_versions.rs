@@ -34,10 +34,7 @@ impl Handler for ApiVersions {
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Some(error) = refusal(node, context, &request) {
-            return Reply::Now(Response {
-                error_code: error as i16,
-                ..Response::default()
-            });
+            return Reply::refused(error);
         }
         if context.api_version >= 3 {
             context.connection.software.get_or_init(|| ClientSoftware {

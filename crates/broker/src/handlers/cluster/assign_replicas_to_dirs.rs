@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use controller::{BrokerError, PlacedReplica, PlacedReplicasReply, assign_replicas_to_dirs};
+use controller::{PlacedReplica, PlacedReplicasReply, assign_replicas_to_dirs};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
 use wire::messages::assign_replicas_to_dirs::{
@@ -11,8 +11,9 @@ use wire::messages::assign_replicas_to_dirs::{
     AssignReplicasToDirsResponseTopicData,
 };
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::deciding::answer_with;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct AssignReplicasToDirs;
@@ -23,10 +24,7 @@ impl Handler for AssignReplicasToDirs {
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
@@ -35,14 +33,8 @@ impl Handler for AssignReplicasToDirs {
         let decided = node
             .controller
             .ask_for_node(move |context, _, _| assign_replicas_to_dirs(context, id, epoch, &replicas));
-        Reply::after(decided, Keeps::Request, move |reply| {
-            Reply::Now(match outcome(reply, BrokerError::code) {
-                Ok(results) => respond(&request, &results),
-                Err((error, _)) => Response {
-                    error_code: error.code(),
-                    ..Response::default()
-                },
-            })
+        answer_with(decided, Keeps::Request, move |results| {
+            respond(&request, &results)
         })
     }
 }

@@ -4,15 +4,16 @@
 
 use std::sync::Arc;
 
-use controller::{BrokerError, BrokerHeartbeat as Heartbeat, BrokerWish, heartbeat};
+use controller::{BrokerHeartbeat as Heartbeat, BrokerWish, heartbeat};
 use model::acl::Operation;
-use model::{BrokerEpoch, BrokerId, ErrorCode, Offset};
+use model::{BrokerEpoch, BrokerId, Offset};
 use wire::messages::broker_heartbeat::{
     BrokerHeartbeatRequest as Request, BrokerHeartbeatResponse as Response,
 };
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::deciding::answer_with;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct BrokerHeartbeat;
@@ -23,10 +24,7 @@ impl Handler for BrokerHeartbeat {
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
@@ -46,20 +44,11 @@ impl Handler for BrokerHeartbeat {
         let decided = node
             .controller
             .ask_for_node(move |context, sessions, now_ms| heartbeat(context, sessions, now_ms, &beat));
-        Reply::after(decided, Keeps::Bytes(0), move |reply| {
-            Reply::Now(match outcome(reply, BrokerError::code) {
-                Ok(told) => Response {
-                    throttle_time_ms: 0,
-                    error_code: ErrorCode::None.code(),
-                    is_caught_up: told.is_caught_up,
-                    is_fenced: told.is_fenced,
-                    should_shut_down: told.should_shut_down,
-                },
-                Err((error, _)) => Response {
-                    error_code: error.code(),
-                    ..Response::default()
-                },
-            })
+        answer_with(decided, Keeps::Bytes(0), |told| Response {
+            is_caught_up: told.is_caught_up,
+            is_fenced: told.is_fenced,
+            should_shut_down: told.should_shut_down,
+            ..Response::default()
         })
     }
 }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use controller::{BrokerError, BrokerRegistration as Registration, KeptLogs, register_broker};
+use controller::{BrokerRegistration as Registration, KeptLogs, register_broker};
 use metadata::image::{Endpoint, LevelRange};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
@@ -13,8 +13,8 @@ use wire::messages::broker_registration::{
     BrokerRegistrationRequest as Request, BrokerRegistrationResponse as Response,
 };
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::deciding::outcome;
 use crate::network::LogLimit;
 
 static REFUSALS: LogLimit = LogLimit::new();
@@ -45,17 +45,18 @@ impl Handler for BrokerRegistration {
             register_broker(context, sessions, now_ms, &registration)
         });
         Reply::after(decided, Keeps::Bytes(0), move |reply| {
-            let joined = outcome(reply, BrokerError::code);
+            let joined = outcome(reply);
             match &joined {
                 Ok(epoch) => tracing::info!(broker = id, %epoch, "broker registered"),
-                Err((_, error)) => {
+                Err(why) => {
                     // Who comes back soon after a crash tries many times a second.
                     if let Some(left_out) = REFUSALS.permit() {
+                        let error = why.message.as_deref().unwrap_or_default();
                         tracing::warn!(broker = id, left_out, "broker refused: {error}");
                     }
                 }
             }
-            Reply::Now(respond(joined.map_err(|(code, _)| code)))
+            Reply::Now(respond(joined.map_err(|why| why.code)))
         })
     }
 }

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use controller::{BrokerError, ControllerRegistration as Registration, register_controller};
+use controller::{ControllerRegistration as Registration, register_controller};
 use metadata::image::{Endpoint, LevelRange};
-use model::ErrorCode;
 use model::acl::Operation;
 use wire::messages::controller_registration::{
     ControllerRegistrationRequest as Request, ControllerRegistrationResponse as Response,
 };
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::deciding::outcome;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct ControllerRegistration;
@@ -23,11 +22,7 @@ impl Handler for ControllerRegistration {
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            throttle_time_ms: 0,
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            error_message: Some(CLUSTER_REFUSED.into()),
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
@@ -35,16 +30,8 @@ impl Handler for ControllerRegistration {
         let decided = node
             .controller
             .ask_for_node(move |context, _, _| register_controller(context, &registration));
-        Reply::after(decided, Keeps::Bytes(0), move |reply| {
-            let (error, message) = match outcome(reply, BrokerError::code) {
-                Ok(()) => (ErrorCode::None, None),
-                Err((error, message)) => (error, Some(message)),
-            };
-            Reply::Now(Response {
-                throttle_time_ms: 0,
-                error_code: error.code(),
-                error_message: message.map(Into::into),
-            })
+        Reply::after(decided, Keeps::Bytes(0), |reply| {
+            Reply::Now(Response::telling(outcome(reply)))
         })
     }
 }

@@ -17,7 +17,7 @@ use wire::messages::describe_cluster::{
 
 use crate::config::ListenerUse;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
-use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::Refusal;
 
 /// Kinds of nodes on the wire.
 const BROKERS: i8 = 1;
@@ -40,22 +40,12 @@ impl Handler for DescribeCluster {
             ListenerUse::Controller => CONTROLLERS,
         };
         if expected == CONTROLLERS && !node.rights(context).may(Operation::Alter, Resource::CLUSTER) {
-            return Reply::Now(Response {
-                error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-                error_message: Some(CLUSTER_REFUSED.into()),
-                ..Response::default()
-            });
+            return Reply::refused(Refusal::CLUSTER);
         }
-        Reply::Now(
-            match refusal(context.api_version, expected, request.endpoint_type) {
-                Some((error, message)) => Response {
-                    error_code: error as i16,
-                    error_message: Some(message.into()),
-                    ..Response::default()
-                },
-                None => describe(node, context, &request, expected),
-            },
-        )
+        match refusal(context.api_version, expected, request.endpoint_type) {
+            Some((error, message)) => Reply::refused(Refusal::new(error, message)),
+            None => Reply::Now(describe(node, context, &request, expected)),
+        }
     }
 }
 

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use controller::{ElectionError, ElectionResults, ElectionType, elect_leaders};
 use model::ErrorCode;
 use model::acl::Operation;
-use tokio::sync::oneshot;
 use wire::messages::elect_leaders::{
     ElectLeadersRequest as Request, ElectLeadersResponse as Response, PartitionResult, ReplicaElectionResult,
 };
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::topics::{controller_code, deadline_ms};
+use crate::handlers::Refusable;
+use crate::handlers::deciding::{controller_code, deadline_ms, submit};
 
 /// What the answer for a partition takes, but for its topic's name, which an error repeats.
 const ROW_BYTES: usize = 200;
@@ -53,16 +53,12 @@ impl Handler for ElectLeaders {
                 });
                 partitions.collect()
             });
-        let (sender, receiver) = oneshot::channel();
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            move |context, _| elect_leaders(context, election, named.as_deref()),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| match reply {
+        let decided = submit(node, deadline_ms(request.timeout_ms), move |context, _| {
+            elect_leaders(context, election, named.as_deref())
+        });
+        Reply::after(decided, Keeps::Request, move |reply| match reply {
             // Of all partitions it may be many.
-            Ok(results) => Reply::blocking(move || respond(&results)),
+            Ok(results) => Reply::blocking(move || respond(results)),
             Err(error) => Reply::Now(refuse(&request, controller_code(error))),
         })
     }
@@ -72,8 +68,7 @@ impl Handler for ElectLeaders {
 fn refuse(request: &Request, error: ErrorCode) -> Response {
     let partition = |index: &i32| PartitionResult {
         partition_id: *index,
-        error_code: error.code(),
-        error_message: None,
+        ..PartitionResult::refused(error)
     };
     let topics = request.topic_partitions.iter().flatten();
     let refused = topics.map(|topic| ReplicaElectionResult {
@@ -81,24 +76,19 @@ fn refuse(request: &Request, error: ErrorCode) -> Response {
         partition_result: topic.partitions.iter().map(partition).collect(),
     });
     Response {
-        error_code: error.code(),
         replica_election_results: refused.collect(),
-        ..Response::default()
+        ..Response::refused(error)
     }
 }
 
-fn respond(results: &ElectionResults) -> Response {
-    let partition = |(index, result): &(i32, Result<(), ElectionError>)| {
-        let error = result.as_ref().err();
-        PartitionResult {
-            partition_id: *index,
-            error_code: error.map_or(ErrorCode::None, ElectionError::code).code(),
-            error_message: error.map(|error| error.to_string().into()),
-        }
+fn respond(results: ElectionResults) -> Response {
+    let partition = |(partition_id, result): (i32, Result<(), ElectionError>)| PartitionResult {
+        partition_id,
+        ..PartitionResult::telling(result)
     };
-    let topics = results.iter().map(|(topic, results)| ReplicaElectionResult {
-        topic: (&**topic).into(),
-        partition_result: results.iter().map(partition).collect(),
+    let topics = results.into_iter().map(|(topic, results)| ReplicaElectionResult {
+        topic: (&*topic).into(),
+        partition_result: results.into_iter().map(partition).collect(),
     });
     Response {
         replica_election_results: topics.collect(),

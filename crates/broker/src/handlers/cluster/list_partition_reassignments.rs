@@ -6,17 +6,16 @@ use std::sync::Arc;
 
 use controller::Decision;
 use metadata::image::Topics;
+use model::BrokerId;
 use model::acl::Operation;
-use model::{BrokerId, ErrorCode};
-use tokio::sync::oneshot;
 use wire::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest as Request, ListPartitionReassignmentsResponse as Response,
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
-use crate::handlers::topics::{controller_code, deadline_ms};
+use crate::handlers::deciding::{deadline_ms, submit};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct ListPartitionReassignments;
@@ -27,30 +26,18 @@ impl Handler for ListPartitionReassignments {
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(refuse(ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED))
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let (sender, receiver) = oneshot::channel();
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            |context, _| Decision::without_records(context.image.topics.clone()),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| match reply {
+        let decided = submit(node, deadline_ms(request.timeout_ms), |context, _| {
+            Decision::without_records(context.image.topics.clone())
+        });
+        Reply::after(decided, Keeps::Request, move |reply| match reply {
             // They may be many.
             Ok(topics) => Reply::blocking(move || respond(&request, &topics)),
-            Err(error) => Reply::Now(refuse(controller_code(error), &error.to_string())),
+            Err(error) => Reply::refused(error),
         })
-    }
-}
-
-fn refuse(code: ErrorCode, why: &str) -> Response {
-    Response {
-        error_code: code.code(),
-        error_message: Some(why.into()),
-        ..Response::default()
     }
 }
 

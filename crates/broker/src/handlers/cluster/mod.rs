@@ -17,23 +17,3 @@ mod tests;
 pub mod unregister_broker;
 pub mod unregister_controller;
 pub mod update_features;
-
-use std::fmt::Display;
-
-use model::ErrorCode;
-
-use super::topics::controller_code;
-use crate::controller::ControllerError;
-
-/// What came of a command to the controller, or the code and the text of why it was not carried out, by itself or by a
-/// decision.
-fn outcome<T, E: Display>(
-    reply: Result<Result<T, E>, ControllerError>,
-    code: impl Fn(&E) -> ErrorCode,
-) -> Result<T, (ErrorCode, String)> {
-    match reply {
-        Ok(Ok(done)) => Ok(done),
-        Ok(Err(error)) => Err((code(&error), error.to_string())),
-        Err(error) => Err((controller_code(error), error.to_string())),
-    }
-}

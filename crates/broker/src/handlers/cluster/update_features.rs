@@ -10,18 +10,16 @@ use metadata::image::KRAFT_VERSION;
 use model::ErrorCode;
 use model::acl::Operation;
 use quorum::Change;
-use tokio::sync::oneshot;
 use wire::messages::update_features::{
     FeatureUpdateKey, UpdatableFeatureResult, UpdateFeaturesRequest as Request,
     UpdateFeaturesResponse as Response,
 };
 
-use super::outcome;
 use crate::controller::{Ack, ControllerError};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
-use crate::handlers::quorum::voters::{self, Refused};
-use crate::handlers::topics::deadline_ms;
+use crate::handlers::deciding::{Decided, deadline_ms, mode, outcome, submit};
+use crate::handlers::quorum::voters;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct UpdateFeatures;
@@ -32,11 +30,7 @@ impl Handler for UpdateFeatures {
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            error_message: Some(CLUSTER_REFUSED.into()),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
@@ -46,11 +40,7 @@ impl Handler for UpdateFeatures {
             .iter()
             .map(|key| update(version, key))
             .collect();
-        let mode = if request.validate_only {
-            Mode::ValidateOnly
-        } else {
-            Mode::Commit
-        };
+        let mode = mode(request.validate_only);
         let deadline_ms = deadline_ms(request.timeout_ms);
         let kraft = updates.iter().rfind(|update| &*update.feature == KRAFT_VERSION);
         if kraft.is_some_and(|kraft| kraft.level > node.controller.kraft_version()) {
@@ -61,34 +51,23 @@ impl Handler for UpdateFeatures {
             };
             return Reply::of_future(raised, Keeps::Request);
         }
-        let decided = submit(node, deadline_ms, updates, mode);
+        let decided = decide(node, deadline_ms, updates, mode);
         Reply::after(decided, Keeps::Request, move |reply| {
-            Reply::Now(response(
-                version,
-                &request,
-                outcome(reply, UpdateFeaturesError::code),
-            ))
+            Reply::Now(response(version, &request, outcome(reply)))
         })
     }
 }
 
-type Decided = Result<Result<(), UpdateFeaturesError>, ControllerError>;
-
-fn submit(
+fn decide(
     node: &Node,
     deadline_ms: Option<i64>,
     updates: Vec<FeatureUpdate>,
     mode: Mode,
-) -> oneshot::Receiver<Decided> {
-    let (sender, receiver) = oneshot::channel();
+) -> Decided<Result<(), UpdateFeaturesError>> {
     let kraft_version = node.controller.kraft_version();
-    node.controller.submit(
-        deadline_ms,
-        move |context, _| update_features(context, &updates, kraft_version, mode),
-        // A connection that is gone waits for nothing.
-        move |reply| drop(sender.send(reply)),
-    );
-    receiver
+    submit(node, deadline_ms, move |context, _| {
+        update_features(context, &updates, kraft_version, mode)
+    })
 }
 
 /// The level of `kraft.version` stands in records of the quorum: they are written once everything else is known to be in
@@ -98,55 +77,47 @@ async fn with_quorum(
     deadline_ms: Option<i64>,
     updates: Vec<FeatureUpdate>,
     mode: Mode,
-) -> Result<(), Refused> {
-    let tried = submit(node, deadline_ms, updates.clone(), Mode::ValidateOnly).await;
-    outcome(
-        tried.unwrap_or(Err(ControllerError::Stopped)),
-        UpdateFeaturesError::code,
-    )?;
+) -> Result<(), Refusal> {
+    let tried = decide(node, deadline_ms, updates.clone(), Mode::ValidateOnly).await;
+    outcome(tried.unwrap_or(Err(ControllerError::Stopped)))?;
     if matches!(mode, Mode::ValidateOnly) {
         return voters::check(node, Change::Upgrade).await.map_err(of_features);
     }
     let raised = voters::change(node, Change::Upgrade, Ack::Committed, voters::patience(node)).await;
     raised.map_err(of_features)?;
-    let decided = submit(node, None, updates, Mode::Commit).await;
-    outcome(
-        decided.unwrap_or(Err(ControllerError::Stopped)),
-        UpdateFeaturesError::code,
-    )
+    let decided = decide(node, None, updates, Mode::Commit).await;
+    outcome(decided.unwrap_or(Err(ControllerError::Stopped)))
 }
 
 /// A refusal of the quorum, with the codes of this API.
-fn of_features((error, message): Refused) -> Refused {
-    let error = match error {
+fn of_features(why: Refusal) -> Refusal {
+    let code = match why.code {
         ErrorCode::NotLeaderOrFollower => ErrorCode::NotController,
         ErrorCode::InvalidRequest => ErrorCode::InvalidUpdateVersion,
         other => other,
     };
-    (error, format!("{KRAFT_VERSION}: {message}"))
+    Refusal::new(
+        code,
+        format!("{KRAFT_VERSION}: {}", why.message.unwrap_or_default()),
+    )
 }
 
-fn response(version: i16, request: &Request, outcome: Result<(), Refused>) -> Response {
-    match outcome {
-        Ok(()) => Response {
-            error_message: None,
-            results: if version < 2 {
-                fine(&request.feature_updates)
-            } else {
-                Vec::new()
-            },
-            ..Response::default()
-        },
-        Err((error, message)) => {
-            let message = format!(
-                "The update failed for all features since the following feature had an error: {message}"
-            );
-            Response {
-                error_code: error.code(),
-                error_message: Some(message.into()),
-                ..Response::default()
-            }
-        }
+fn response(version: i16, request: &Request, outcome: Result<(), Refusal>) -> Response {
+    if let Err(why) = outcome {
+        let words = "The update failed for all features since the following feature had an error";
+        let message = format!("{words}: {}", why.message.unwrap_or_default());
+        return Response::refused(Refusal::new(why.code, message));
+    }
+    let told = request.feature_updates.iter().filter(|_| version < 2);
+    let results = told.map(|key| UpdatableFeatureResult {
+        feature: key.feature.clone(),
+        error_code: ErrorCode::None.code(),
+        error_message: None,
+    });
+    Response {
+        error_message: None,
+        results: results.collect(),
+        ..Response::default()
     }
 }
 
@@ -162,15 +133,4 @@ fn update(version: i16, key: &FeatureUpdateKey) -> FeatureUpdate {
         level: key.max_version_level,
         upgrade_type,
     }
-}
-
-fn fine(updates: &[FeatureUpdateKey]) -> Vec<UpdatableFeatureResult> {
-    updates
-        .iter()
-        .map(|key| UpdatableFeatureResult {
-            feature: key.feature.clone(),
-            error_code: ErrorCode::None.code(),
-            error_message: None,
-        })
-        .collect()
 }

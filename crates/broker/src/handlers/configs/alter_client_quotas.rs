@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 
-use controller::{Mode, QuotaAlteration, alter_client_quotas};
-use model::ErrorCode;
+use controller::{QuotaAlteration, alter_client_quotas};
 use model::acl::Operation;
-use tokio::sync::oneshot;
 use wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest as Request, AlterClientQuotasRequestEntryData,
     AlterClientQuotasResponse as Response, AlterClientQuotasResponseEntryData,
 };
 
+use super::wrong;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
-use crate::handlers::topics::controller_code;
+use crate::handlers::deciding::{mode, submit};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct AlterClientQuotas;
@@ -24,56 +23,34 @@ impl Handler for AlterClientQuotas {
     const ACCESS: Access = Access::Cluster(Operation::AlterConfigs);
 
     fn refusal(request: Request) -> Option<Response> {
-        Some(Response {
-            entries: request.entries.into_iter().map(refused).collect(),
-            ..Response::default()
-        })
+        Some(respond(request, std::iter::repeat(Err(Refusal::CLUSTER))))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let (sender, receiver) = oneshot::channel();
-        let mode = if request.validate_only {
-            Mode::ValidateOnly
-        } else {
-            Mode::Commit
-        };
+        let mode = mode(request.validate_only);
         let alterations: Vec<QuotaAlteration> = request.entries.iter().map(alteration).collect();
-        node.controller.submit(
-            None,
-            move |context, _| alter_client_quotas(context, &alterations, mode),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| {
-            let outcomes: Vec<(ErrorCode, Option<String>)> = match reply {
-                Ok(results) => results
-                    .into_iter()
-                    .map(|result| match result {
-                        Ok(()) => (ErrorCode::None, None),
-                        Err(error) => (ErrorCode::InvalidRequest, Some(error.to_string())),
-                    })
-                    .collect(),
-                Err(error) => vec![(controller_code(error), Some(error.to_string())); request.entries.len()],
-            };
-            let entries = request.entries.into_iter().zip(outcomes);
-            let entries = entries.map(|(entry, (error, message))| AlterClientQuotasResponseEntryData {
-                error_code: error.code(),
-                error_message: message.map(Into::into),
-                entity: entry.entity,
-            });
-            Reply::Now(Response {
-                entries: entries.collect(),
-                ..Response::default()
+        let decided = submit(node, None, move |context, _| {
+            alter_client_quotas(context, &alterations, mode)
+        });
+        Reply::after(decided, Keeps::Request, move |reply| {
+            Reply::Now(match reply {
+                Ok(results) => respond(request, results.into_iter().map(|result| result.map_err(wrong))),
+                Err(error) => respond(request, std::iter::repeat(Err(error.into()))),
             })
         })
     }
 }
 
-fn refused(entry: AlterClientQuotasRequestEntryData) -> AlterClientQuotasResponseEntryData {
-    AlterClientQuotasResponseEntryData {
-        error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-        error_message: Some(wire::Str::from_static(CLUSTER_REFUSED)),
+/// `results` are in the order of the request.
+fn respond(request: Request, results: impl Iterator<Item = Result<(), Refusal>>) -> Response {
+    let entries = request.entries.into_iter().zip(results);
+    let entries = entries.map(|(entry, result)| AlterClientQuotasResponseEntryData {
         entity: entry.entity,
+        ..AlterClientQuotasResponseEntryData::telling(result)
+    });
+    Response {
+        entries: entries.collect(),
+        ..Response::default()
     }
 }
 

@@ -12,14 +12,15 @@ use metadata::image::ConfigKind;
 use model::ErrorCode;
 use model::acl::Operation;
 use model::config::Reach;
-use tokio::sync::oneshot;
 use wire::{Request, Str};
 
-use super::{BROKER_LOGGER, Refusal, authorize};
+use super::{BROKER_LOGGER, authorize, wrong};
 use crate::cluster::{cordons_known, forward_rest};
 use crate::config::ListenerUse;
 use crate::dispatch::{Handler, Keeps, Node, Reply, RequestContext};
-use crate::handlers::topics::controller_code;
+
+use crate::handlers::Refusal;
+use crate::handlers::deciding::{mode, submit};
 use crate::log_levels::{self, LevelError};
 use crate::telemetry::check_patterns;
 
@@ -57,16 +58,12 @@ pub(super) struct Answered {
 
 impl Answered {
     fn new(change: &AlterConfigs, result: Result<(), Refusal>) -> Answered {
-        let (code, message) = match result {
-            Ok(()) => (ErrorCode::None, None),
-            Err((code @ ErrorCode::ClusterAuthorizationFailed, _)) => (code, None),
-            Err((code, message)) => (code, Some(message.into())),
-        };
+        let Refusal { code, message } = result.err().unwrap_or(ErrorCode::None.into());
         Answered {
             resource_type: change.kind.0,
             resource_name: (&*change.name).into(),
             error_code: code.code(),
-            error_message: message,
+            error_message: message.filter(|_| code != ErrorCode::ClusterAuthorizationFailed),
         }
     }
 }
@@ -81,10 +78,7 @@ where
     A::Request: Send,
 {
     let changes = A::changes(&request);
-    let mode = match A::validates_only(&request) {
-        true => Mode::ValidateOnly,
-        false => Mode::Commit,
-    };
+    let mode = mode(A::validates_only(&request));
     let mut results = part_of_node(node, context, &changes, mode);
     if results.iter().all(Option::is_some) {
         return Reply::Now(A::response(results.into_iter().flatten().collect()));
@@ -107,12 +101,9 @@ where
                 for result in A::results(response) {
                     by_resource.insert((result.resource_type, result.resource_name.clone()), result);
                 }
-                (
-                    ErrorCode::UnknownServerError,
-                    "the controller said nothing of it".to_owned(),
-                )
+                Refusal::fixed(ErrorCode::UnknownServerError, "the controller said nothing of it")
             }
-            Err(error) => (ErrorCode::RequestTimedOut, error.to_string()),
+            Err(error) => Refusal::new(ErrorCode::RequestTimedOut, error),
         };
         for (change, result) in changes.iter().zip(&mut results) {
             result.get_or_insert_with(|| {
@@ -137,27 +128,14 @@ fn decide<A: Altering>(
         .zip(&results)
         .filter(|(_, result)| result.is_none());
     let left: Vec<AlterConfigs> = left.map(|(change, _)| change.clone()).collect();
-    let (sender, receiver) = oneshot::channel();
-    node.controller.submit(
-        None,
-        move |context, _| alter_configs(context, &left, mode),
-        // A connection that is gone waits for nothing.
-        move |reply| drop(sender.send(reply)),
-    );
-    Reply::after(receiver, Keeps::Request, move |reply| {
-        let (mut decided, failed) = match reply {
-            Ok(decided) => (decided.into_iter(), None),
-            Err(error) => (
-                Vec::new().into_iter(),
-                Some((controller_code(error), error.to_string())),
-            ),
-        };
+    let decided = submit(node, None, move |context, _| alter_configs(context, &left, mode));
+    Reply::after(decided, Keeps::Request, move |reply| {
+        let mut decided = reply.map(Vec::into_iter);
         for (change, result) in changes.iter().zip(&mut results) {
             result.get_or_insert_with(|| {
-                let outcome = match (&failed, decided.next()) {
-                    (Some(failed), _) => Err(failed.clone()),
-                    (None, Some(Err(error))) => Err((error.code(), error.to_string())),
-                    (None, _) => Ok(()),
+                let outcome = match &mut decided {
+                    Ok(decided) => decided.next().unwrap_or(Ok(())).map_err(Refusal::from),
+                    Err(error) => Err(Refusal::from(*error)),
                 };
                 if outcome.is_ok() && mode == Mode::Commit {
                     log(change);
@@ -211,14 +189,11 @@ fn part_of_node(
         };
         authorize(&rights, operation, change.kind, &change.name)?;
         if named.get(&(change.kind, &*change.name)) != Some(&1) {
-            let text = "Each resource must appear at most once.";
-            return Err((ErrorCode::InvalidRequest, text.to_owned()));
+            return Err(wrong("Each resource must appear at most once."));
         }
         match (change.kind, &change.change) {
             (BROKER_LOGGER, ConfigChange::Amend(amendments)) => {
-                change
-                    .check_request()
-                    .map_err(|error| (error.code(), error.to_string()))?;
+                change.check_request()?;
                 set_levels(node, change, amendments, mode).map(|()| true)
             }
             // Whoever asks a controller asks for any broker.
@@ -238,26 +213,18 @@ fn part_of_node(
     changes.iter().map(answered).collect()
 }
 
-fn wrong(text: impl Into<String>) -> Refusal {
-    (ErrorCode::InvalidRequest, text.into())
-}
-
 /// Settings of one broker go to that broker, which alone knows whether they can hold there.
 fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
     let own = node.config.node_id.0;
     let reach = match &*change.name {
         "" => Reach::All,
-        name => match name.parse::<i32>() {
-            Ok(id) if id == own => Reach::One,
-            // A broker that is dead can be drained too.
-            Ok(_) if is_only_of_draining(change) => return Ok(()),
-            Ok(_) => {
-                return Err(wrong(format!(
-                    "Unexpected broker id, expected {own}, but received {name}"
-                )));
-            }
-            Err(_) => return Err(wrong(format!("Node id must be an integer, but it is: {name}"))),
-        },
+        name if node_id(name)? == own => Reach::One,
+        // A broker that is dead can be drained too.
+        _ if is_only_of_draining(change) => return Ok(()),
+        name => {
+            let why = format!("Unexpected broker id, expected {own}, but received {name}");
+            return Err(wrong(why));
+        }
     };
     let wanted = wanted(change);
     let then = node
@@ -271,6 +238,11 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
         node.secured.check(&then).map_err(wrong)?;
     }
     Ok(())
+}
+
+fn node_id(name: &str) -> Result<i32, Refusal> {
+    name.parse()
+        .map_err(|_| wrong(format!("Node id must be an integer, but it is: {name}")))
 }
 
 fn is_only_of_draining(change: &AlterConfigs) -> bool {
@@ -294,7 +266,7 @@ fn check_cordons(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
         return Ok(());
     }
     let why = "A controller takes only a part of what cordoned.log.dirs is now: ask the broker itself to cordon more.";
-    Err((ErrorCode::InvalidConfig, why.to_owned()))
+    Err(Refusal::fixed(ErrorCode::InvalidConfig, why))
 }
 
 /// The controller's decisions know no regular expressions.
@@ -305,9 +277,9 @@ fn check_subscription(change: &AlterConfigs, compiled: &mut usize) -> Result<(),
     *compiled += 1;
     if *compiled > COMPILED_MAX {
         let why = format!("One request may set the match of {COMPILED_MAX} subscriptions at most.");
-        return Err((ErrorCode::PolicyViolation, why));
+        return Err(Refusal::new(ErrorCode::PolicyViolation, why));
     }
-    check_patterns(text).map_err(|why| (ErrorCode::InvalidConfig, why))
+    check_patterns(text).map_err(|why| Refusal::new(ErrorCode::InvalidConfig, why))
 }
 
 /// The values that a change sets or adds, by name.
@@ -338,18 +310,9 @@ fn set_levels(
     mode: Mode,
 ) -> Result<(), Refusal> {
     let own = node.config.node_id.0;
-    match change.name.parse::<i32>() {
-        Ok(id) if id == own => {}
-        Ok(_) => {
-            let text = format!("Unexpected node id. Expected {own}, but received {}", change.name);
-            return Err(wrong(text));
-        }
-        Err(_) => {
-            return Err(wrong(format!(
-                "Node id must be an integer, but it is: {}",
-                change.name
-            )));
-        }
+    if node_id(&change.name)? != own {
+        let text = format!("Unexpected node id. Expected {own}, but received {}", change.name);
+        return Err(wrong(text));
     }
     let mut levels = Vec::new();
     for amendment in amendments {
@@ -365,8 +328,8 @@ fn set_levels(
             ConfigOperation::Unknown(code) => return Err(wrong(format!("Unknown operations type {code}"))),
         };
         log_levels::check(&amendment.name, level).map_err(|error| match error {
-            LevelError::Root => wrong(error.to_string()),
-            _ => (ErrorCode::InvalidConfig, error.to_string()),
+            LevelError::Root => wrong(error),
+            _ => Refusal::new(ErrorCode::InvalidConfig, error),
         })?;
         levels.push((&amendment.name, level));
     }

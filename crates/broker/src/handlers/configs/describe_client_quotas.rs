@@ -12,8 +12,9 @@ use wire::messages::describe_client_quotas::{
     ValueData,
 };
 
+use super::wrong;
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::{Refusable, Refusal};
 
 /// What the texts of an entry take beside its names, about.
 const TEXT: usize = 200;
@@ -27,23 +28,20 @@ impl Handler for DescribeClientQuotas {
     const ACCESS: Access = Access::Cluster(Operation::DescribeConfigs);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(refused(
-            ErrorCode::ClusterAuthorizationFailed,
-            CLUSTER_REFUSED.to_owned(),
-        ))
+        Some(refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let filter = match Filter::of(&request) {
             Ok(filter) => filter,
-            Err((error, message)) => return Reply::Now(refused(error, message)),
+            Err(why) => return Reply::Now(refused(why)),
         };
         let image = node.metadata.image();
         let mut budget = AnswerBudget::default();
         let mut entries = Vec::new();
         for (entity, quotas) in image.quotas.iter().filter(|(entity, _)| filter.fits(entity)) {
             if let Err(full) = budget.check() {
-                return Reply::Now(refused(full.code(), full.to_string()));
+                return Reply::Now(refused(full.into()));
             }
             let entry = entry(entity, quotas);
             let names: usize = entity.values().flatten().map(|name| name.len()).sum();
@@ -58,12 +56,10 @@ impl Handler for DescribeClientQuotas {
     }
 }
 
-fn refused(error: ErrorCode, message: String) -> Response {
+fn refused(why: Refusal) -> Response {
     Response {
-        error_code: error.code(),
-        error_message: Some(message.into()),
         entries: None,
-        ..Response::default()
+        ..Response::refused(why)
     }
 }
 
@@ -96,46 +92,42 @@ enum Part<'r> {
 }
 
 impl Filter<'_> {
-    fn of(request: &Request) -> Result<Filter<'_>, (ErrorCode, String)> {
-        let invalid = |message: String| (ErrorCode::InvalidRequest, message);
+    fn of(request: &Request) -> Result<Filter<'_>, Refusal> {
         let mut parts = BTreeMap::new();
         for component in &request.components {
             let kind = &*component.entity_type;
             if kind.is_empty() {
-                return Err(invalid("Invalid empty entity type.".to_owned()));
+                return Err(wrong("Invalid empty entity type."));
             }
             if parts.contains_key(kind) {
-                return Err(invalid(format!(
+                return Err(wrong(format!(
                     "Entity type {kind} cannot appear more than once in the filter."
                 )));
             }
             if ![USER, CLIENT_ID, IP].contains(&kind) {
                 let message = format!("Unsupported entity type {kind}");
-                return Err((ErrorCode::UnsupportedVersion, message));
+                return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
             }
             let part = match (component.match_type, component.r#match.as_deref()) {
                 (0, Some(name)) => Part::Named(Some(name)),
                 (1, None) => Part::Named(None),
                 (2, None) => Part::Any,
                 (0, None) => {
-                    return Err(invalid(
-                        "Request specified MATCH_TYPE_EXACT, but set match string to null.".to_owned(),
+                    return Err(wrong(
+                        "Request specified MATCH_TYPE_EXACT, but set match string to null.",
                     ));
                 }
                 (1 | 2, Some(_)) => {
-                    return Err(invalid(
-                        "A match string belongs to MATCH_TYPE_EXACT alone.".to_owned(),
-                    ));
+                    return Err(wrong("A match string belongs to MATCH_TYPE_EXACT alone."));
                 }
-                (other, _) => return Err(invalid(format!("Unknown match type {other}"))),
+                (other, _) => return Err(wrong(format!("Unknown match type {other}"))),
             };
             parts.insert(kind, part);
         }
         if parts.contains_key(IP) && parts.len() > 1 {
-            return Err(invalid(
+            return Err(wrong(
                 "Invalid entity filter component combination. IP filter component should not be used with user or \
-                 clientId filter component."
-                    .to_owned(),
+                 clientId filter component.",
             ));
         }
         Ok(Filter {

@@ -24,9 +24,10 @@ use wire::messages::describe_configs::{
     DescribeConfigsResponse as Response, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
-use super::{BROKER_LOGGER, Refusal, authorize};
+use super::{BROKER_LOGGER, authorize, wrong};
 use crate::config::{ConfigSource, Layers, NodeConfig, Setting};
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::Refusal;
 use crate::log_levels;
 
 /// What the texts of one entry take, about: its value, and its synonyms'.
@@ -80,13 +81,12 @@ fn describe(rights: &Rights, image: &Image, node: &NodeConfig, request: &Request
             };
             let kind = ConfigKind(resource.resource_type);
             let allowed = authorize(rights, Operation::DescribeConfigs, kind, &resource.resource_name);
-            let described = allowed.and_then(|()| match budget.check() {
-                Ok(()) => description.configs(),
-                Err(full) => Err((full.code(), full.to_string())),
-            });
+            let described = allowed
+                .and_then(|()| budget.check().map_err(Refusal::from))
+                .and_then(|()| description.configs());
             let (error, message, configs) = match described {
                 Ok(configs) => (ErrorCode::None, Str::new(), configs),
-                Err((error, message)) => (error, message.into(), Vec::new()),
+                Err(why) => (why.code, why.message.unwrap_or_default(), Vec::new()),
             };
             for entry in &configs {
                 let documentation = entry.documentation.as_ref().map_or(0, |text| text.len());
@@ -130,10 +130,7 @@ impl Description<'_> {
                 self.check_broker(name, " or empty string,")?;
                 Ok(self.of_this_broker())
             }
-            BROKER_LOGGER if name.is_empty() => Err((
-                ErrorCode::InvalidRequest,
-                "Broker id must not be empty".to_owned(),
-            )),
+            BROKER_LOGGER if name.is_empty() => Err(wrong("Broker id must not be empty")),
             BROKER_LOGGER => {
                 self.check_broker(name, "")?;
                 Ok(self.of_loggers())
@@ -144,17 +141,14 @@ impl Description<'_> {
                 client_metrics_keys(),
                 "Client metrics subscription name",
             ),
-            ConfigKind(kind) => Err((
-                ErrorCode::InvalidRequest,
-                format!("Unexpected resource type {kind}"),
-            )),
+            ConfigKind(kind) => Err(wrong(format!("Unexpected resource type {kind}"))),
         }
     }
 
     fn of_topic(&self, name: &str) -> Result<Configs, Refusal> {
-        validate_topic_name(name).map_err(|error| (ErrorCode::InvalidTopicException, error.to_string()))?;
+        validate_topic_name(name).map_err(|error| Refusal::new(ErrorCode::InvalidTopicException, error))?;
         if self.image.topics.by_name(name).is_none() {
-            return Err((ErrorCode::UnknownTopicOrPartition, String::new()));
+            return Err(ErrorCode::UnknownTopicOrPartition.into());
         }
         let given = self.image.configs.topic(name);
         let layers = Layers::of_topic(self.image, self.node, given);
@@ -168,12 +162,9 @@ impl Description<'_> {
     }
 
     fn check_broker(&self, name: &str, or: &str) -> Result<(), Refusal> {
-        let id = name.parse::<i32>().map_err(|_| {
-            (
-                ErrorCode::InvalidRequest,
-                format!("Broker id must be an integer, but it is: {name}"),
-            )
-        })?;
+        let id = name
+            .parse::<i32>()
+            .map_err(|_| wrong(format!("Broker id must be an integer, but it is: {name}")))?;
         if id == self.node.node_id.0 {
             return Ok(());
         }
@@ -181,7 +172,7 @@ impl Description<'_> {
             "Unexpected broker id, expected {}{or} but received {id}",
             self.node.node_id.0
         );
-        Err((ErrorCode::InvalidRequest, message))
+        Err(wrong(message))
     }
 
     fn of_this_broker(&self) -> Configs {
@@ -224,7 +215,7 @@ impl Description<'_> {
     fn of_named(&self, kind: ConfigKind, keys: &'static [ConfigKey], what: &str) -> Result<Configs, Refusal> {
         let name = &*self.resource.resource_name;
         if name.is_empty() {
-            return Err((ErrorCode::InvalidRequest, format!("{what} must not be empty")));
+            return Err(wrong(format!("{what} must not be empty")));
         }
         let layers = Layers::of_resource(self.image, self.node, kind, name);
         let given = self.image.configs.of(kind, name);

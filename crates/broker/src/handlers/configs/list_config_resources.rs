@@ -16,6 +16,7 @@ use wire::messages::list_config_resources::{
 
 use super::BROKER_LOGGER;
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::{Refusable, Refusal};
 
 const KINDS: [ConfigKind; 5] = [
     ConfigKind::TOPIC,
@@ -37,10 +38,7 @@ impl Handler for ListConfigResources {
     const ACCESS: Access = Access::Cluster(Operation::DescribeConfigs);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
@@ -50,16 +48,13 @@ impl Handler for ListConfigResources {
         } else if kinds.is_empty() {
             kinds = KINDS.into();
         }
-        let image = node.metadata.image();
-        let (error, config_resources) = match list(&image, &kinds) {
-            Ok(resources) => (ErrorCode::None, resources),
-            Err(error) => (error, Vec::new()),
-        };
-        Reply::Now(Response {
-            throttle_time_ms: 0,
-            error_code: error.code(),
-            config_resources,
-        })
+        match list(&node.metadata.image(), &kinds) {
+            Ok(config_resources) => Reply::Now(Response {
+                config_resources,
+                ..Response::default()
+            }),
+            Err(error) => Reply::refused(error),
+        }
     }
 }
 

@@ -13,13 +13,12 @@ use model::ErrorCode;
 use model::acl::{Operation, Resource};
 
 use super::CLUSTER_REFUSED;
+use super::permissions::{GROUP_REFUSED, TOPIC_REFUSED};
 use crate::dispatch::Rights;
+use crate::handlers::Refusal;
 
 /// The kind of a broker's loggers, which are no part of the metadata.
 const BROKER_LOGGER: ConfigKind = ConfigKind(8);
-
-/// Why something about one resource is refused: the code, and the words.
-type Refusal = (ErrorCode, String);
 
 /// Whether who asks may. It is asked before anything that a request says of a resource is looked at: what is wrong with a
 /// value tells of the value, and of what is there (CVE-2026-112375).
@@ -28,12 +27,12 @@ fn authorize(rights: &Rights, operation: Operation, kind: ConfigKind, name: &str
         ConfigKind::TOPIC => (
             Resource::topic(name),
             ErrorCode::TopicAuthorizationFailed,
-            "Topic authorization failed.",
+            TOPIC_REFUSED,
         ),
         ConfigKind::GROUP => (
             Resource::group(name),
             ErrorCode::GroupAuthorizationFailed,
-            "Group authorization failed.",
+            GROUP_REFUSED,
         ),
         _ => (
             Resource::CLUSTER,
@@ -43,6 +42,11 @@ fn authorize(rights: &Rights, operation: Operation, kind: ConfigKind, name: &str
     };
     match rights.may(operation, resource) {
         true => Ok(()),
-        false => Err((error, text.to_owned())),
+        false => Err(Refusal::fixed(error, text)),
     }
+}
+
+/// Of a request that makes no sense.
+fn wrong(why: impl ToString) -> Refusal {
+    Refusal::new(ErrorCode::InvalidRequest, why)
 }

@@ -15,10 +15,10 @@ use tokio::sync::oneshot;
 use wire::messages::add_raft_voter::{AddRaftVoterRequest as Request, AddRaftVoterResponse as Response};
 use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 
-use super::voters::{self, Refused};
+use super::voters;
 use crate::controller::Ack;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::{Refusable, Refusal};
 use crate::peers::{Address, Lane, PeerError};
 
 /// The handler.
@@ -30,27 +30,17 @@ impl Handler for AddRaftVoter {
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
     fn refusal(_: Request) -> Option<Response> {
-        let refused = (ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED.to_owned());
-        Some(response(Err(refused)))
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let node = node.clone();
-        let added = async move { Reply::Now(response(add(&node, request).await)) };
+        let added = async move { Reply::Now(Response::telling(add(&node, request).await)) };
         Reply::of_future(added, Keeps::Request)
     }
 }
 
-fn response(outcome: Result<(), Refused>) -> Response {
-    let (error_code, error_message) = voters::told(outcome);
-    Response {
-        throttle_time_ms: 0,
-        error_code,
-        error_message,
-    }
-}
-
-async fn add(node: &Node, request: Request) -> Result<(), Refused> {
+async fn add(node: &Node, request: Request) -> Result<(), Refusal> {
     voters::check_cluster(node, request.cluster_id.as_ref())?;
     let voter = described(node, &request)?;
     // Nobody is connected to who does not follow the log.
@@ -70,7 +60,7 @@ async fn add(node: &Node, request: Request) -> Result<(), Refused> {
     voters::change(node, Change::Add(applicant), ack, timeout).await
 }
 
-fn described(node: &Node, request: &Request) -> Result<Voter, Refused> {
+fn described(node: &Node, request: &Request) -> Result<Voter, Refusal> {
     let endpoints = request.listeners.iter().map(|listener| VoterEndpoint {
         name: listener.name.clone(),
         host: listener.host.clone(),
@@ -85,7 +75,7 @@ fn described(node: &Node, request: &Request) -> Result<Voter, Refused> {
 }
 
 /// What the node at a voter's address says that it works with.
-async fn kraft_versions(node: &Node, voter: &Voter) -> Result<RangeInclusive<i16>, Refused> {
+async fn kraft_versions(node: &Node, voter: &Voter) -> Result<RangeInclusive<i16>, Refusal> {
     let endpoint = voters::endpoint(node, voter)?;
     let address = Address {
         host: endpoint.host.to_string(),
@@ -111,7 +101,7 @@ async fn kraft_versions(node: &Node, voter: &Voter) -> Result<RangeInclusive<i16
         let id = voter.id;
         let words =
             format!("the leader does not reach node {id} at {address}: {why}; see its advertised.listeners");
-        (ErrorCode::RequestTimedOut, words)
+        Refusal::new(ErrorCode::RequestTimedOut, words)
     };
     let answer = receiver.await.unwrap_or(Err(PeerError::Stopped));
     let (_, response): (i16, ApiVersionsResponse) = answer.map_err(|error| unreachable(error.to_string()))?;

@@ -18,12 +18,15 @@ use wire::messages::describe_quorum::{
 
 use super::operators;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::{Refusable, Refusal};
 
 /// Apache Kafka says it with an empty text here, and its tools expect one.
 const NOTHING_WRONG: Option<Str> = Some(Str::from_static(""));
 
-const ONLY_ONE: &str = "only partition 0 of __cluster_metadata has a quorum";
+const ONLY_ONE: Refusal = Refusal::fixed(
+    ErrorCode::UnknownTopicOrPartition,
+    "only partition 0 of __cluster_metadata has a quorum",
+);
 /// So many topics and partitions without a quorum are refused one by one; more, by one error for all.
 const REFUSED_MAX: usize = 100;
 
@@ -36,11 +39,7 @@ impl Handler for DescribeQuorum {
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            error_message: Some(CLUSTER_REFUSED.into()),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
@@ -72,19 +71,13 @@ fn unknown(request: &Request) -> Response {
         .map(|topic| 1 + topic.partitions.len())
         .sum();
     if named > REFUSED_MAX {
-        return Response {
-            error_code: ErrorCode::UnknownTopicOrPartition.code(),
-            error_message: Some(ONLY_ONE.into()),
-            ..Response::default()
-        };
+        return Response::refused(ONLY_ONE);
     }
     let partitions = |topic: &DescribeQuorumRequestTopicData| {
         let partitions = topic.partitions.iter();
         let refused = partitions.map(|partition| DescribeQuorumResponsePartitionData {
             partition_index: partition.partition_index,
-            error_code: ErrorCode::UnknownTopicOrPartition.code(),
-            error_message: Some(ONLY_ONE.into()),
-            ..DescribeQuorumResponsePartitionData::default()
+            ..DescribeQuorumResponsePartitionData::refused(ONLY_ONE)
         });
         refused.collect()
     };

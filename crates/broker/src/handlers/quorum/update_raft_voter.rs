@@ -14,6 +14,7 @@ use wire::messages::update_raft_voter::{
 use super::voters;
 use crate::controller::Ack;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct UpdateRaftVoter;
@@ -24,10 +25,7 @@ impl Handler for UpdateRaftVoter {
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
@@ -47,7 +45,7 @@ impl Handler for UpdateRaftVoter {
 async fn update(node: &Node, request: Request) -> Result<(), ErrorCode> {
     let change = Change::Update(applicant(node, &request)?);
     let changed = voters::change(node, change, Ack::Appended, voters::patience(node)).await;
-    changed.map_err(|(error, _)| error)
+    changed.map_err(|why| why.code)
 }
 
 fn applicant(node: &Node, request: &Request) -> Result<Applicant, ErrorCode> {
@@ -75,7 +73,7 @@ fn applicant(node: &Node, request: &Request) -> Result<Applicant, ErrorCode> {
         endpoints.collect(),
     );
     Ok(Applicant {
-        voter: voter.map_err(|(error, _)| error)?,
+        voter: voter.map_err(|why| why.code)?,
         kraft_versions,
     })
 }

@@ -11,6 +11,7 @@ use wire::messages::sasl_authenticate::{
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusal;
 
 /// The handler.
 pub struct SaslAuthenticate;
@@ -21,10 +22,7 @@ impl Handler for SaslAuthenticate {
     const ACCESS: Access = Access::Open;
 
     fn handle(_: &Arc<Node>, _: &RequestContext, _: Request) -> Reply<Response> {
-        Reply::Now(Response {
-            error_code: ErrorCode::IllegalSaslState.code(),
-            error_message: Some("SaslAuthenticate request received after successful authentication".into()),
-            ..Response::default()
-        })
+        let why = "SaslAuthenticate request received after successful authentication";
+        Reply::refused(Refusal::fixed(ErrorCode::IllegalSaslState, why))
     }
 }

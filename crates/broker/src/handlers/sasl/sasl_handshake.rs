@@ -20,9 +20,6 @@ impl Handler for SaslHandshake {
     const ACCESS: Access = Access::Open;
 
     fn handle(_: &Arc<Node>, _: &RequestContext, _: Request) -> Reply<Response> {
-        Reply::Now(Response {
-            error_code: ErrorCode::IllegalSaslState.code(),
-            mechanisms: Vec::new(),
-        })
+        Reply::refused(ErrorCode::IllegalSaslState)
     }
 }

@@ -10,6 +10,7 @@ use wire::records::Codec;
 
 use super::{code, sender};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 use crate::storage_dirs::random_uuid;
 
 /// A client takes the first that it has.
@@ -25,10 +26,7 @@ impl Handler for GetTelemetrySubscriptions {
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let answer = subscribe(node, context, request.client_instance_id);
-        Reply::Now(answer.unwrap_or_else(|error| Response {
-            error_code: error.code(),
-            ..Response::default()
-        }))
+        Reply::Now(answer.unwrap_or_else(Response::refused))
     }
 }
 

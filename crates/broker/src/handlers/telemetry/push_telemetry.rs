@@ -7,6 +7,7 @@ use wire::messages::push_telemetry::{PushTelemetryRequest as Request, PushTeleme
 
 use super::{code, sender};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 use crate::telemetry::Push;
 
 /// The handler.
@@ -32,9 +33,6 @@ impl Handler for PushTelemetry {
                 node.telemetry.push(&image.configs, &sender, &push).map_err(code)
             }
         };
-        Reply::Now(Response {
-            error_code: taken.err().unwrap_or(ErrorCode::None).code(),
-            ..Response::default()
-        })
+        Reply::Now(Response::telling(taken))
     }
 }

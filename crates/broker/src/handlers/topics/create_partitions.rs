@@ -4,17 +4,18 @@
 
 use std::sync::Arc;
 
-use controller::{CreatePartitions as Command, Mode, create_partitions};
+use controller::{CreatePartitions as Command, create_partitions};
 use model::acl::{Operation, ResourceType};
 use model::{BrokerId, ErrorCode};
-use tokio::sync::oneshot;
 use wire::messages::create_partitions::{
     CreatePartitionsAssignment, CreatePartitionsRequest as Request, CreatePartitionsResponse as Response,
     CreatePartitionsTopicResult,
 };
 
-use super::{DUPLICATE, controller_code, deadline_ms, quota, take_refused};
+use super::{DUPLICATE, quota, take_refused};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::deciding::{deadline_ms, mode, submit};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct CreatePartitions;
@@ -28,42 +29,26 @@ impl Handler for CreatePartitions {
         let admitted = match quota::admit(node, context, Self::SPEC.key) {
             Ok(admitted) => admitted,
             Err(exhausted) => {
-                let (error, message) = (ErrorCode::ThrottlingQuotaExceeded, exhausted.to_string());
-                let refused = |name: &str| outcome(name, error, Some(message.clone()));
+                let why = Refusal::new(ErrorCode::ThrottlingQuotaExceeded, exhausted);
                 return Reply::Now(Response {
                     throttle_time_ms: exhausted.0,
-                    results: request.topics.iter().map(|topic| refused(&topic.name)).collect(),
+                    results: all_refused(&request, &why),
                 });
             }
         };
         let forbidden = take_forbidden(&node.rights(context), &mut request);
-        let (sender, receiver) = oneshot::channel();
-        let mode = if request.validate_only {
-            Mode::ValidateOnly
-        } else {
-            Mode::Commit
-        };
-        let commands = commands(&request);
+        let (commands, mode) = (commands(&request), mode(request.validate_only));
         let payer = admitted.clone();
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            move |context, _| payer.charge(context, create_partitions(context, &commands, mode)),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| {
-            let mut results: Vec<CreatePartitionsTopicResult> = match reply {
+        let decided = submit(node, deadline_ms(request.timeout_ms), move |context, _| {
+            payer.charge(context, create_partitions(context, &commands, mode))
+        });
+        Reply::after(decided, Keeps::Request, move |reply| {
+            let mut results = match reply {
                 Ok(results) => results
                     .into_iter()
-                    .map(|(name, result)| match result {
-                        Ok(()) => outcome(&name, ErrorCode::None, None),
-                        Err(error) => outcome(&name, error.code(), Some(error.to_string())),
-                    })
+                    .map(|(name, result)| outcome(&name, result))
                     .collect(),
-                Err(error) => {
-                    let refused = |name: &str| outcome(name, controller_code(error), Some(error.to_string()));
-                    request.topics.iter().map(|topic| refused(&topic.name)).collect()
-                }
+                Err(error) => all_refused(&request, &error.into()),
             };
             results.extend(forbidden);
             Reply::Now(Response {
@@ -78,9 +63,12 @@ impl Handler for CreatePartitions {
 fn take_forbidden(rights: &Rights, request: &mut Request) -> Vec<CreatePartitionsTopicResult> {
     let may = |name: &str| rights.on_topic(Operation::Alter, name).is_ok();
     let refused = take_refused(&mut request.topics, |topic| &topic.name, may).into_iter();
-    let words = |error: ErrorCode| (error == ErrorCode::InvalidRequest).then(|| DUPLICATE.to_owned());
+    let why = |code: ErrorCode| match code {
+        ErrorCode::InvalidRequest => Refusal::fixed(code, DUPLICATE),
+        _ => Refusal::from(code),
+    };
     refused
-        .map(|(name, error)| outcome(&name, error, words(error)))
+        .map(|(name, code)| outcome(&name, Err(why(code))))
         .collect()
 }
 
@@ -106,10 +94,16 @@ fn commands(request: &Request) -> Vec<Command> {
         .collect()
 }
 
-fn outcome(name: &str, error: ErrorCode, message: Option<String>) -> CreatePartitionsTopicResult {
+fn all_refused(request: &Request, why: &Refusal) -> Vec<CreatePartitionsTopicResult> {
+    let topics = request.topics.iter();
+    topics
+        .map(|topic| outcome(&topic.name, Err(why.clone())))
+        .collect()
+}
+
+fn outcome(name: &str, result: Result<(), impl Into<Refusal>>) -> CreatePartitionsTopicResult {
     CreatePartitionsTopicResult {
         name: name.into(),
-        error_code: error.code(),
-        error_message: message.map(Into::into),
+        ..CreatePartitionsTopicResult::telling(result)
     }
 }

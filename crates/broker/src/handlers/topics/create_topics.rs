@@ -14,17 +14,19 @@ use controller::{CreateTopic, CreateTopicsReply, CreatedTopic, Mode, TopicError,
 use model::acl::{Operation, Resource, ResourceType};
 use model::config::{ConfigKey, topic_keys};
 use model::{BrokerId, ErrorCode};
-use tokio::sync::oneshot;
+use wire::Str;
 use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest as Request,
     CreateTopicsResponse as Response,
 };
 
-use super::{DUPLICATE, controller_code, deadline_ms, quota, take_refused};
+use super::{DUPLICATE, quota, take_refused};
 use crate::config::{Layers, NodeConfig};
 use crate::dispatch::{
     Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
+use crate::handlers::deciding::{controller_code, deadline_ms, mode, submit};
+use crate::handlers::{Refusable, Refusal};
 
 /// What the texts of one setting take, about.
 const SETTING_TEXT: usize = 100;
@@ -45,41 +47,28 @@ impl Handler for CreateTopics {
         let admitted = match quota::admit(node, context, Self::SPEC.key) {
             Ok(admitted) => admitted,
             Err(exhausted) => {
-                let error = ErrorCode::ThrottlingQuotaExceeded;
-                let refused = |topic| refused(topic, error, Some(exhausted.to_string()));
+                let why = Refusal::new(ErrorCode::ThrottlingQuotaExceeded, exhausted);
                 return Reply::Now(Response {
                     throttle_time_ms: exhausted.0,
-                    topics: request.topics.iter().map(refused).collect(),
+                    topics: all_refused(&request, &why),
                 });
             }
         };
         let rights = node.rights(context);
         let forbidden = take_forbidden(&rights, &mut request);
-        let (sender, receiver) = oneshot::channel();
-        let mode = if request.validate_only {
-            Mode::ValidateOnly
-        } else {
-            Mode::Commit
-        };
+        let mode = mode(request.validate_only);
         let commands: Vec<CreateTopic> = request.topics.iter().map(command).collect();
         let (cache, config) = (node.metadata.clone(), node.config.clone());
         let payer = admitted.clone();
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            move |context, entropy| payer.charge(context, create_topics(context, &commands, mode, entropy)),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
+        let decided = submit(node, deadline_ms(request.timeout_ms), move |context, entropy| {
+            payer.charge(context, create_topics(context, &commands, mode, entropy))
+        });
         // Every setting of every topic: not on a network thread.
-        Reply::after(receiver, Keeps::Request, move |reply| {
+        Reply::after(decided, Keeps::Request, move |reply| {
             Reply::blocking(move || {
                 let mut topics = match reply {
                     Ok(results) => respond(&cache.image(), &config, &request.topics, results),
-                    Err(error) => request
-                        .topics
-                        .iter()
-                        .map(|topic| refused(topic, controller_code(error), None))
-                        .collect(),
+                    Err(error) => all_refused(&request, &controller_code(error).into()),
                 };
                 log(&rights, mode, &topics);
                 hide_settings(&rights, &mut topics);
@@ -96,17 +85,12 @@ impl Handler for CreateTopics {
 /// Takes the topics out that may not be made, and yields their answers.
 fn take_forbidden(rights: &Rights, request: &mut Request) -> Vec<CreatableTopicResult> {
     let may = |name: &str| rights.may_create_topic(name);
-    let refused = take_refused(&mut request.topics, |topic| &topic.name, may).into_iter();
-    let results = refused.map(|(name, error)| CreatableTopicResult {
-        name,
-        error_code: error.code(),
-        error_message: Some(match error {
-            ErrorCode::InvalidRequest => DUPLICATE.into(),
-            _ => "Authorization failed.".into(),
-        }),
-        ..CreatableTopicResult::default()
-    });
-    results.collect()
+    let why = |code: ErrorCode| match code {
+        ErrorCode::InvalidRequest => Refusal::fixed(code, DUPLICATE),
+        _ => Refusal::fixed(code, "Authorization failed."),
+    };
+    let taken = take_refused(&mut request.topics, |topic| &topic.name, may).into_iter();
+    taken.map(|(name, code)| refused(name, why(code))).collect()
 }
 
 /// Who may make a topic may not therefore see what it is like.
@@ -136,12 +120,7 @@ fn command(topic: &CreatableTopic) -> CreateTopic {
             .map(|assignment| (assignment.partition_index, brokers(&assignment.broker_ids)))
             .collect(),
         configs: configs
-            .map(|config| {
-                (
-                    Arc::from(&*config.name),
-                    config.value.as_ref().map(|value| Arc::from(&**value)),
-                )
-            })
+            .map(|config| (Arc::from(&*config.name), config.value.as_deref().map(Arc::from)))
             .collect(),
     }
 }
@@ -158,7 +137,7 @@ fn respond(
         let topic = by_name.get(&*name)?;
         Some(match result {
             Ok(created) => success(topic, &created, settings(image, config, topic, &mut budget)),
-            Err(error) => refused(topic, error.code(), Some(error.to_string())),
+            Err(error) => refused(topic.name.clone(), error.into()),
         })
     };
     results.into_iter().filter_map(result).collect()
@@ -214,12 +193,17 @@ fn setting(layers: &Layers<'_>, key: &'static ConfigKey) -> CreatableTopicConfig
     }
 }
 
-fn refused(topic: &CreatableTopic, error: ErrorCode, message: Option<String>) -> CreatableTopicResult {
+fn all_refused(request: &Request, why: &Refusal) -> Vec<CreatableTopicResult> {
+    let topics = request.topics.iter();
+    topics
+        .map(|topic| refused(topic.name.clone(), why.clone()))
+        .collect()
+}
+
+fn refused(name: Str, why: Refusal) -> CreatableTopicResult {
     CreatableTopicResult {
-        name: topic.name.clone(),
-        error_code: error.code(),
-        error_message: message.map(Into::into),
-        ..CreatableTopicResult::default()
+        name,
+        ..CreatableTopicResult::refused(why)
     }
 }
 

@@ -10,15 +10,16 @@ use ::metadata::Image;
 use controller::{Context, Decision, DeletedTopic, TopicReference, delete_topics};
 use model::acl::{Operation, Resource, ResourceType};
 use model::{ErrorCode, Uuid};
-use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::delete_topics::{
     DeletableTopicResult, DeleteTopicsRequest as Request, DeleteTopicsResponse as Response,
 };
 
-use super::{controller_code, deadline_ms, quota};
+use super::quota;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::deciding::{deadline_ms, submit};
 use crate::handlers::permissions::TOPIC_REFUSED;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct DeleteTopics;
@@ -40,32 +41,30 @@ impl Handler for DeleteTopics {
             } else {
                 ErrorCode::TopicDeletionDisabled
             };
-            return Reply::Now(all_refused(&topics, error, "Topic deletion is disabled."));
+            let why = Refusal::fixed(error, "Topic deletion is disabled.");
+            return Reply::Now(all_refused(&topics, &why));
         }
         let admitted = match quota::admit(node, context, Self::SPEC.key) {
             Ok(admitted) => admitted,
             Err(exhausted) => {
-                let error = ErrorCode::ThrottlingQuotaExceeded;
+                let why = Refusal::new(ErrorCode::ThrottlingQuotaExceeded, exhausted);
                 return Reply::Now(Response {
                     throttle_time_ms: exhausted.0,
-                    ..all_refused(&topics, error, &exhausted.to_string())
+                    ..all_refused(&topics, &why)
                 });
             }
         };
-        let (sender, receiver) = oneshot::channel();
+
         let commands = topics.clone();
         let rights = node.rights(context);
         let (payer, asker) = (admitted.clone(), rights.clone());
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            move |context, _| payer.charge(context, decide(context, &asker, commands)),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| {
+        let decided = submit(node, deadline_ms(request.timeout_ms), move |context, _| {
+            payer.charge(context, decide(context, &asker, commands))
+        });
+        Reply::after(decided, Keeps::Request, move |reply| {
             let response = match reply {
                 Ok(decided) => respond(&rights, decided),
-                Err(error) => all_refused(&topics, controller_code(error), &error.to_string()),
+                Err(error) => all_refused(&topics, &error.into()),
             };
             Reply::Now(Response {
                 throttle_time_ms: admitted.pause(),
@@ -142,45 +141,37 @@ fn refusal(image: &Image, rights: &Rights, topic: &TopicReference) -> Option<Top
 
 fn respond(rights: &Rights, (results, forbidden): Decided) -> Response {
     let result = |topic: DeletedTopic| {
-        let reference = TopicReference {
-            name: topic.name,
-            id: topic.id,
-        };
-        match topic.result {
-            Ok(()) => {
-                tracing::info!(topic = reference.name.as_deref(), id = %reference.id, "topic deleted");
-                rights.did(format_args!(
-                    "deleted the topic {}",
-                    reference.name.as_deref().unwrap_or_default()
-                ));
-                outcome(&reference, ErrorCode::None, None)
-            }
-            Err(error) => outcome(&reference, error.code(), Some(&error.to_string())),
+        if topic.result.is_ok() {
+            let name = topic.name.as_deref();
+            tracing::info!(topic = name, id = %topic.id, "topic deleted");
+            rights.did(format_args!("deleted the topic {}", name.unwrap_or_default()));
         }
+        outcome(topic.name.as_deref(), topic.id, topic.result)
     };
-    let refused = all_refused(&forbidden, ErrorCode::TopicAuthorizationFailed, TOPIC_REFUSED);
+    let why = Refusal::fixed(ErrorCode::TopicAuthorizationFailed, TOPIC_REFUSED);
+    let refused = all_refused(&forbidden, &why);
     Response {
         throttle_time_ms: 0,
         responses: results.into_iter().map(result).chain(refused.responses).collect(),
     }
 }
 
-fn all_refused(topics: &[TopicReference], error: ErrorCode, message: &str) -> Response {
-    let responses = topics
-        .iter()
-        .map(|topic| outcome(topic, error, Some(message)))
-        .collect();
+fn all_refused(topics: &[TopicReference], why: &Refusal) -> Response {
+    let refused = |topic: &TopicReference| outcome(topic.name.as_deref(), topic.id, Err(why.clone()));
     Response {
         throttle_time_ms: 0,
-        responses,
+        responses: topics.iter().map(refused).collect(),
     }
 }
 
-fn outcome(topic: &TopicReference, error: ErrorCode, message: Option<&str>) -> DeletableTopicResult {
+fn outcome(
+    name: Option<&str>,
+    topic_id: Uuid,
+    result: Result<(), impl Into<Refusal>>,
+) -> DeletableTopicResult {
     DeletableTopicResult {
-        name: topic.name.as_deref().map(Into::into),
-        topic_id: topic.id,
-        error_code: error.code(),
-        error_message: message.map(Into::into),
+        name: name.map(Into::into),
+        topic_id,
+        ..DeletableTopicResult::telling(result)
     }
 }

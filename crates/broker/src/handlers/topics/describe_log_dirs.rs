@@ -18,6 +18,7 @@ use wire::messages::describe_log_dirs::{
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::{Refusable, Refusal};
 use crate::replicas::{DirContent, FutureContent};
 
 /// The handler.
@@ -42,10 +43,7 @@ impl Handler for DescribeLogDirs {
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
     fn refusal(_: Request) -> Option<Response> {
-        Some(Response {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..Response::default()
-        })
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {

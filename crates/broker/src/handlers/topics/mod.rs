@@ -16,9 +16,6 @@ use ::metadata::image::{Broker, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Parti
 use model::{BrokerId, ErrorCode};
 use wire::Str;
 
-use crate::controller::ControllerError;
-use crate::dispatch::steady_ms;
-
 /// What is said of a topic that a request names twice, whoever asks.
 const DUPLICATE: &str = "Duplicate topic name.";
 
@@ -41,21 +38,6 @@ fn take_refused<T>(
         false
     });
     refused
-}
-
-/// What a client is told when the controller did not carry out a command.
-pub(in crate::handlers) fn controller_code(error: ControllerError) -> ErrorCode {
-    match error {
-        ControllerError::NotController | ControllerError::Stopped => ErrorCode::NotController,
-        ControllerError::TimedOut => ErrorCode::RequestTimedOut,
-        ControllerError::Full => ErrorCode::KafkaStorageError,
-        ControllerError::Broken => ErrorCode::UnknownServerError,
-    }
-}
-
-/// The moment, by the steady clock, until which a client waits; one that does not wait leaves the time to us.
-pub(super) fn deadline_ms(timeout_ms: i32) -> Option<i64> {
-    (timeout_ms > 0).then(|| steady_ms().saturating_add(timeout_ms.into()))
 }
 
 fn ids(brokers: &[BrokerId]) -> Vec<i32> {

@@ -15,6 +15,7 @@ use wire::messages::alter_user_scram_credentials::{
 
 use super::decided;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct AlterUserScramCredentials;
@@ -25,7 +26,7 @@ impl Handler for AlterUserScramCredentials {
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
     fn refusal(request: Request) -> Option<Response> {
-        Some(refused(&request, ErrorCode::ClusterAuthorizationFailed, None))
+        Some(refused(&request, &ErrorCode::ClusterAuthorizationFailed.into()))
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
@@ -45,12 +46,11 @@ impl Handler for AlterUserScramCredentials {
                     }
                 },
                 move |reply| match reply {
-                    Ok(Ok(results)) => response(results.iter().map(|(user, altered)| match altered {
-                        Ok(()) => result(user, ErrorCode::None, None),
-                        Err(error) => result(user, error.code(), Some(&error.to_string())),
-                    })),
-                    Ok(Err(error)) => refused(&request, error.code(), Some(&error.to_string())),
-                    Err(error) => refused(&request, error, None),
+                    Ok(Ok(results)) => {
+                        response(results.into_iter().map(|(user, altered)| result(&user, altered)))
+                    }
+                    Ok(Err(error)) => refused(&request, &error.into()),
+                    Err(error) => refused(&request, &error.into()),
                 },
             )
         }))
@@ -110,18 +110,17 @@ fn known(mechanism: i8) -> Result<ScramMechanism, ScramError> {
 }
 
 /// The same answer for every user that is named.
-fn refused(request: &Request, error: ErrorCode, words: Option<&str>) -> Response {
+fn refused(request: &Request, why: &Refusal) -> Response {
     let deleted = request.deletions.iter().map(|deletion| &*deletion.name);
     let set = request.upsertions.iter().map(|upsertion| &*upsertion.name);
     let users: BTreeSet<&str> = deleted.chain(set).collect();
-    response(users.into_iter().map(|user| result(user, error, words)))
+    response(users.into_iter().map(|user| result(user, Err(why.clone()))))
 }
 
-fn result(user: &str, error: ErrorCode, words: Option<&str>) -> AlterUserScramCredentialsResult {
+fn result(user: &str, altered: Result<(), impl Into<Refusal>>) -> AlterUserScramCredentialsResult {
     AlterUserScramCredentialsResult {
         user: user.into(),
-        error_code: error.code(),
-        error_message: words.map(Into::into),
+        ..AlterUserScramCredentialsResult::telling(altered)
     }
 }
 

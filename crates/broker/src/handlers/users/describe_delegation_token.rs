@@ -33,15 +33,13 @@ impl Handler for DescribeDelegationToken {
     ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        let (error, tokens) = match tokens(node, context, &request) {
-            Ok(tokens) => (ErrorCode::None, tokens),
-            Err(error) => (error, Vec::new()),
-        };
-        Reply::Now(Response {
-            error_code: error.code(),
-            tokens,
-            throttle_time_ms: 0,
-        })
+        match tokens(node, context, &request) {
+            Ok(tokens) => Reply::Now(Response {
+                tokens,
+                ..Response::default()
+            }),
+            Err(error) => Reply::refused(error),
+        }
     }
 }
 

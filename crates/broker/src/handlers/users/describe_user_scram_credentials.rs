@@ -13,6 +13,7 @@ use wire::messages::describe_user_scram_credentials::{
 };
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// What the words of a result take beside the name, which stands in them once more.
 const TEXT: usize = 100;
@@ -26,17 +27,11 @@ impl Handler for DescribeUserScramCredentials {
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
     fn refusal(request: Request) -> Option<Response> {
-        let error_code = ErrorCode::ClusterAuthorizationFailed.code();
-        let result = DescribeUserScramCredentialsResult {
-            error_code,
-            error_message: None,
-            ..DescribeUserScramCredentialsResult::default()
-        };
+        let code = ErrorCode::ClusterAuthorizationFailed;
+        let count = request.users.map_or(0, |users| users.len());
         Some(Response {
-            throttle_time_ms: 0,
-            error_code,
-            error_message: None,
-            results: vec![result; request.users.map_or(0, |users| users.len())],
+            results: vec![DescribeUserScramCredentialsResult::refused(code); count],
+            ..Response::refused(code)
         })
     }
 
@@ -52,11 +47,7 @@ impl Handler for DescribeUserScramCredentials {
         let (mut budget, mut results) = (AnswerBudget::default(), Vec::new());
         for (user, times) in times_named {
             if let Err(full) = budget.check() {
-                return Reply::Now(Response {
-                    error_code: full.code().code(),
-                    error_message: Some(full.to_string().into()),
-                    ..Response::default()
-                });
+                return Reply::refused(full);
             }
             let one = described(&image.scram, user, times);
             budget.take(std::slice::from_ref(&one), TEXT + 2 * user.len());

@@ -16,7 +16,7 @@ use model::ErrorCode;
 use tokio::sync::oneshot;
 
 use crate::dispatch::{Keeps, Node, Reply};
-use crate::handlers::topics::controller_code;
+use crate::handlers::deciding::controller_code;
 
 pub(crate) use token_index::TokenIndex;
 

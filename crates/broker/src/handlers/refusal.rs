@@ -1,0 +1,155 @@
+//! Why something is not done, as clients are told: a code, and words where there are any. Most answers, and parts of
+//! answers, say it the same way: in `error_code` and `error_message`, with every other field as it is by default.
+
+use controller::{
+    AclError, AlterConfigsError, BrokerError, ElectionError, ProducerIdError, ReassignmentError, ScramError,
+    TopicError, UnregisterControllerError, UpdateFeaturesError,
+};
+use model::ErrorCode;
+use quorum::Unchanged;
+use wire::Str;
+
+use super::CLUSTER_REFUSED;
+use super::deciding::controller_code;
+use crate::controller::ControllerError;
+use crate::coordinators::Unavailable;
+use crate::dispatch::{AnswerFull, Reply};
+
+/// See the module.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Refusal {
+    pub(crate) code: ErrorCode,
+    pub(crate) message: Option<Str>,
+}
+
+impl Refusal {
+    /// For who lacks a right to the cluster.
+    pub(crate) const CLUSTER: Refusal =
+        Refusal::fixed(ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED);
+
+    pub(crate) fn new(code: ErrorCode, why: impl ToString) -> Refusal {
+        let message = Some(why.to_string().into());
+        Refusal { code, message }
+    }
+
+    /// With words that are always the same, and take no memory however often they are said.
+    pub(crate) const fn fixed(code: ErrorCode, why: &'static str) -> Refusal {
+        Refusal {
+            code,
+            message: Some(Str::from_static(why)),
+        }
+    }
+}
+
+impl From<ErrorCode> for Refusal {
+    fn from(code: ErrorCode) -> Refusal {
+        Refusal { code, message: None }
+    }
+}
+
+impl From<Unavailable> for Refusal {
+    fn from(why: Unavailable) -> Refusal {
+        why.code().into()
+    }
+}
+
+impl From<ControllerError> for Refusal {
+    fn from(why: ControllerError) -> Refusal {
+        Refusal::new(controller_code(why), why)
+    }
+}
+
+/// Errors that know their code, and whose text is for the client.
+macro_rules! worded {
+    ($($error:ty),*) => {$(
+        impl From<$error> for Refusal {
+            fn from(why: $error) -> Refusal {
+                Refusal::new(why.code(), why)
+            }
+        }
+    )*};
+}
+
+worded! { AnswerFull, BrokerError, ProducerIdError, Unchanged, UnregisterControllerError, UpdateFeaturesError }
+worded! { AclError, AlterConfigsError, ElectionError, ReassignmentError, ScramError, TopicError }
+
+/// An answer, or a part of one, that has a place for an error.
+pub(crate) trait Refusable: Sized {
+    /// One that says why not, and nothing else. Where it has no place for words they are left out.
+    fn refused(why: impl Into<Refusal>) -> Self;
+
+    /// One that says whether it was done, and nothing else.
+    fn telling(outcome: Result<(), impl Into<Refusal>>) -> Self {
+        match outcome {
+            Ok(()) => Self::refused(ErrorCode::None),
+            Err(why) => Self::refused(why),
+        }
+    }
+}
+
+impl<R> Reply<R> {
+    /// Refuses the whole request.
+    pub(crate) fn refused(why: impl Into<Refusal>) -> Reply<R>
+    where
+        R: Refusable,
+    {
+        Reply::Now(R::refused(why))
+    }
+}
+
+macro_rules! refusable {
+    ($($module:ident::$answer:ident $(with $words:ident)?,)*) => {$(
+        impl Refusable for wire::messages::$module::$answer {
+            fn refused(why: impl Into<Refusal>) -> Self {
+                let why: Refusal = why.into();
+                Self {
+                    error_code: why.code.code(),
+                    $($words: why.message,)?
+                    ..Self::default()
+                }
+            }
+        }
+    )*};
+}
+
+refusable! {
+    add_raft_voter::AddRaftVoterResponse with error_message,
+    allocate_producer_ids::AllocateProducerIdsResponse,
+    alter_client_quotas::AlterClientQuotasResponseEntryData with error_message,
+    alter_partition::AlterPartitionResponse,
+    alter_partition::AlterPartitionResponsePartitionData,
+    alter_partition_reassignments::ReassignablePartitionResponse with error_message,
+    alter_share_group_offsets::AlterShareGroupOffsetsResponse with error_message,
+    alter_user_scram_credentials::AlterUserScramCredentialsResult with error_message,
+    api_versions::ApiVersionsResponse,
+    assign_replicas_to_dirs::AssignReplicasToDirsResponse,
+    broker_heartbeat::BrokerHeartbeatResponse,
+    controller_registration::ControllerRegistrationResponse with error_message,
+    create_partitions::CreatePartitionsTopicResult with error_message,
+    create_topics::CreatableTopicResult with error_message,
+    delete_acls::DeleteAclsFilterResult with error_message,
+    delete_share_group_offsets::DeleteShareGroupOffsetsResponse with error_message,
+    delete_topics::DeletableTopicResult with error_message,
+    describe_acls::DescribeAclsResponse with error_message,
+    describe_client_quotas::DescribeClientQuotasResponse with error_message,
+    describe_cluster::DescribeClusterResponse with error_message,
+    describe_delegation_token::DescribeDelegationTokenResponse,
+    describe_log_dirs::DescribeLogDirsResponse,
+    describe_quorum::DescribeQuorumResponse with error_message,
+    describe_quorum::DescribeQuorumResponsePartitionData with error_message,
+    describe_user_scram_credentials::DescribeUserScramCredentialsResponse with error_message,
+    describe_user_scram_credentials::DescribeUserScramCredentialsResult with error_message,
+    elect_leaders::ElectLeadersResponse,
+    elect_leaders::PartitionResult with error_message,
+    get_telemetry_subscriptions::GetTelemetrySubscriptionsResponse,
+    list_config_resources::ListConfigResourcesResponse,
+    list_partition_reassignments::ListPartitionReassignmentsResponse with error_message,
+    push_telemetry::PushTelemetryResponse,
+    remove_raft_voter::RemoveRaftVoterResponse with error_message,
+    sasl_authenticate::SaslAuthenticateResponse with error_message,
+    sasl_handshake::SaslHandshakeResponse,
+    unregister_broker::UnregisterBrokerResponse with error_message,
+    unregister_controller::UnregisterControllerResponse with error_message,
+    update_features::UpdateFeaturesResponse with error_message,
+    update_raft_voter::UpdateRaftVoterResponse,
+}
