@@ -14,6 +14,7 @@ use wire::{Request, Str};
 
 use crate::cluster::{ask_broker, auto_create, refusal};
 use crate::dispatch::{Handler, Node};
+use crate::handlers::Refusal;
 use crate::handlers::share::read_share_group_state::ReadShareGroupState;
 use crate::handlers::share::write_share_group_state::WriteShareGroupState;
 use crate::peers::Lane;
@@ -27,17 +28,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// Why the share coordinator did not do what it was asked.
-#[derive(Clone, Debug)]
-pub(crate) struct StateRefused {
-    pub(crate) code: ErrorCode,
-    pub(crate) message: Option<Str>,
-}
-
-impl From<ErrorCode> for StateRefused {
-    fn from(code: ErrorCode) -> StateRefused {
-        StateRefused { code, message: None }
-    }
-}
+pub(crate) type StateRefused = Refusal;
 
 /// What became of each share partition of a group.
 pub(crate) type Told<T> = BTreeMap<PartitionId, Result<T, StateRefused>>;

@@ -24,8 +24,8 @@ use model::ErrorCode;
 use parking_lot::Mutex;
 use share::{Acknowledgement, Figures, Member, PartitionId, Rules, SessionError, SessionLimits, Sessions};
 use tokio::sync::{Notify, mpsc, watch};
-use wire::Str;
 
+pub(crate) use crate::handlers::Refusal;
 pub(crate) use led::Durable;
 pub(crate) use round::{Delivery, ShareLimits, ShareRound};
 pub(crate) use settings::GroupSettings;
@@ -44,26 +44,12 @@ pub(crate) const SHARE_PARTITIONS_MAX: usize = 200_000;
 /// and clients name a partition once, whatever they are told of it. A session with more is refused, and begun anew.
 pub(crate) const UNKNOWN_PARTITIONS_MAX: usize = 250;
 
-/// Why a partition gives no records, or takes no acknowledgements.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
-    pub(crate) code: ErrorCode,
-    pub(crate) message: Option<Str>,
-}
-
 impl Refusal {
     /// Another broker leads the partition, or this one in another epoch; or there is no such partition.
     pub(crate) const NOT_LEADER: Refusal = Refusal {
         code: ErrorCode::NotLeaderOrFollower,
         message: None,
     };
-
-    pub(crate) fn new(code: ErrorCode, why: impl ToString) -> Refusal {
-        Refusal {
-            code,
-            message: Some(why.to_string().into()),
-        }
-    }
 }
 
 impl From<SessionError> for Refusal {

@@ -18,7 +18,6 @@ use super::{BROKER_LOGGER, authorize, wrong};
 use crate::cluster::{cordons_known, forward_rest};
 use crate::config::ListenerUse;
 use crate::dispatch::{Handler, Keeps, Node, Reply, RequestContext};
-
 use crate::handlers::Refusal;
 use crate::handlers::deciding::{mode, submit};
 use crate::log_levels::{self, LevelError};

@@ -7,7 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use metadata::Image;
 use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, validate_topic_name};
 use storage::ActiveProducer;
@@ -16,11 +15,11 @@ use wire::messages::describe_producers::{
     ProducerState, TopicResponse,
 };
 
-use crate::dispatch::{
-    Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights,
-};
+use super::guide::Guide;
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::permissions::TOPIC_REFUSED;
-use crate::replicas::{Hosted, Topics, TransactionOrigin};
+use crate::handlers::{Refusable, Refusal};
+use crate::replicas::{HostedPartition, TransactionOrigin};
 
 /// The handler.
 pub struct DescribeProducers;
@@ -31,13 +30,13 @@ impl Handler for DescribeProducers {
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Topic)]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        let (image, topics) = (node.metadata.image(), node.replicas().topics());
+        let (guide, image) = (Guide::of(node, context), node.metadata.image());
+        let (rights, topics) = (&guide.rights, guide.replicas.topics());
         let mut budget = AnswerBudget::default();
         let mut seen = BTreeSet::new();
-        let rights = node.rights(context);
         let asks_for_origins = request.asks_for_origins && rights.see_insides();
         let answers = request.topics.into_iter().map(|mut asked| {
-            let allowed = judge(&rights, &asked.name);
+            let allowed = judge(rights, &asked.name);
             // A partition is described once however often it is asked for.
             let known = image.topics.by_name(&asked.name).filter(|_| allowed.is_ok());
             let id = known.map(|topic| topic.id);
@@ -47,23 +46,16 @@ impl Handler for DescribeProducers {
             let partitions = asked.partition_indexes.into_iter().map(|partition_index| {
                 let found = budget
                     .check()
-                    .map_err(|full: AnswerFull| (full.code(), None))
-                    .and_then(|()| allowed.clone())
-                    .and_then(|()| {
-                        producers(&image, &topics, &asked.name, partition_index, asks_for_origins)
-                    });
-                let (error, message, active_producers) = match found {
-                    Ok(producers) => (ErrorCode::None, None, producers),
-                    Err((error, message)) => (error, message, Vec::new()),
-                };
-                budget.take(&active_producers, 0);
-                budget.take(message.as_slice(), message.as_ref().map_or(0, String::capacity));
-                PartitionResponse {
-                    partition_index,
-                    error_code: error.code(),
-                    error_message: message.map(Into::into),
-                    active_producers,
-                }
+                    .map_err(|full| Refusal::from(full.code()))
+                    .and(allowed.clone());
+                let found = found.and_then(|()| Ok(guide.online(&topics, &asked.name, partition_index)?));
+                let mut answer =
+                    found.map_or_else(PartitionResponse::refused, |it| producers(it, asks_for_origins));
+                answer.partition_index = partition_index;
+                let message = &answer.error_message;
+                budget.take(&answer.active_producers, 0);
+                budget.take(message.as_slice(), message.as_ref().map_or(0, |text| text.len()));
+                answer
             });
             TopicResponse {
                 partitions: partitions.collect(),
@@ -78,43 +70,22 @@ impl Handler for DescribeProducers {
 }
 
 /// What is refused without a look at the topic.
-fn judge(rights: &Rights, name: &str) -> Result<(), (ErrorCode, Option<String>)> {
-    if let Err(error) = validate_topic_name(name) {
-        return Err((ErrorCode::InvalidTopicException, Some(error.to_string())));
-    }
+fn judge(rights: &Rights, name: &str) -> Result<(), Refusal> {
+    validate_topic_name(name).map_err(|error| Refusal::new(ErrorCode::InvalidTopicException, error))?;
     let allowed = rights.on_topic(Operation::Read, name);
-    allowed.map_err(|code| (code, Some(TOPIC_REFUSED.to_owned())))
+    allowed.map_err(|code| Refusal::fixed(code, TOPIC_REFUSED))
 }
 
-fn producers(
-    image: &Image,
-    topics: &Topics,
-    name: &str,
-    index: i32,
-    with_origins: bool,
-) -> Result<Vec<ProducerState>, (ErrorCode, Option<String>)> {
-    let hosted = topics
-        .by_name(name)
-        .and_then(|topic| topic.partitions.get(&index));
-    match hosted {
-        Some(Hosted::Online(partition)) => {
-            let origins = match with_origins {
-                true => partition.transaction_origins(),
-                false => BTreeMap::new(),
-            };
-            let producers = partition.active_producers().into_iter();
-            Ok(producers
-                .map(|it| state(it, origins.get(&it.producer_id)))
-                .collect())
-        }
-        Some(Hosted::Offline) => Err((ErrorCode::KafkaStorageError, None)),
-        None => {
-            let known = image.topics.by_name(name);
-            match known.is_some_and(|topic| topic.partition(index).is_some()) {
-                true => Err((ErrorCode::NotLeaderOrFollower, None)),
-                false => Err((ErrorCode::UnknownTopicOrPartition, None)),
-            }
-        }
+fn producers(partition: &HostedPartition, with_origins: bool) -> PartitionResponse {
+    let origins = match with_origins {
+        true => partition.transaction_origins(),
+        false => BTreeMap::new(),
+    };
+    let producers = partition.active_producers().into_iter();
+    let states = producers.map(|it| state(it, origins.get(&it.producer_id)));
+    PartitionResponse {
+        active_producers: states.collect(),
+        ..PartitionResponse::default()
     }
 }
 

@@ -12,7 +12,7 @@ use wire::Str;
 
 use crate::dispatch::{ConnectionInfo, Node, RequestContext, Rights};
 use crate::metadata::MetadataCache;
-use crate::replicas::{Hosted, Replicas};
+use crate::replicas::{Hosted, HostedPartition, Replicas, Topics};
 
 /// What a request finds partitions by.
 #[derive(Clone)]
@@ -85,6 +85,23 @@ impl Guide {
             (Some(topic), _) if topic.partition(index).is_some() => ErrorCode::NotLeaderOrFollower,
             (None, Named::Id(_)) => ErrorCode::UnknownTopicId,
             _ => ErrorCode::UnknownTopicOrPartition,
+        }
+    }
+
+    /// A partition that is served here, or why it is not.
+    pub(super) fn online<'t>(
+        &self,
+        topics: &'t Topics,
+        name: &str,
+        index: i32,
+    ) -> Result<&'t Arc<HostedPartition>, ErrorCode> {
+        match topics
+            .by_name(name)
+            .and_then(|topic| topic.partitions.get(&index))
+        {
+            Some(Hosted::Online(partition)) => Ok(partition),
+            Some(Hosted::Offline) => Err(ErrorCode::KafkaStorageError),
+            None => Err(self.missing(Named::Name(name), index)),
         }
     }
 

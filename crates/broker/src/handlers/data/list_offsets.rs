@@ -17,7 +17,7 @@ use wire::messages::list_offsets::{
     ListOffsetsResponse as Response, ListOffsetsTopicResponse,
 };
 
-use super::guide::{Guide, Named};
+use super::guide::Guide;
 use crate::dispatch::{Access, ApiSpec, Charge, Handler, Node, Place, Reply, RequestContext};
 use crate::replicas::{Hosted, HostedPartition, Topics, sync_now};
 
@@ -148,14 +148,7 @@ fn find(
     isolation: Isolation,
 ) -> Result<FoundOffset, ErrorCode> {
     let query = query_of(asked, guide.version).ok_or(ErrorCode::UnsupportedVersion)?;
-    let hosted = topics
-        .by_name(topic)
-        .and_then(|topic| topic.partitions.get(&asked.partition_index));
-    let missing = || guide.missing(Named::Name(topic), asked.partition_index);
-    let partition = match hosted.ok_or_else(missing)? {
-        Hosted::Online(partition) => partition,
-        Hosted::Offline => return Err(ErrorCode::KafkaStorageError),
-    };
+    let partition = guide.online(topics, topic, asked.partition_index)?;
     let current_leader_epoch = Some(LeaderEpoch(asked.current_leader_epoch)).filter(|epoch| epoch.0 >= 0);
     partition
         .find_offset(query, isolation, current_leader_epoch)

@@ -14,9 +14,9 @@ use wire::messages::offset_for_leader_epoch::{
     OffsetForLeaderPartition, OffsetForLeaderTopicResult,
 };
 
-use super::guide::{Guide, Named};
+use super::guide::Guide;
 use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
-use crate::replicas::{Hosted, Topics};
+use crate::replicas::Topics;
 
 /// For how long a client that has heard of a newer leader waits until this broker has too: clients ask right after a change, and
 /// some look again only after a second.
@@ -81,17 +81,13 @@ pub(super) fn offset_for_leader_epoch(guide: &Guide, request: &Request) -> Respo
     let topics = guide.replicas.topics();
     let answers = request.topics.iter().map(|topic| {
         let allowed = guide.rights.on_topic(Operation::Describe, &topic.topic);
-        let partitions = topic.partitions.iter();
+        let partitions = topic.partitions.iter().map(|asked| {
+            let end = allowed.and_then(|()| find((&topics, guide), &topic.topic, asked));
+            answer(asked, end)
+        });
         OffsetForLeaderTopicResult {
             topic: topic.topic.clone(),
-            partitions: partitions
-                .map(|asked| {
-                    answer(
-                        asked,
-                        allowed.and_then(|()| find((&topics, guide), &topic.topic, asked)),
-                    )
-                })
-                .collect(),
+            partitions: partitions.collect(),
         }
     });
     Response {
@@ -105,14 +101,7 @@ fn find(
     topic: &str,
     asked: &OffsetForLeaderPartition,
 ) -> Result<Option<EpochEnd>, ErrorCode> {
-    let hosted = topics
-        .by_name(topic)
-        .and_then(|topic| topic.partitions.get(&asked.partition));
-    let missing = || guide.missing(Named::Name(topic), asked.partition);
-    let partition = match hosted.ok_or_else(missing)? {
-        Hosted::Online(partition) => partition,
-        Hosted::Offline => return Err(ErrorCode::KafkaStorageError),
-    };
+    let partition = guide.online(topics, topic, asked.partition)?;
     let current = Some(LeaderEpoch(asked.current_leader_epoch)).filter(|epoch| epoch.0 >= 0);
     let end = partition.epoch_end(LeaderEpoch(asked.leader_epoch), current);
     end.map_err(|refusal| refusal.code())

@@ -35,6 +35,7 @@ use super::guide::{Guide, Named};
 use crate::dispatch::{
     Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
 };
+use crate::handlers::Refusal;
 use crate::replicas::{Hosted, HostedPartition, HostedTopic, ProduceToken, Sequence, Topics, Waits};
 
 /// The first version that may carry zstd.
@@ -180,18 +181,6 @@ struct Append {
 /// A topic as it is named, and as it is here.
 type Found<'t> = (Named<'t>, Option<&'t HostedTopic>);
 
-/// Why a partition was not appended to, before its replica was asked.
-struct Refusal {
-    code: ErrorCode,
-    message: Option<&'static str>,
-}
-
-impl From<ErrorCode> for Refusal {
-    fn from(code: ErrorCode) -> Refusal {
-        Refusal { code, message: None }
-    }
-}
-
 impl Append {
     /// What the appends come to, once all are done.
     fn reply(self, response: Response) -> Reply<Response> {
@@ -306,7 +295,7 @@ impl Append {
                 }
             }
             Err(refusal) => PartitionProduceResponse {
-                error_message: refusal.message.map(Str::from_static),
+                error_message: refusal.message,
                 ..failed(data.index, refusal.code)
             },
         }
@@ -345,10 +334,8 @@ impl Append {
             return Err(self.guide.missing(named, index).into());
         };
         if is_internal(&topic.name) {
-            return Err(Refusal {
-                code: ErrorCode::InvalidTopicException,
-                message: Some("clients may not write to internal topics"),
-            });
+            let why = "clients may not write to internal topics";
+            return Err(Refusal::fixed(ErrorCode::InvalidTopicException, why));
         }
         match hosted {
             Hosted::Online(partition) => Ok(partition),
@@ -358,12 +345,9 @@ impl Append {
 
     /// What depends on the version; the rules of a batch are the log's.
     fn check(&self, data: &PartitionProduceData) -> Result<(Bytes, Option<BatchHeader>), Refusal> {
-        let no_batch = Refusal {
-            code: ErrorCode::InvalidRecord,
-            message: Some("exactly one batch is expected"),
-        };
         let Some(records) = data.records.as_ref().filter(|records| !records.is_empty()) else {
-            return Err(no_batch);
+            let why = "exactly one batch is expected";
+            return Err(Refusal::fixed(ErrorCode::InvalidRecord, why));
         };
         let records = records.to_bytes().map_err(|_| ErrorCode::UnknownServerError)?;
         let header = BatchHeader::parse(&records).ok();
@@ -371,10 +355,8 @@ impl Append {
             .as_ref()
             .map_or(Attributes::default(), |header| header.attributes);
         if attributes.codec() == Ok(Codec::Zstd) && self.guide.version < ZSTD_VERSION {
-            return Err(Refusal {
-                code: ErrorCode::UnsupportedCompressionType,
-                message: Some("zstd needs Produce version 7"),
-            });
+            let why = "zstd needs Produce version 7";
+            return Err(Refusal::fixed(ErrorCode::UnsupportedCompressionType, why));
         }
         if attributes.is_transactional() && self.transactional_id.is_none() {
             return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());

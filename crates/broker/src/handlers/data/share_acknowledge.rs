@@ -19,7 +19,8 @@ use wire::messages::share_acknowledge::{
 use super::guide::Guide;
 use super::sharing::{Directions, Noted, Outcomes, Said, by_topic, member};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::share_partitions::{GroupSettings, Refusal};
+use crate::handlers::Refusal;
+use crate::share_partitions::GroupSettings;
 
 /// See the module.
 pub struct ShareAcknowledge;
@@ -40,11 +41,7 @@ impl Handler for ShareAcknowledge {
                 let answer = async move { Reply::Now(response(noted.outcomes().await, lock_ms, &guide)) };
                 Reply::of_future(answer, Keeps::Request)
             }
-            Err(why) => Reply::Now(Response {
-                error_code: why.code.code(),
-                error_message: why.message,
-                ..Response::default()
-            }),
+            Err(why) => Reply::refused(why),
         }
     }
 }

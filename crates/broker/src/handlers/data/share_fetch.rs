@@ -25,8 +25,9 @@ use super::sharing::{Directions, Noted, Outcomes, Said, by_topic, invalid, membe
 use crate::dispatch::{
     Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, steady_ms,
 };
+use crate::handlers::Refusal;
 use crate::replicas::Reads;
-use crate::share_partitions::{Delivery, GroupSettings, Refusal, ShareLimits, SharePartitions, ShareRound};
+use crate::share_partitions::{Delivery, GroupSettings, ShareLimits, SharePartitions, ShareRound};
 
 /// See the module.
 pub struct ShareFetch;
@@ -60,11 +61,11 @@ impl Handler for ShareFetch {
                 let timers = node.replicas().timers().clone();
                 let later = async move {
                     timers.reached(limits.deadline_ms).await;
-                    Reply::Now(refuse(why))
+                    Reply::refused(why)
                 };
                 Reply::of_future(later, Keeps::Bytes(0))
             }
-            Err(why) => Reply::Now(refuse(why)),
+            Err(why) => Reply::refused(why),
         }
     }
 }
@@ -285,12 +286,4 @@ fn deliver(delivery: Delivery, data: &mut PartitionData) {
     });
     data.acquired_records = acquired.collect();
     data.records = delivery.records;
-}
-
-fn refuse(why: Refusal) -> Response {
-    Response {
-        error_code: why.code.code(),
-        error_message: why.message,
-        ..Response::default()
-    }
 }

@@ -10,7 +10,8 @@ use wire::Str;
 
 use super::guide::{Guide, Named, Place};
 use crate::dispatch::{Node, Rights};
-use crate::share_partitions::{Durable, Refusal, SharePartitions};
+use crate::handlers::Refusal;
+use crate::share_partitions::{Durable, SharePartitions};
 
 /// The longest id of a member: a UUID with its dashes.
 const MEMBER_ID_MAX: usize = 36;
@@ -30,7 +31,7 @@ pub(super) fn member(
     }
     let group = group.filter(|group| group.len() <= coordinator::GroupConfig::MAX_GROUP_ID_BYTES);
     let group = group.ok_or_else(|| invalid("the request has to name a group, in 1024 bytes at most"))?;
-    rights.on_group(Operation::Read, group).map_err(wordless)?;
+    rights.on_group(Operation::Read, group)?;
     let id = id.filter(|id| (1..=MEMBER_ID_MAX).contains(&id.len()));
     let id = id.ok_or_else(|| invalid("the id of a member has 1 to 36 characters"))?;
     Ok(Member {
@@ -51,13 +52,9 @@ pub(super) fn readable(guide: &Guide) -> impl FnMut(PartitionId) -> Result<(), R
         last = Some((id.topic_id, allowed));
         allowed.map_err(|code| match code {
             ErrorCode::UnknownTopicId => Refusal::NOT_LEADER,
-            code => wordless(code),
+            code => code.into(),
         })
     }
-}
-
-fn wordless(code: ErrorCode) -> Refusal {
-    Refusal { code, message: None }
 }
 
 pub(super) fn invalid(why: &str) -> Refusal {

@@ -8,16 +8,15 @@ use std::sync::Arc;
 
 use coordinator::{DescribedConsumer, PartitionId, by_topic};
 use metadata::Image;
-use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
 use wire::messages::consumer_group_describe::{
     Assignment, ConsumerGroupDescribeRequest as Request, ConsumerGroupDescribeResponse as Response,
     DescribedGroup, Member, TopicPartitions,
 };
 
-use super::{HAS_HIDDEN_TOPICS, code, message, serves_consumer_groups, text};
+use super::{HAS_HIDDEN_TOPICS, judge, look, serves_consumer_groups, text};
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
-use crate::handlers::distinct;
+use crate::handlers::{Refusable, Refusal, distinct};
 
 /// The handler.
 pub struct ConsumerGroupDescribe;
@@ -33,22 +32,13 @@ impl Handler for ConsumerGroupDescribe {
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.group_ids.iter()).map(|id| {
-            let described = match describe(node, &rights, id, &mut budget) {
-                Ok(group) if request.include_authorized_operations => DescribedGroup {
-                    authorized_operations: rights.operations(Resource::group(id)),
-                    ..group
-                },
-                Ok(group) => group,
-                Err((error, why)) => DescribedGroup {
-                    error_code: error.code(),
-                    error_message: why.map(Into::into),
-                    ..DescribedGroup::default()
-                },
-            };
-            DescribedGroup {
-                group_id: id.clone(),
-                ..described
+            let mut described =
+                describe(node, &rights, id, &mut budget).unwrap_or_else(DescribedGroup::refused);
+            if request.include_authorized_operations && described.error_code == 0 {
+                described.authorized_operations = rights.operations(Resource::group(id));
             }
+            described.group_id = id.clone();
+            described
         });
         Reply::Now(Response {
             groups: groups.collect(),
@@ -62,27 +52,13 @@ fn describe(
     rights: &Rights,
     id: &str,
     budget: &mut AnswerBudget,
-) -> Result<DescribedGroup, (ErrorCode, Option<String>)> {
-    if !serves_consumer_groups(node) {
-        return Err((ErrorCode::UnsupportedVersion, None));
-    }
-    rights
-        .on_group(Operation::Describe, id)
-        .map_err(|code| (code, None))?;
-    if id.is_empty() {
-        return Err((ErrorCode::InvalidGroupId, None));
-    }
-    let group = node
-        .groups()
-        .look(id, |shard, _| shard.describe_consumers(id))
-        .map_err(|unavailable| (unavailable.code(), None))?
-        .map_err(|error| (code(error), Some(message(id, error))))?;
+) -> Result<DescribedGroup, Refusal> {
+    judge(serves_consumer_groups(node), rights, Operation::Describe, id)?;
+    let group = look(node, id, |shard, _| shard.describe_consumers(id))?;
     let image = node.metadata.image();
     let mut members = Vec::new();
     for described in &group.members {
-        budget
-            .check()
-            .map_err(|full| (full.code(), Some(full.to_string())))?;
+        budget.check()?;
         members.push(member(&image, described, budget));
     }
     let assignments = members
@@ -91,7 +67,7 @@ fn describe(
     let topics = assignments.flat_map(|it| &it.topic_partitions);
     rights
         .on_all_topics(topics.map(|it| &*it.topic_name))
-        .map_err(|code| (code, Some(HAS_HIDDEN_TOPICS.to_owned())))?;
+        .map_err(|code| Refusal::fixed(code, HAS_HIDDEN_TOPICS))?;
     Ok(DescribedGroup {
         group_state: group.state.into(),
         group_epoch: group.epoch,

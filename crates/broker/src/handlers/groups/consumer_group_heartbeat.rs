@@ -17,10 +17,11 @@ use wire::messages::consumer_group_heartbeat::{
 };
 
 use super::{
-    MISMATCH, ask, code, first_made, is_blank, may_subscribe, message, own, own_names, own_some,
+    MISMATCH, ask, check_names, invalid_if, is_blank, may_subscribe, own, own_names, own_some, refusal,
     serves_consumer_groups,
 };
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::{Refusable, Refusal};
 use crate::pattern;
 use crate::storage_dirs::random_uuid;
 
@@ -37,12 +38,12 @@ impl Handler for ConsumerGroupHeartbeat {
     ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, mut request: Request) -> Reply<Response> {
-        if let Some(refusal) = refusal(node, context, &request) {
-            return Reply::Now(refusal);
+        if let Err(why) = check(node, context, &request) {
+            return Reply::refused(why);
         }
         if request.member_id.is_empty() {
             let Ok(id) = random_uuid() else {
-                return Reply::Now(refused(ErrorCode::UnknownServerError, None));
+                return Reply::refused(ErrorCode::UnknownServerError);
             };
             request.member_id = id.to_string().into();
         }
@@ -54,82 +55,71 @@ impl Handler for ConsumerGroupHeartbeat {
             |shard, now, waiter| shard.consumer_heartbeat(now, &heartbeat, waiter),
             move |answer| match answer {
                 Ok(Answer::Membership(Ok(membership))) => accepted(member, &membership),
-                Ok(Answer::Membership(Err(error))) => refused(code(error), Some(message(&group, error))),
-                Ok(_) => refused(MISMATCH, None),
-                Err(error) => refused(error, None),
+                Ok(Answer::Membership(Err(error))) => Response::refused(refusal(&group, error)),
+                Ok(_) => Response::refused(MISMATCH),
+                Err(error) => Response::refused(error),
             },
         )
     }
 }
 
 /// What is refused without a look at the group.
-fn refusal(node: &Node, context: &RequestContext, request: &Request) -> Option<Response> {
+fn check(node: &Node, context: &RequestContext, request: &Request) -> Result<(), Refusal> {
     if !serves_consumer_groups(node) {
-        return Some(refused(ErrorCode::UnsupportedVersion, None));
+        return Err(ErrorCode::UnsupportedVersion.into());
     }
     let rights = node.rights(context);
-    let is_member = rights.on_group(Operation::Read, &request.group_id);
-    if let Err(error) = is_member.and_then(|()| may_subscribe(&rights, &request.subscribed_topic_names)) {
-        return Some(refused(error, None));
-    }
-    if let Some(mistake) = mistake(context.api_version, request) {
-        return Some(refused(ErrorCode::InvalidRequest, Some(mistake.into())));
-    }
+    rights.on_group(Operation::Read, &request.group_id)?;
+    may_subscribe(&rights, &request.subscribed_topic_names)?;
+    check_fields(context.api_version, request)?;
     let assignors = || node.config.consumer_groups.assignors.iter().map(|it| it.name());
-    if let Some(name) = request
-        .server_assignor
-        .as_deref()
-        .filter(|name| assignors().all(|it| it != *name))
+    if let Some(name) = request.server_assignor.as_deref()
+        && assignors().all(|it| it != name)
     {
         let known = assignors().collect::<Vec<_>>().join(", ");
         let why = format!("ServerAssignor {name:.100} is not supported. Supported assignors: {known}.");
-        return Some(refused(ErrorCode::UnsupportedAssignor, Some(why)));
+        return Err(Refusal::new(ErrorCode::UnsupportedAssignor, why));
     }
-    let text = request.subscribed_topic_regex.as_deref();
-    let wrong = text.filter(|text| !text.is_empty() && pattern::whole(text).is_none())?;
-    let why =
-        format!("SubscribedTopicRegex `{wrong:.1000}` is not a valid regular expression, or too large.");
-    Some(refused(ErrorCode::InvalidRegularExpression, Some(why)))
+    let text = request.subscribed_topic_regex.as_deref().unwrap_or_default();
+    if !text.is_empty() && pattern::whole(text).is_none() {
+        let why =
+            format!("SubscribedTopicRegex `{text:.1000}` is not a valid regular expression, or too large.");
+        return Err(Refusal::new(ErrorCode::InvalidRegularExpression, why));
+    }
+    Ok(())
 }
 
-fn mistake(version: i16, request: &Request) -> Option<&'static str> {
+fn check_fields(version: i16, request: &Request) -> Result<(), Refusal> {
     let epoch = request.member_epoch;
     let joins = epoch == ConsumerHeartbeat::JOINS;
     let owns_nothing = request.topic_partitions.as_ref().is_some_and(Vec::is_empty);
     let subscribes = request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
-    let mistakes = [
-        (
-            (version > 0 || !joins) && is_blank(&request.member_id),
-            "MemberId can't be empty.",
-        ),
-        (is_blank(&request.group_id), "GroupId can't be empty."),
-        (
-            request.instance_id.as_ref().is_some_and(is_blank),
-            "InstanceId can't be empty.",
-        ),
-        (
-            request.rack_id.as_ref().is_some_and(is_blank),
-            "RackId can't be empty.",
-        ),
-        (
-            joins && request.rebalance_timeout_ms == -1,
-            "Who joins must give RebalanceTimeoutMs.",
-        ),
-        (
-            joins && !owns_nothing,
-            "Who joins must give empty TopicPartitions.",
-        ),
-        (
-            joins && !subscribes,
-            "Who joins must give SubscribedTopicNames or SubscribedTopicRegex.",
-        ),
-        (
-            epoch == ConsumerHeartbeat::PAUSES && request.instance_id.is_none(),
-            "InstanceId can't be null.",
-        ),
-        (epoch < ConsumerHeartbeat::PAUSES, "MemberEpoch is invalid."),
-    ];
-    first_made(&mistakes)
+    invalid_if(
+        (version > 0 || !joins) && is_blank(&request.member_id),
+        "MemberId can't be empty.",
+    )?;
+    check_names(
+        &request.group_id,
+        request.instance_id.as_ref(),
+        request.rack_id.as_ref(),
+    )?;
+    invalid_if(
+        joins && request.rebalance_timeout_ms == -1,
+        "Who joins must give RebalanceTimeoutMs.",
+    )?;
+    invalid_if(
+        joins && !owns_nothing,
+        "Who joins must give empty TopicPartitions.",
+    )?;
+    invalid_if(
+        joins && !subscribes,
+        "Who joins must give SubscribedTopicNames or SubscribedTopicRegex.",
+    )?;
+    invalid_if(
+        epoch == ConsumerHeartbeat::PAUSES && request.instance_id.is_none(),
+        "InstanceId can't be null.",
+    )?;
+    invalid_if(epoch < ConsumerHeartbeat::PAUSES, "MemberEpoch is invalid.")
 }
 
 impl Sight for Rights {
@@ -181,14 +171,6 @@ fn accepted(member: Str, membership: &Membership) -> Response {
         assignment: membership.assignment.as_ref().map(|partitions| Assignment {
             topic_partitions: by_topic(partitions).into_iter().map(topic).collect(),
         }),
-        ..Response::default()
-    }
-}
-
-fn refused(error: ErrorCode, why: Option<String>) -> Response {
-    Response {
-        error_code: error.code(),
-        error_message: why.map(Into::into),
         ..Response::default()
     }
 }

@@ -15,8 +15,8 @@ use wire::messages::delete_groups::{
     DeletableGroupResult, DeleteGroupsRequest as Request, DeleteGroupsResponse as Response,
 };
 
-use super::{MISMATCH, code, own};
-use crate::coordinators::{Waiter, ask_group};
+use super::{MISMATCH, code, own, submit};
+use crate::coordinators::ask_group;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::distinct;
 use crate::handlers::share::see_through;
@@ -66,16 +66,9 @@ impl Handler for DeleteGroups {
 
 fn delete(node: &Node, rights: &Rights, group: &Str) -> Result<oneshot::Receiver<Answer>, ErrorCode> {
     rights.on_group(Operation::Delete, group)?;
-    let (sender, receiver) = oneshot::channel();
-    // A connection that is gone waits for nothing.
-    let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
-    let id = own(group);
-    let decided = node
-        .groups()
-        .decide(group, |shard, now| shard.delete(now, &id, waiter));
-    decided
-        .map(|()| receiver)
-        .map_err(|unavailable| unavailable.code())
+    submit(node, group, |shard, now, waiter| {
+        shard.delete(now, &own(group), waiter)
+    })
 }
 
 async fn delete_with_state(node: Arc<Node>, errand: Errand) -> ErrorCode {

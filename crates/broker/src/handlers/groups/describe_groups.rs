@@ -9,15 +9,14 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
-use wire::Str;
 use wire::messages::describe_groups::{
     DescribeGroupsRequest as Request, DescribeGroupsResponse as Response, DescribedGroup,
     DescribedGroupMember,
 };
 
 use super::text;
-use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
-use crate::handlers::distinct;
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::{Refusable, Refusal, distinct};
 
 /// What the texts of one member take, about.
 const MEMBER_TEXT: usize = 200;
@@ -33,17 +32,12 @@ impl Handler for DescribeGroups {
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.groups.iter()).map(|group_id| {
-            if let Err(error) = rights.on_group(Operation::Describe, group_id) {
-                return DescribedGroup {
-                    error_code: error.code(),
-                    group_id: group_id.clone(),
-                    ..DescribedGroup::default()
-                };
-            }
-            let mut described = describe(node, context.api_version, group_id.clone(), &mut budget);
-            if request.include_authorized_operations && described.error_code == ErrorCode::None.code() {
+            let mut described = describe(node, &rights, context.api_version, group_id, &mut budget)
+                .unwrap_or_else(DescribedGroup::refused);
+            if request.include_authorized_operations && described.error_code == 0 {
                 described.authorized_operations = rights.operations(Resource::group(group_id));
             }
+            described.group_id = group_id.clone();
             described
         });
         Reply::Now(Response {
@@ -53,53 +47,41 @@ impl Handler for DescribeGroups {
     }
 }
 
-fn describe(node: &Node, version: i16, group_id: Str, budget: &mut AnswerBudget) -> DescribedGroup {
-    if let Err(full) = budget.check() {
-        return DescribedGroup {
-            error_code: full.code().code(),
-            error_message: Some(full.to_string().into()),
-            group_id,
-            ..DescribedGroup::default()
+fn describe(
+    node: &Node,
+    rights: &Rights,
+    version: i16,
+    id: &str,
+    budget: &mut AnswerBudget,
+) -> Result<DescribedGroup, Refusal> {
+    rights.on_group(Operation::Describe, id)?;
+    budget.check()?;
+    let Some(group) = node.groups().look(id, |shard, _| shard.describe(id))? else {
+        let outcome = match version {
+            ..6 => Ok(()),
+            _ => Err(Refusal::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Group {id} not found."),
+            )),
         };
-    }
-    match node
-        .groups()
-        .look(&group_id, |shard, _| shard.describe(&group_id))
-    {
-        Ok(Some(group)) => {
-            let members: Vec<_> = group.members.into_iter().map(described).collect();
-            for member in &members {
-                // The payloads are the group's own; written, they are copied.
-                let payloads = member.member_metadata.len() + member.member_assignment.len();
-                budget.take(std::slice::from_ref(member), MEMBER_TEXT + payloads);
-            }
-            DescribedGroup {
-                group_state: group.state.into(),
-                protocol_type: text(&group.protocol_type),
-                protocol_data: text(&group.protocol),
-                members,
-                group_id,
-                ..DescribedGroup::default()
-            }
-        }
-        Ok(None) if version >= 6 => DescribedGroup {
-            error_code: ErrorCode::GroupIdNotFound.code(),
-            error_message: Some(format!("Group {group_id} not found.").into()),
+        return Ok(DescribedGroup {
             group_state: "Dead".into(),
-            group_id,
-            ..DescribedGroup::default()
-        },
-        Ok(None) => DescribedGroup {
-            group_state: "Dead".into(),
-            group_id,
-            ..DescribedGroup::default()
-        },
-        Err(unavailable) => DescribedGroup {
-            error_code: unavailable.code().code(),
-            group_id,
-            ..DescribedGroup::default()
-        },
+            ..DescribedGroup::telling(outcome)
+        });
+    };
+    let members: Vec<_> = group.members.into_iter().map(described).collect();
+    for member in &members {
+        // The payloads are the group's own; written, they are copied.
+        let payloads = member.member_metadata.len() + member.member_assignment.len();
+        budget.take(std::slice::from_ref(member), MEMBER_TEXT + payloads);
     }
+    Ok(DescribedGroup {
+        group_state: group.state.into(),
+        protocol_type: text(&group.protocol_type),
+        protocol_data: text(&group.protocol),
+        members,
+        ..DescribedGroup::default()
+    })
 }
 
 fn described(member: coordinator::DescribedMember) -> DescribedGroupMember {

@@ -7,13 +7,13 @@
 
 use std::sync::Arc;
 
-use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
 use wire::messages::heartbeat::{HeartbeatRequest as Request, HeartbeatResponse as Response};
 
 use super::{code, own, own_some};
 use crate::coordinators::Unavailable;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct Heartbeat;
@@ -25,7 +25,7 @@ impl Handler for Heartbeat {
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
-            return Reply::Now(response(error));
+            return Reply::refused(error);
         }
         let heartbeat = coordinator::Heartbeat {
             group: own(&request.group_id),
@@ -33,21 +33,14 @@ impl Handler for Heartbeat {
             member: own(&request.member_id),
             instance: own_some(&request.group_instance_id),
         };
-        let error = match node
+        let outcome = match node
             .groups()
             .look(&request.group_id, |shard, now| shard.heartbeat(now, &heartbeat))
         {
-            Ok(result) => result.err().map_or(ErrorCode::None, code),
-            Err(Unavailable::Loading) => ErrorCode::None,
-            Err(unavailable) => unavailable.code(),
+            Ok(result) => result.map_err(code),
+            Err(Unavailable::Loading) => Ok(()),
+            Err(unavailable) => Err(unavailable.code()),
         };
-        Reply::Now(response(error))
-    }
-}
-
-fn response(error: ErrorCode) -> Response {
-    Response {
-        error_code: error.code(),
-        ..Response::default()
+        Reply::Now(Response::telling(outcome))
     }
 }

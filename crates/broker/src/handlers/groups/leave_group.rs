@@ -14,6 +14,7 @@ use wire::messages::leave_group::{
 
 use super::{MISMATCH, ask, code, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct LeaveGroup;
@@ -25,7 +26,7 @@ impl Handler for LeaveGroup {
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
-            return Reply::Now(refused(error));
+            return Reply::refused(error);
         }
         let version = context.api_version;
         let members = if version <= 2 {
@@ -54,9 +55,9 @@ impl Handler for LeaveGroup {
             move |shard, now, waiter| shard.leave(now, leave, waiter),
             move |answer| match answer {
                 Ok(Answer::Leave(Ok(left))) => answered(version, &left),
-                Ok(Answer::Leave(Err(error))) => refused(code(error)),
-                Ok(_) => refused(MISMATCH),
-                Err(error) => refused(error),
+                Ok(Answer::Leave(Err(error))) => Response::refused(code(error)),
+                Ok(_) => Response::refused(MISMATCH),
+                Err(error) => Response::refused(error),
             },
         )
     }
@@ -65,7 +66,7 @@ impl Handler for LeaveGroup {
 fn answered(version: i16, left: &[LeftMember]) -> Response {
     let error = |member: &LeftMember| member.result.err().map_or(ErrorCode::None, code);
     if version <= 2 {
-        return refused(left.first().map_or(ErrorCode::None, error));
+        return Response::refused(left.first().map_or(ErrorCode::None, error));
     }
     let members = left.iter().map(|member| MemberResponse {
         member_id: text(&member.member),
@@ -74,13 +75,6 @@ fn answered(version: i16, left: &[LeftMember]) -> Response {
     });
     Response {
         members: members.collect(),
-        ..Response::default()
-    }
-}
-
-fn refused(error: ErrorCode) -> Response {
-    Response {
-        error_code: error.code(),
         ..Response::default()
     }
 }

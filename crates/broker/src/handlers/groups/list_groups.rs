@@ -12,6 +12,7 @@ use wire::messages::list_groups::{
 
 use super::text;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct ListGroups;
@@ -41,10 +42,7 @@ impl Handler for ListGroups {
                 groups: shards.into_iter().flatten().filter(is_seen).map(listed).collect(),
                 ..Response::default()
             },
-            Err(unavailable) => Response {
-                error_code: unavailable.code().code(),
-                ..Response::default()
-            },
+            Err(unavailable) => Response::refused(unavailable),
         })
     }
 }

@@ -22,11 +22,13 @@ use std::sync::Arc;
 
 use coordinator::{Answer, GroupError, GroupShard, Now, Step, TopicNames, WriteError};
 use model::ErrorCode;
+use model::acl::Operation;
 use tokio::sync::oneshot;
 use wire::Str;
 
 use crate::coordinators::Waiter;
 use crate::dispatch::{Keeps, Node, Reply, Rights};
+use crate::handlers::Refusal;
 
 /// The error code of a refusal.
 pub(crate) fn code(error: GroupError) -> ErrorCode {
@@ -67,9 +69,9 @@ pub(crate) fn code(error: GroupError) -> ErrorCode {
     }
 }
 
-/// The words of a refusal: Apache Kafka's where its tools look at them.
-pub(in crate::handlers) fn message(group: &str, error: GroupError) -> String {
-    match error {
+/// A refusal with its words: Apache Kafka's where its tools look at them.
+pub(super) fn refusal(group: &str, error: GroupError) -> Refusal {
+    let why = match error {
         GroupError::GroupNotFound => format!("Group {group:.1024} not found."),
         GroupError::NoConsumerGroup => format!("Group {group} is not a consumer group."),
         GroupError::NoShareGroup => format!("Group {group} is not a share group."),
@@ -78,7 +80,8 @@ pub(in crate::handlers) fn message(group: &str, error: GroupError) -> String {
         }
         GroupError::NoStreamsGroup => format!("Group {group} is not a streams group."),
         _ => error.to_string(),
-    }
+    };
+    Refusal::new(code(error), why)
 }
 
 /// Whether both this node and its cluster have the consumer protocol switched on.
@@ -91,8 +94,51 @@ fn serves_streams_groups(node: &Node) -> bool {
     node.config.streams_groups.enabled && node.metadata.image().features.level("streams.version") > 0
 }
 
+/// What is refused of an administrator without a look at the group.
+pub(super) fn judge(
+    is_served: bool,
+    rights: &Rights,
+    operation: Operation,
+    group: &str,
+) -> Result<(), ErrorCode> {
+    if !is_served {
+        return Err(ErrorCode::UnsupportedVersion);
+    }
+    rights.on_group(operation, group)?;
+    match group {
+        "" => Err(ErrorCode::InvalidGroupId),
+        _ => Ok(()),
+    }
+}
+
+/// Asks a group's shard something that it can answer at once.
+pub(super) fn look<T>(
+    node: &Node,
+    group: &str,
+    ask: impl FnOnce(&mut GroupShard<Waiter>, Now) -> Result<T, GroupError>,
+) -> Result<T, Refusal> {
+    let looked = node.groups().look(group, ask)?;
+    looked.map_err(|error| refusal(group, error))
+}
+
+/// Has a group's shard decide. Yields where its answer comes.
+pub(super) fn submit(
+    node: &Node,
+    group: &str,
+    decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
+) -> Result<oneshot::Receiver<Answer>, ErrorCode> {
+    let (sender, receiver) = oneshot::channel();
+    // A connection that is gone waits for nothing.
+    let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
+    let decided = node
+        .groups()
+        .decide(group, |shard, now| decide(shard, now, waiter));
+    decided.map_err(|unavailable| unavailable.code())?;
+    Ok(receiver)
+}
+
 /// Brings a request to its group's shard. `respond` makes a response of the answer, or of the code of an error.
-pub(in crate::handlers) fn ask<R: Send + 'static>(
+pub(super) fn ask<R: Send + 'static>(
     node: &Arc<Node>,
     group: &str,
     decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
@@ -108,58 +154,60 @@ fn ask_and_go_on<R: Send + 'static>(
     decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
     go_on: impl FnOnce(Result<Answer, ErrorCode>) -> Reply<R> + Send + 'static,
 ) -> Reply<R> {
-    let (sender, receiver) = oneshot::channel();
-    // A connection that is gone waits for nothing.
-    let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
-    match node
-        .groups()
-        .decide(group, |shard, now| decide(shard, now, waiter))
-    {
-        Ok(()) => Reply::after(receiver, Keeps::Request, |answer| go_on(Ok(answer))),
-        Err(unavailable) => go_on(Err(unavailable.code())),
+    match submit(node, group, decide) {
+        Ok(receiver) => Reply::after(receiver, Keeps::Request, |answer| go_on(Ok(answer))),
+        Err(error) => go_on(Err(error)),
     }
 }
 
 /// A text of a request in memory of its own: the request's is a slice of the frame.
-pub(in crate::handlers) fn own(text: &Str) -> Arc<str> {
+pub(super) fn own(text: &Str) -> Arc<str> {
     Arc::from(&**text)
 }
 
-pub(in crate::handlers) fn own_some(text: &Option<Str>) -> Option<Arc<str>> {
+pub(super) fn own_some(text: &Option<Str>) -> Option<Arc<str>> {
     text.as_ref().map(own)
 }
 
 /// The topics that a heartbeat subscribes to, if it says so.
-pub(in crate::handlers) fn own_names(names: &Option<Vec<Str>>) -> Option<Arc<TopicNames>> {
+pub(super) fn own_names(names: &Option<Vec<Str>>) -> Option<Arc<TopicNames>> {
     Some(Arc::new(names.as_ref()?.iter().map(own).collect()))
 }
 
 /// Whether a heartbeat may subscribe to the topics that it names.
-pub(in crate::handlers) fn may_subscribe(rights: &Rights, names: &Option<Vec<Str>>) -> Result<(), ErrorCode> {
+pub(super) fn may_subscribe(rights: &Rights, names: &Option<Vec<Str>>) -> Result<(), ErrorCode> {
     rights.on_all_topics(names.iter().flatten().map(|name| &**name))
 }
 
-pub(in crate::handlers) fn is_blank(text: &Str) -> bool {
+pub(super) fn is_blank(text: &Str) -> bool {
     text.trim().is_empty()
 }
 
-/// The words of the first mistake that is made.
-pub(in crate::handlers) fn first_made(mistakes: &[(bool, &'static str)]) -> Option<&'static str> {
-    mistakes
-        .iter()
-        .find_map(|(is_made, words)| is_made.then_some(*words))
+/// Refuses a request that has made a mistake.
+pub(super) fn invalid_if(is_made: bool, mistake: &'static str) -> Result<(), Refusal> {
+    match is_made {
+        true => Err(Refusal::fixed(ErrorCode::InvalidRequest, mistake)),
+        false => Ok(()),
+    }
 }
 
-pub(in crate::handlers) fn text(text: &Arc<str>) -> Str {
+/// What heartbeats of all kinds say of the names that they have.
+pub(super) fn check_names(group: &Str, instance: Option<&Str>, rack: Option<&Str>) -> Result<(), Refusal> {
+    invalid_if(is_blank(group), "GroupId can't be empty.")?;
+    invalid_if(instance.is_some_and(is_blank), "InstanceId can't be empty.")?;
+    invalid_if(rack.is_some_and(is_blank), "RackId can't be empty.")
+}
+
+pub(super) fn text(text: &Arc<str>) -> Str {
     Str::from(&**text)
 }
 
 /// Apache Kafka's words for a group that is not described, because of a topic that its members have (CVE-2026-41115).
-pub(in crate::handlers) const HAS_HIDDEN_TOPICS: &str =
+pub(super) const HAS_HIDDEN_TOPICS: &str =
     "The group has described topic(s) that the client is not authorized to describe.";
 
 /// What a shard answers to another request than it was asked: an error of ours.
-pub(in crate::handlers) const MISMATCH: ErrorCode = ErrorCode::UnknownServerError;
+pub(super) const MISMATCH: ErrorCode = ErrorCode::UnknownServerError;
 
 #[cfg(test)]
 mod tests {

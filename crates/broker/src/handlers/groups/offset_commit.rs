@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use coordinator::{Answer, CommitOffsets, GroupError, OffsetToCommit};
+use coordinator::{Answer, CommitOffsets, GroupError, MetadataTooLarge, OffsetToCommit};
 use metadata::Image;
 use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, Uuid};
@@ -43,15 +43,7 @@ impl Handler for OffsetCommit {
         let judged: Vec<_> = request
             .topics
             .iter()
-            .map(|topic| {
-                judge_topic(
-                    &image,
-                    admitted,
-                    TopicNames::of(version >= 10),
-                    topic,
-                    &mut offsets,
-                )
-            })
+            .map(|topic| judge_topic(&image, admitted, version >= 10, topic, &mut offsets))
             .collect();
         if offsets.is_empty() {
             return Reply::Now(respond(judged, |_| ErrorCode::None));
@@ -71,11 +63,7 @@ impl Handler for OffsetCommit {
             &request.group_id,
             move |shard, now, waiter| shard.commit(now, commit, waiter),
             move |answer| match answer {
-                Ok(Answer::Commit(Ok(results))) => respond(judged, |place| match results.get(place) {
-                    Some(Ok(())) => ErrorCode::None,
-                    Some(Err(coordinator::MetadataTooLarge)) => ErrorCode::OffsetMetadataTooLarge,
-                    None => MISMATCH,
-                }),
+                Ok(Answer::Commit(Ok(results))) => respond(judged, |place| code_at(&results, place)),
                 Ok(Answer::Commit(Err(GroupError::GroupNotFound))) if version < 9 => {
                     respond(judged, |_| ErrorCode::IllegalGeneration)
                 }
@@ -120,48 +108,27 @@ impl From<Offered> for Vec<OffsetToCommit> {
     }
 }
 
-/// How a request names its topics.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::handlers) enum TopicNames {
-    Names,
-    Ids,
-}
-
-impl TopicNames {
-    pub(in crate::handlers) fn of(are_ids: bool) -> TopicNames {
-        if are_ids {
-            TopicNames::Ids
-        } else {
-            TopicNames::Names
-        }
-    }
-}
-
 /// `admitted` is the rights of who may commit for the group at all, or else the error of every partition.
 pub(in crate::handlers) fn judge_topic(
     image: &Image,
     admitted: Result<&Rights, ErrorCode>,
-    names: TopicNames,
+    by_id: bool,
     topic: &OffsetCommitRequestTopic,
     offsets: &mut Offered,
 ) -> Judged {
-    let by_id = names == TopicNames::Ids;
-    let found = if by_id {
-        image.topics.by_id(topic.topic_id)
-    } else {
-        image.topics.by_name(&topic.name)
-    };
-    let unknown = if by_id {
-        ErrorCode::UnknownTopicId
-    } else {
-        ErrorCode::UnknownTopicOrPartition
+    let (found, unknown) = match by_id {
+        true => (image.topics.by_id(topic.topic_id), ErrorCode::UnknownTopicId),
+        false => (
+            image.topics.by_name(&topic.name),
+            ErrorCode::UnknownTopicOrPartition,
+        ),
     };
     let allowed = admitted.and_then(|rights| match found {
         Some(found) => rights.on_topic(Operation::Read, &found.name),
         None if by_id => Err(unknown),
         None => rights.on_topic(Operation::Read, &topic.name),
     });
-    let judge = |asked: &OffsetCommitRequestPartition| {
+    let mut judge = |asked: &OffsetCommitRequestPartition| {
         allowed?;
         let topic = found.ok_or(unknown)?;
         topic
@@ -176,7 +143,6 @@ pub(in crate::handlers) fn judge_topic(
             metadata: asked.committed_metadata.as_deref().unwrap_or_default().into(),
         }))
     };
-    let mut judge = judge;
     let partitions = topic
         .partitions
         .iter()
@@ -188,6 +154,15 @@ pub(in crate::handlers) fn judge_topic(
         partitions: Vec::new(),
     };
     (answer, partitions)
+}
+
+/// What became of the offset of that number.
+pub(in crate::handlers) fn code_at(results: &[Result<(), MetadataTooLarge>], place: usize) -> ErrorCode {
+    match results.get(place) {
+        Some(Ok(())) => ErrorCode::None,
+        Some(Err(MetadataTooLarge)) => ErrorCode::OffsetMetadataTooLarge,
+        None => MISMATCH,
+    }
 }
 
 /// The answer, with what became of each offset that was given to the group.

@@ -15,6 +15,7 @@ use wire::messages::offset_delete::{
 
 use super::{MISMATCH, ask, code, own};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct OffsetDelete;
@@ -30,7 +31,7 @@ impl Handler for OffsetDelete {
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (image, rights) = (node.metadata.image(), node.rights(context));
         if let Err(error) = rights.on_group(Operation::Delete, &request.group_id) {
-            return Reply::Now(refused(error));
+            return Reply::refused(error);
         }
         let judged: Vec<_> = request
             .topics
@@ -50,9 +51,9 @@ impl Handler for OffsetDelete {
             move |shard, now, waiter| shard.delete_offsets(now, &delete, waiter),
             move |answer| match answer {
                 Ok(Answer::DeleteOffsets(Ok(results))) => respond(judged, &results),
-                Ok(Answer::DeleteOffsets(Err(error))) => refused(code(error)),
-                Ok(_) => refused(MISMATCH),
-                Err(error) => refused(error),
+                Ok(Answer::DeleteOffsets(Err(error))) => Response::refused(code(error)),
+                Ok(_) => Response::refused(MISMATCH),
+                Err(error) => Response::refused(error),
             },
         )
     }
@@ -97,13 +98,6 @@ fn respond(judged: Vec<Judged>, results: &[Result<(), SubscribedTopic>]) -> Resp
     });
     Response {
         topics: topics.collect(),
-        ..Response::default()
-    }
-}
-
-fn refused(error: ErrorCode) -> Response {
-    Response {
-        error_code: error.code(),
         ..Response::default()
     }
 }

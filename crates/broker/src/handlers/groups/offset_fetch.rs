@@ -26,8 +26,7 @@ use wire::messages::offset_fetch::{
     OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 
-use super::{MISMATCH, code, own, own_some, text};
-use crate::coordinators::Waiter;
+use super::{MISMATCH, code, own, own_some, submit, text};
 use crate::dispatch::{
     Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
@@ -135,14 +134,9 @@ impl Asking {
             topics,
             stability: self.stability,
         };
-        let (sender, receiver) = oneshot::channel();
-        // A connection that is gone waits for nothing.
-        let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
-        let groups = &self.node.groups();
-        groups
-            .decide(&group.group_id, |shard, now| shard.fetch(now, request, waiter))
-            .map_err(|unavailable| unavailable.code())?;
-        Ok(receiver)
+        submit(&self.node, &group.group_id, |shard, now, waiter| {
+            shard.fetch(now, request, waiter)
+        })
     }
 
     fn by_id(&self) -> bool {

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use coordinator::{
     DescribedStreamsGroup, DescribedWorker, InternalTopic, Pairs, Role, TaskId, TaskOffsets, by_subtopology,
 };
-use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
 use wire::Str;
 use wire::messages::streams_group_describe::{
@@ -17,11 +16,9 @@ use wire::messages::streams_group_describe::{
 };
 
 use super::streams_group_topology_description_update::read;
-use super::{code, message, serves_streams_groups, text};
-use crate::dispatch::{
-    Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights,
-};
-use crate::handlers::distinct;
+use super::{judge, look, serves_streams_groups, text};
+use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::{Refusable, Refusal, distinct};
 
 /// What became of a description that was asked for.
 const NOT_STORED: i8 = 1;
@@ -34,8 +31,6 @@ const TASK_BYTES: usize = 128;
 /// Apache Kafka's words.
 const USES_HIDDEN_TOPICS: &str =
     "The described group uses topics that the client is not authorized to describe.";
-
-type Refusal = (ErrorCode, Option<String>);
 
 /// The handler.
 pub struct StreamsGroupDescribe;
@@ -52,13 +47,7 @@ impl Handler for StreamsGroupDescribe {
         let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.group_ids.iter()).map(|id| {
             let mut described =
-                describe(node, &rights, &request, id, &mut budget).unwrap_or_else(|(error, why)| {
-                    DescribedGroup {
-                        error_code: error.code(),
-                        error_message: why.map(Into::into),
-                        ..DescribedGroup::default()
-                    }
-                });
+                describe(node, &rights, &request, id, &mut budget).unwrap_or_else(DescribedGroup::refused);
             described.group_id = id.clone();
             described.assignor_name.take_if(|_| context.api_version < 1);
             described
@@ -77,25 +66,12 @@ fn describe(
     id: &str,
     budget: &mut AnswerBudget,
 ) -> Result<DescribedGroup, Refusal> {
-    if !serves_streams_groups(node) {
-        return Err((ErrorCode::UnsupportedVersion, None));
-    }
-    rights
-        .on_group(Operation::Describe, id)
-        .map_err(|code| (code, None))?;
-    if id.is_empty() {
-        return Err((ErrorCode::InvalidGroupId, None));
-    }
-    let is_full = |full: AnswerFull| (full.code(), Some(full.to_string()));
-    budget.check().map_err(is_full)?;
-    let group = node
-        .groups()
-        .look(id, |shard, _| shard.describe_streams(id))
-        .map_err(|unavailable| (unavailable.code(), None))?
-        .map_err(|error| (code(error), Some(message(id, error))))?;
+    judge(serves_streams_groups(node), rights, Operation::Describe, id)?;
+    budget.check()?;
+    let group = look(node, id, |shard, _| shard.describe_streams(id))?;
     rights
         .on_all_topics(group.topology.topics().map(|name| &**name))
-        .map_err(|code| (code, Some(USES_HIDDEN_TOPICS.to_owned())))?;
+        .map_err(|code| Refusal::fixed(code, USES_HIDDEN_TOPICS))?;
     let mut described = DescribedGroup {
         group_state: group.state.into(),
         group_epoch: group.epoch,
@@ -105,7 +81,7 @@ fn describe(
         ..DescribedGroup::default()
     };
     for it in &group.members {
-        budget.check().map_err(is_full)?;
+        budget.check()?;
         let tasks = it.workload.assigned.len() + it.target.len();
         let bytes = it.member.len() + it.worker.bytes() + it.progress.bytes() + tasks * TASK_BYTES;
         described.members.push(member(it));

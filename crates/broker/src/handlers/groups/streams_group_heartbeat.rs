@@ -19,9 +19,10 @@ use wire::messages::streams_group_heartbeat::{
 };
 
 use super::{
-    MISMATCH, ask_and_go_on, code, first_made, is_blank, message, own, own_some, serves_streams_groups,
+    MISMATCH, ask_and_go_on, check_names, invalid_if, is_blank, own, own_some, refusal, serves_streams_groups,
 };
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::Refusal;
 
 /// More tasks than a whole group has room for.
 pub(crate) const MAX_TASKS: usize = 200_000;
@@ -44,18 +45,9 @@ impl Handler for StreamsGroupHeartbeat {
     ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        if !serves_streams_groups(node) {
-            return refused(ErrorCode::UnsupportedVersion, None);
-        }
-        if let Err(error) = allowed(&node.rights(context), &request) {
-            return refused(error, None);
-        }
-        if let Some(mistake) = mistake(&request).or_else(|| burden(&request)) {
-            return refused(ErrorCode::InvalidRequest, Some(mistake.into()));
-        }
-        let topology = match request.topology.as_ref().map(checked).transpose() {
+        let topology = match check(node, context, &request) {
             Ok(topology) => topology,
-            Err(why) => return refused(ErrorCode::StreamsInvalidTopology, Some(why)),
+            Err(why) => return Reply::refused(why),
         };
         let heartbeat = to_domain(context, &request, topology);
         let (group, member) = (request.group_id, request.member_id);
@@ -71,14 +63,26 @@ impl Handler for StreamsGroupHeartbeat {
                 // Apache Kafka's tests know these words.
                 Ok(Answer::Tasks(Err(GroupError::UnknownMember))) => {
                     let why = format!("Member {} is not a member of group {}.", &*member, &*group);
-                    refused(ErrorCode::UnknownMemberId, Some(why))
+                    Reply::refused(Refusal::new(ErrorCode::UnknownMemberId, why))
                 }
-                Ok(Answer::Tasks(Err(error))) => refused(code(error), Some(message(&group, error))),
-                Ok(_) => refused(MISMATCH, None),
-                Err(error) => refused(error, None),
+                Ok(Answer::Tasks(Err(error))) => Reply::refused(refusal(&group, error)),
+                Ok(_) => Reply::refused(MISMATCH),
+                Err(error) => Reply::refused(error),
             },
         )
     }
+}
+
+/// What is refused without a look at the group. Yields the topology, if the request has one.
+fn check(node: &Node, context: &RequestContext, request: &Request) -> Result<Option<Arc<Topology>>, Refusal> {
+    if !serves_streams_groups(node) {
+        return Err(ErrorCode::UnsupportedVersion.into());
+    }
+    allowed(&node.rights(context), request)?;
+    check_fields(request)?;
+    check_burden(request)?;
+    let topology = request.topology.as_ref().map(checked).transpose();
+    topology.map_err(|why| Refusal::new(ErrorCode::StreamsInvalidTopology, why))
 }
 
 /// Names that no topology may have are left to [`checked`].
@@ -99,7 +103,7 @@ fn allowed(rights: &Rights, request: &Request) -> Result<(), ErrorCode> {
 }
 
 /// Apache Kafka's tests know these words.
-fn mistake(request: &Request) -> Option<&'static str> {
+fn check_fields(request: &Request) -> Result<(), Refusal> {
     let epoch = request.member_epoch;
     let joins = epoch == ConsumerHeartbeat::JOINS;
     let owned = [
@@ -111,57 +115,50 @@ fn mistake(request: &Request) -> Option<&'static str> {
         owned.map(|tasks| joins && tasks.as_ref().is_none_or(|it| !it.is_empty()));
     let named = || owned.into_iter().flatten().flatten();
     let mut parts = request.topology.iter().flat_map(|it| &it.subtopologies);
-    let mistakes = [
-        (
-            parts.any(|it| !it.source_topic_regex.is_empty()),
-            "Regular expressions for source topics are not supported yet.",
-        ),
-        (is_blank(&request.member_id), "MemberId can't be empty."),
-        (is_blank(&request.group_id), "GroupId can't be empty."),
-        (
-            request.instance_id.as_ref().is_some_and(is_blank),
-            "InstanceId can't be empty.",
-        ),
-        (
-            request.rack_id.as_ref().is_some_and(is_blank),
-            "RackId can't be empty.",
-        ),
-        (
-            joins && request.rebalance_timeout_ms == -1,
-            "RebalanceTimeoutMs must be provided in first request.",
-        ),
-        (active, "ActiveTasks must be empty when (re-)joining."),
-        (standby, "StandbyTasks must be empty when (re-)joining."),
-        (warmup, "WarmupTasks must be empty when (re-)joining."),
-        (
-            joins && request.topology.is_none(),
-            "Topology must be non-null when (re-)joining.",
-        ),
-        (
-            epoch == ConsumerHeartbeat::PAUSES && request.instance_id.is_none(),
-            "InstanceId can't be null.",
-        ),
-        (
-            epoch < ConsumerHeartbeat::PAUSES,
-            "MemberEpoch must be greater than or equal to -2.",
-        ),
-        (
-            owned
-                .iter()
-                .any(|it| it.is_some() != request.active_tasks.is_some()),
-            "If one task-type is non-null, all must be non-null.",
-        ),
-        (
-            !joins && request.topology.is_some(),
-            "Topology can only be provided when (re-)joining.",
-        ),
-        (
-            named().any(|it| it.subtopology_id.len() > Topology::MAX_ID_BYTES)
-                || named().map(|it| it.partitions.len()).sum::<usize>() > MAX_TASKS,
-            "No topology has such tasks.",
-        ),
-    ];
-    first_made(&mistakes)
+    invalid_if(
+        parts.any(|it| !it.source_topic_regex.is_empty()),
+        "Regular expressions for source topics are not supported yet.",
+    )?;
+    invalid_if(is_blank(&request.member_id), "MemberId can't be empty.")?;
+    check_names(
+        &request.group_id,
+        request.instance_id.as_ref(),
+        request.rack_id.as_ref(),
+    )?;
+    invalid_if(
+        joins && request.rebalance_timeout_ms == -1,
+        "RebalanceTimeoutMs must be provided in first request.",
+    )?;
+    invalid_if(active, "ActiveTasks must be empty when (re-)joining.")?;
+    invalid_if(standby, "StandbyTasks must be empty when (re-)joining.")?;
+    invalid_if(warmup, "WarmupTasks must be empty when (re-)joining.")?;
+    invalid_if(
+        joins && request.topology.is_none(),
+        "Topology must be non-null when (re-)joining.",
+    )?;
+    invalid_if(
+        epoch == ConsumerHeartbeat::PAUSES && request.instance_id.is_none(),
+        "InstanceId can't be null.",
+    )?;
+    invalid_if(
+        epoch < ConsumerHeartbeat::PAUSES,
+        "MemberEpoch must be greater than or equal to -2.",
+    )?;
+    invalid_if(
+        owned
+            .iter()
+            .any(|it| it.is_some() != request.active_tasks.is_some()),
+        "If one task-type is non-null, all must be non-null.",
+    )?;
+    invalid_if(
+        !joins && request.topology.is_some(),
+        "Topology can only be provided when (re-)joining.",
+    )?;
+    invalid_if(
+        named().any(|it| it.subtopology_id.len() > Topology::MAX_ID_BYTES)
+            || named().map(|it| it.partitions.len()).sum::<usize>() > MAX_TASKS,
+        "No topology has such tasks.",
+    )
 }
 
 /// A topology that could run, or why this one cannot.
@@ -195,19 +192,16 @@ fn checked(said: &said::Topology) -> Result<Arc<Topology>, String> {
 }
 
 /// What a member may not say of itself, because others would bear it.
-fn burden(request: &Request) -> Option<&'static str> {
-    let mut keys = BTreeSet::new();
+fn check_burden(request: &Request) -> Result<(), Refusal> {
+    let (mut keys, mut tags) = (BTreeSet::new(), request.client_tags.iter().flatten());
     // Apache Kafka could not load the record of such a member, nor any group beside it.
-    if !request
-        .client_tags
-        .iter()
-        .flatten()
-        .all(|it| keys.insert(&*it.key))
-    {
-        return Some("ClientTags can't have a key twice.");
-    }
-    let host = &request.user_endpoint.as_ref()?.host;
-    (host.len() > MAX_HOST_BYTES).then_some("The host of UserEndpoint has 255 bytes at most.")
+    let are_distinct = tags.all(|it| keys.insert(&*it.key));
+    invalid_if(!are_distinct, "ClientTags can't have a key twice.")?;
+    let host_bytes = request.user_endpoint.as_ref().map_or(0, |it| it.host.len());
+    invalid_if(
+        host_bytes > MAX_HOST_BYTES,
+        "The host of UserEndpoint has 255 bytes at most.",
+    )
 }
 
 fn subtopology(said: &said::Subtopology) -> (Arc<str>, Subtopology) {
@@ -287,12 +281,4 @@ fn to_domain(
         endpoints_epoch: request.endpoint_information_epoch,
         shuts_down: request.shutdown_application,
     }
-}
-
-fn refused(error: ErrorCode, why: Option<String>) -> Reply<Response> {
-    Reply::Now(Response {
-        error_code: error.code(),
-        error_message: why.map(Into::into),
-        ..Response::default()
-    })
 }

@@ -14,8 +14,9 @@ use wire::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateResponse as Response, TopologyDescription,
 };
 
-use super::{code, message, own, serves_streams_groups};
+use super::{look, own, serves_streams_groups};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct StreamsGroupTopologyDescriptionUpdate;
@@ -26,29 +27,20 @@ impl Handler for StreamsGroupTopologyDescriptionUpdate {
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        let (error, why) = keep(node, &node.rights(context), &request)
-            .err()
-            .unwrap_or((ErrorCode::None, None));
-        Reply::Now(Response {
-            error_code: error.code(),
-            error_message: why.map(Into::into),
-            ..Response::default()
-        })
+        Reply::Now(Response::telling(keep(node, &node.rights(context), &request)))
     }
 }
 
-fn keep(node: &Node, rights: &Rights, request: &Request) -> Result<(), (ErrorCode, Option<String>)> {
+fn keep(node: &Node, rights: &Rights, request: &Request) -> Result<(), Refusal> {
     if !serves_streams_groups(node) {
-        return Err((ErrorCode::UnsupportedVersion, None));
+        return Err(ErrorCode::UnsupportedVersion.into());
     }
-    rights
-        .on_group(Operation::Read, &request.group_id)
-        .map_err(|code| (code, None))?;
+    rights.on_group(Operation::Read, &request.group_id)?;
     if !node.config.streams_groups.keeps_descriptions {
         let why = "The broker has no streams group topology description plugin configured.";
-        return Err((ErrorCode::UnsupportedVersion, Some(why.into())));
+        return Err(Refusal::fixed(ErrorCode::UnsupportedVersion, why));
     }
-    let invalid = |why: String| (ErrorCode::InvalidRequest, Some(why));
+    let invalid = |why: String| Refusal::new(ErrorCode::InvalidRequest, why);
     for (id, name) in [(&request.member_id, "MemberId"), (&request.group_id, "GroupId")] {
         if id.trim().is_empty() {
             return Err(invalid(format!("{name} can't be empty.")));
@@ -77,11 +69,9 @@ fn keep(node: &Node, rights: &Rights, request: &Request) -> Result<(), (ErrorCod
         topology_epoch: request.topology_epoch,
         description: Bytes::copy_from_slice(&written),
     };
-    let group = &request.group_id;
-    node.groups()
-        .look(group, |shard, now| shard.describe_topology(now, described))
-        .map_err(|unavailable| (unavailable.code(), None))?
-        .map_err(|error| (code(error), Some(message(group, error))))
+    look(node, &request.group_id, |shard, now| {
+        shard.describe_topology(now, described)
+    })
 }
 
 /// What a group has kept of such a request.

@@ -14,6 +14,7 @@ use wire::messages::sync_group::{SyncGroupRequest as Request, SyncGroupResponse 
 
 use super::{MISMATCH, ask, code, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct SyncGroup;
@@ -26,10 +27,10 @@ impl Handler for SyncGroup {
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let says_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
         if context.api_version >= 5 && !says_protocol {
-            return Reply::Now(refused(ErrorCode::InconsistentGroupProtocol));
+            return Reply::refused(ErrorCode::InconsistentGroupProtocol);
         }
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
-            return Reply::Now(refused(error));
+            return Reply::refused(error);
         }
         let assignments = request.assignments.iter().map(|assignment| {
             (
@@ -57,17 +58,10 @@ impl Handler for SyncGroup {
                     assignment: synced.assignment,
                     ..Response::default()
                 },
-                Ok(Answer::Sync(Err(error))) => refused(code(error)),
-                Ok(_) => refused(MISMATCH),
-                Err(error) => refused(error),
+                Ok(Answer::Sync(Err(error))) => Response::refused(code(error)),
+                Ok(_) => Response::refused(MISMATCH),
+                Err(error) => Response::refused(error),
             },
         )
-    }
-}
-
-fn refused(error: ErrorCode) -> Response {
-    Response {
-        error_code: error.code(),
-        ..Response::default()
     }
 }

@@ -16,11 +16,10 @@ use wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsResponseTopic as Topic,
 };
 
-use super::states::to_fields;
-use super::{change_offsets, errand_of, judge, see_through, worded};
-use crate::coordinators::StateRefused;
+use super::{change_offsets, errand_of, id_of, judge, see_through, worded};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::groups::own;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct AlterShareGroupOffsets;
@@ -34,20 +33,11 @@ impl Handler for AlterShareGroupOffsets {
     ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        change_offsets(
-            node,
-            alter(node.clone(), node.rights(context), request),
-            |error_code, error_message, responses| Response {
-                error_code,
-                error_message,
-                responses,
-                ..Response::default()
-            },
-        )
+        change_offsets(node, alter(node.clone(), node.rights(context), request))
     }
 }
 
-async fn alter(node: Arc<Node>, rights: Rights, request: Request) -> Result<Vec<Topic>, StateRefused> {
+async fn alter(node: Arc<Node>, rights: Rights, request: Request) -> Result<Response, Refusal> {
     let group = own(&request.group_id);
     judge(&node, &rights, Operation::Read, &group).map_err(worded)?;
     let image = node.metadata.image();
@@ -68,15 +58,17 @@ async fn alter(node: Arc<Node>, rights: Rights, request: Request) -> Result<Vec<
     .await?;
     let refused = see_through(&node, errand).await?;
     let answers = topics.into_iter().map(|topic| answer(&image, topic, &refused));
-    Ok(forbidden.into_iter().map(not_allowed).chain(answers).collect())
+    Ok(Response {
+        responses: forbidden.into_iter().map(not_allowed).chain(answers).collect(),
+        ..Response::default()
+    })
 }
 
 fn not_allowed(asked: &AskedTopic) -> Topic {
     let why = worded(ErrorCode::TopicAuthorizationFailed);
     let partitions = asked.partitions.iter().map(|it| Partition {
         partition_index: it.partition_index,
-        error_code: why.code.code(),
-        error_message: why.message.clone(),
+        ..Partition::refused(why.clone())
     });
     Topic {
         topic_name: asked.topic_name.clone(),
@@ -90,26 +82,20 @@ fn find(image: &Image, asked: &AskedTopic, index: i32) -> Option<PartitionId> {
     topic.partition(index).map(|_| (topic.id, index))
 }
 
-fn answer(image: &Image, asked: &AskedTopic, refused: &BTreeMap<PartitionId, StateRefused>) -> Topic {
+fn answer(image: &Image, asked: &AskedTopic, refused: &BTreeMap<PartitionId, Refusal>) -> Topic {
     let partitions = asked.partitions.iter().map(|it| {
         let outcome = match find(image, asked, it.partition_index) {
             Some(found) => refused.get(&found).cloned().map_or(Ok(()), Err),
             None => Err(ErrorCode::UnknownTopicOrPartition.into()),
         };
-        let (error_code, error_message, ()) = to_fields(outcome);
         Partition {
             partition_index: it.partition_index,
-            error_code,
-            error_message,
+            ..Partition::telling(outcome)
         }
     });
     Topic {
         topic_name: asked.topic_name.clone(),
-        topic_id: image
-            .topics
-            .by_name(&asked.topic_name)
-            .map(|topic| topic.id)
-            .unwrap_or_default(),
+        topic_id: id_of(image, &asked.topic_name),
         partitions: partitions.collect(),
     }
 }

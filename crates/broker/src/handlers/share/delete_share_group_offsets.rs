@@ -12,12 +12,10 @@ use wire::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsResponseTopic as Topic,
 };
 
-use super::states::to_fields;
 use super::{change_offsets, errand_of, judge, see_through, worded};
-use crate::coordinators::StateRefused;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
-use crate::handlers::distinct;
 use crate::handlers::groups::own;
+use crate::handlers::{Refusable, Refusal, distinct};
 
 /// The handler.
 pub struct DeleteShareGroupOffsets;
@@ -31,20 +29,11 @@ impl Handler for DeleteShareGroupOffsets {
     ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        change_offsets(
-            node,
-            delete(node.clone(), node.rights(context), request),
-            |error_code, error_message, responses| Response {
-                error_code,
-                error_message,
-                responses,
-                ..Response::default()
-            },
-        )
+        change_offsets(node, delete(node.clone(), node.rights(context), request))
     }
 }
 
-async fn delete(node: Arc<Node>, rights: Rights, request: Request) -> Result<Vec<Topic>, StateRefused> {
+async fn delete(node: Arc<Node>, rights: Rights, request: Request) -> Result<Response, Refusal> {
     let group = own(&request.group_id);
     judge(&node, &rights, Operation::Delete, &group).map_err(worded)?;
     let (named, forbidden): (Vec<_>, Vec<_>) = named(&node, &request)
@@ -56,33 +45,32 @@ async fn delete(node: Arc<Node>, rights: Rights, request: Request) -> Result<Vec
     })
     .await?;
     let meant = errand.iter().flat_map(|errand| &errand.delete);
-    let mut outcomes: BTreeMap<Uuid, Result<(), StateRefused>> =
+    let mut outcomes: BTreeMap<Uuid, Result<(), Refusal>> =
         meant.map(|(topic, _)| (*topic, Ok(()))).collect();
     for ((topic, _), refused) in see_through(&node, errand).await? {
         outcomes.insert(topic, Err(refused));
     }
     let answer = |(topic_name, id): (Str, Option<Uuid>)| {
-        let unknown = StateRefused {
+        let unknown = Refusal {
             code: ErrorCode::UnknownTopicOrPartition,
             message: id.map(|_| "There is no offset information to delete.".into()),
         };
         let outcome = id.and_then(|id| outcomes.remove(&id)).unwrap_or(Err(unknown));
-        let (error_code, error_message, ()) = to_fields(outcome);
         Topic {
             topic_name,
             topic_id: id.unwrap_or_default(),
-            error_code,
-            error_message,
+            ..Topic::telling(outcome)
         }
     };
     let why = worded(ErrorCode::TopicAuthorizationFailed);
     let refused = forbidden.into_iter().map(|(topic_name, _)| Topic {
         topic_name,
-        error_code: why.code.code(),
-        error_message: why.message.clone(),
-        ..Topic::default()
+        ..Topic::refused(why.clone())
     });
-    Ok(refused.chain(named.into_iter().map(answer)).collect())
+    Ok(Response {
+        responses: refused.chain(named.into_iter().map(answer)).collect(),
+        ..Response::default()
+    })
 }
 
 /// The topics of a request, each once, with the ids of those that exist.

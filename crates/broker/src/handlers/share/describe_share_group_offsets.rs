@@ -23,14 +23,15 @@ use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, Lis
 
 use super::read_share_group_state_summary::ReadShareGroupStateSummary;
 use super::states::{from_fields, nest, to_fields};
-use super::{judge, worded};
+use super::{id_of, judge, worded};
 use crate::cluster::ask_broker;
-use crate::coordinators::{StateRefused, Told, ask_all};
+use crate::coordinators::{Told, ask_all};
 use crate::dispatch::{
     Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
 use crate::handlers::data::list_offsets::ListOffsets;
 use crate::handlers::groups::{own, text};
+use crate::handlers::{Refusable, Refusal};
 use crate::peers::Lane;
 
 /// For how long a leader is waited for.
@@ -85,7 +86,7 @@ async fn describe(
     rights: &Rights,
     asked: &AskedGroup,
     budget: &mut AnswerBudget,
-) -> Result<Vec<Topic>, StateRefused> {
+) -> Result<Vec<Topic>, Refusal> {
     let group = own(&asked.group_id);
     judge(node, rights, Operation::Describe, &group)?;
     budget.check().map_err(|full| full.code())?;
@@ -100,13 +101,6 @@ async fn describe(
     for (_, indexes) in &forbidden {
         budget.take(indexes, size_of::<Partition>());
     }
-    let id_of = |name: &str| {
-        image
-            .topics
-            .by_name(name)
-            .map(|topic| topic.id)
-            .unwrap_or_default()
-    };
     let mut wanted = BTreeMap::new();
     for (name, indexes) in &named {
         budget.take(indexes, size_of::<Partition>());
@@ -125,7 +119,7 @@ async fn describe(
     }
     let ends = ends(node, &image, &states).await;
     let topic = |(topic_name, indexes): (Str, Vec<i32>)| {
-        let topic_id = id_of(&topic_name);
+        let topic_id = id_of(&image, &topic_name);
         let of = |index| {
             partition(
                 index,
@@ -149,9 +143,7 @@ fn not_allowed((topic_name, indexes): (Str, Vec<i32>)) -> Topic {
         partition_index,
         start_offset: -1,
         lag: -1,
-        error_code: why.code.code(),
-        error_message: why.message.clone(),
-        ..Partition::default()
+        ..Partition::refused(why.clone())
     });
     Topic {
         topic_name,
@@ -178,7 +170,7 @@ fn initialized(node: &Node, rights: &Rights, image: &Image, group: &str) -> Resu
 fn partition(
     partition_index: i32,
     state: Option<&ShareState>,
-    end: Option<&Result<i64, StateRefused>>,
+    end: Option<&Result<i64, Refusal>>,
 ) -> Partition {
     let state = state.cloned().unwrap_or_default();
     let done = state
@@ -219,11 +211,7 @@ async fn ends(node: &Arc<Node>, image: &Image, states: &BTreeMap<PartitionId, Sh
         let request = ends_request(image, partitions);
         let answer = ask_broker::<ListOffsets>(node, leader, Lane::Clients, PATIENCE, |_| request).await;
         for topic in answer.map(|response| response.topics).unwrap_or_default() {
-            let id = image
-                .topics
-                .by_name(&topic.name)
-                .map(|topic| topic.id)
-                .unwrap_or_default();
+            let id = id_of(image, &topic.name);
             for it in topic.partitions {
                 ends.insert(
                     (id, it.partition_index),

@@ -16,15 +16,16 @@ pub mod write_share_group_state;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use coordinator::{Answer, Errand, GroupError, GroupShard, Now, PartitionId, Step};
-use model::ErrorCode;
+use coordinator::{Answer, Errand, GroupShard, Now, PartitionId, Step};
+use metadata::Image;
 use model::acl::Operation;
-use wire::Str;
+use model::{ErrorCode, Uuid};
 
-use super::groups::{MISMATCH, code, message};
+use super::groups::{self, MISMATCH, refusal};
 use super::permissions::{GROUP_REFUSED, TOPIC_REFUSED};
-use crate::coordinators::{StateRefused, Waiter, ask_group, carry_out};
+use crate::coordinators::{Waiter, ask_group, carry_out};
 use crate::dispatch::{Keeps, Node, Reply, Rights};
+use crate::handlers::{Refusable, Refusal};
 
 /// The cluster's `share.version`: 1 is share groups, 2 their dead-letter topics.
 pub(crate) fn level(node: &Node) -> i16 {
@@ -36,48 +37,32 @@ pub(crate) fn is_enabled(node: &Node) -> bool {
     level(node) > 0
 }
 
-/// A refusal of the group coordinator, with its words.
-fn refusal(group: &str, error: GroupError) -> StateRefused {
-    StateRefused {
-        code: code(error),
-        message: Some(message(group, error).into()),
-    }
-}
-
 /// What is refused without a look at the group.
 fn judge(node: &Node, rights: &Rights, operation: Operation, group: &str) -> Result<(), ErrorCode> {
-    if !is_enabled(node) {
-        return Err(ErrorCode::UnsupportedVersion);
-    }
-    rights.on_group(operation, group)?;
-    match group {
-        "" => Err(ErrorCode::InvalidGroupId),
-        _ => Ok(()),
-    }
+    groups::judge(is_enabled(node), rights, operation, group)
+}
+
+/// Zero for a topic that is not there.
+fn id_of(image: &Image, name: &str) -> Uuid {
+    image.topics.by_name(name).map_or(Uuid::ZERO, |topic| topic.id)
 }
 
 /// A refusal about offsets, which has words where a right is lacking.
-fn worded(code: ErrorCode) -> StateRefused {
-    let words = match code {
-        ErrorCode::GroupAuthorizationFailed => Some(GROUP_REFUSED),
-        ErrorCode::TopicAuthorizationFailed => Some(TOPIC_REFUSED),
-        _ => None,
-    };
-    StateRefused {
-        code,
-        message: words.map(Str::from_static),
+fn worded(code: ErrorCode) -> Refusal {
+    match code {
+        ErrorCode::GroupAuthorizationFailed => Refusal::fixed(code, GROUP_REFUSED),
+        ErrorCode::TopicAuthorizationFailed => Refusal::fixed(code, TOPIC_REFUSED),
+        _ => code.into(),
     }
 }
 
-/// Has the offsets of a group changed on the thread of the errands. `respond` is given a code, a text, and what was done.
-fn change_offsets<T: Default + Send + 'static, R: Send + 'static>(
+/// Has the offsets of a group changed on the thread of the errands.
+fn change_offsets<R: Refusable + Send + 'static>(
     node: &Node,
-    change: impl Future<Output = Result<T, StateRefused>> + Send + 'static,
-    respond: fn(i16, Option<Str>, T) -> R,
+    change: impl Future<Output = Result<R, Refusal>> + Send + 'static,
 ) -> Reply<R> {
-    Reply::after(node.share_errands().run(change), Keeps::Request, move |changed| {
-        let (code, message, done) = states::to_fields(changed);
-        Reply::Now(respond(code, message, done))
+    Reply::after(node.share_errands().run(change), Keeps::Request, |changed| {
+        Reply::Now(changed.unwrap_or_else(R::refused))
     })
 }
 
@@ -86,7 +71,7 @@ async fn errand_of(
     node: &Node,
     group: &str,
     decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
-) -> Result<Option<Errand>, StateRefused> {
+) -> Result<Option<Errand>, Refusal> {
     match ask_group(node, group, decide).await? {
         Answer::Errand(errand) => errand.map_err(|error| refusal(group, error)),
         _ => Err(MISMATCH.into()),
@@ -98,7 +83,7 @@ async fn errand_of(
 pub(super) async fn see_through(
     node: &Arc<Node>,
     errand: Option<Errand>,
-) -> Result<BTreeMap<PartitionId, StateRefused>, StateRefused> {
+) -> Result<BTreeMap<PartitionId, Refusal>, Refusal> {
     let Some(errand) = errand else {
         return Ok(BTreeMap::new());
     };

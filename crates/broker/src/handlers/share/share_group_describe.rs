@@ -12,11 +12,10 @@ use wire::messages::share_group_describe::{
     ShareGroupDescribeResponse as Response, TopicPartitions,
 };
 
-use super::{judge, refusal};
-use crate::coordinators::StateRefused;
+use super::judge;
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
-use crate::handlers::distinct;
-use crate::handlers::groups::{HAS_HIDDEN_TOPICS, text};
+use crate::handlers::groups::{HAS_HIDDEN_TOPICS, look, text};
+use crate::handlers::{Refusable, Refusal, distinct};
 
 /// The handler.
 pub struct ShareGroupDescribe;
@@ -33,11 +32,7 @@ impl Handler for ShareGroupDescribe {
         let (rights, mut budget) = (node.rights(context), AnswerBudget::default());
         let groups = distinct(request.group_ids.iter()).map(|id| {
             let mut described =
-                describe(node, &rights, id, &mut budget).unwrap_or_else(|refused| DescribedGroup {
-                    error_code: refused.code.code(),
-                    error_message: refused.message,
-                    ..DescribedGroup::default()
-                });
+                describe(node, &rights, id, &mut budget).unwrap_or_else(DescribedGroup::refused);
             if request.include_authorized_operations && described.error_code == 0 {
                 described.authorized_operations = rights.operations(Resource::group(id));
             }
@@ -56,13 +51,9 @@ fn describe(
     rights: &Rights,
     id: &str,
     budget: &mut AnswerBudget,
-) -> Result<DescribedGroup, StateRefused> {
+) -> Result<DescribedGroup, Refusal> {
     judge(node, rights, Operation::Describe, id)?;
-    let group = node
-        .groups()
-        .look(id, |shard, _| shard.describe_shares(id))
-        .map_err(|unavailable| unavailable.code())?
-        .map_err(|error| refusal(id, error))?;
+    let group = look(node, id, |shard, _| shard.describe_shares(id))?;
     let image = node.metadata.image();
     let mut members = Vec::new();
     for described in &group.members {
@@ -71,10 +62,7 @@ fn describe(
     }
     let topics = members.iter().flat_map(|it| &it.assignment.topic_partitions);
     let seen = rights.on_all_topics(topics.map(|it| &*it.topic_name));
-    seen.map_err(|code| StateRefused {
-        code,
-        message: Some(HAS_HIDDEN_TOPICS.into()),
-    })?;
+    seen.map_err(|code| Refusal::fixed(code, HAS_HIDDEN_TOPICS))?;
     Ok(DescribedGroup {
         group_state: group.state.into(),
         group_epoch: group.epoch,

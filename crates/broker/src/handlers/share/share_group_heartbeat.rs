@@ -11,10 +11,12 @@ use wire::messages::share_group_heartbeat::{
     TopicPartitions,
 };
 
-use super::{is_enabled, refusal};
-use crate::coordinators::StateRefused;
+use super::is_enabled;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
-use crate::handlers::groups::{MISMATCH, ask, first_made, is_blank, may_subscribe, own, own_names, own_some};
+use crate::handlers::groups::{
+    MISMATCH, ask, check_names, invalid_if, is_blank, may_subscribe, own, own_names, own_some, refusal,
+};
+use crate::handlers::{Refusable, Refusal};
 
 /// The longest member id: a UUID with its dashes.
 pub(crate) const MEMBER_ID_MAX: usize = 36;
@@ -32,19 +34,8 @@ impl Handler for ShareGroupHeartbeat {
     ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        if !is_enabled(node) {
-            return Reply::Now(refused(ErrorCode::UnsupportedVersion.into()));
-        }
-        let rights = node.rights(context);
-        let is_member = rights.on_group(Operation::Read, &request.group_id);
-        if let Err(error) = is_member.and_then(|()| may_subscribe(&rights, &request.subscribed_topic_names)) {
-            return Reply::Now(refused(error.into()));
-        }
-        if let Some(mistake) = mistake(&request) {
-            return Reply::Now(refused(StateRefused {
-                code: ErrorCode::InvalidRequest,
-                message: Some(mistake.into()),
-            }));
+        if let Err(why) = check(node, context, &request) {
+            return Reply::refused(why);
         }
         let heartbeat = ShareHeartbeat {
             group: own(&request.group_id),
@@ -62,39 +53,39 @@ impl Handler for ShareGroupHeartbeat {
             |shard, now, waiter| shard.share_heartbeat(now, &heartbeat, waiter),
             move |answer| match answer {
                 Ok(Answer::Membership(Ok(membership))) => accepted(member, &membership),
-                Ok(Answer::Membership(Err(error))) => refused(refusal(&group, error)),
-                Ok(_) => refused(MISMATCH.into()),
-                Err(error) => refused(error.into()),
+                Ok(Answer::Membership(Err(error))) => Response::refused(refusal(&group, error)),
+                Ok(_) => Response::refused(MISMATCH),
+                Err(error) => Response::refused(error),
             },
         )
     }
 }
 
-fn mistake(request: &Request) -> Option<&'static str> {
+/// What is refused without a look at the group.
+fn check(node: &Node, context: &RequestContext, request: &Request) -> Result<(), Refusal> {
+    if !is_enabled(node) {
+        return Err(ErrorCode::UnsupportedVersion.into());
+    }
+    let rights = node.rights(context);
+    rights.on_group(Operation::Read, &request.group_id)?;
+    may_subscribe(&rights, &request.subscribed_topic_names)?;
     let subscribes = request
         .subscribed_topic_names
         .as_ref()
         .is_some_and(|names| !names.is_empty());
-    let mistakes = [
-        (
-            is_blank(&request.member_id) || request.member_id.len() > MEMBER_ID_MAX,
-            "MemberId has 1 to 36 characters.",
-        ),
-        (is_blank(&request.group_id), "GroupId can't be empty."),
-        (
-            request.rack_id.as_ref().is_some_and(is_blank),
-            "RackId can't be empty.",
-        ),
-        (
-            request.member_epoch == ShareHeartbeat::JOINS && !subscribes,
-            "Who joins must give SubscribedTopicNames.",
-        ),
-        (
-            request.member_epoch < ShareHeartbeat::LEAVES,
-            "MemberEpoch is invalid.",
-        ),
-    ];
-    first_made(&mistakes)
+    invalid_if(
+        is_blank(&request.member_id) || request.member_id.len() > MEMBER_ID_MAX,
+        "MemberId has 1 to 36 characters.",
+    )?;
+    check_names(&request.group_id, None, request.rack_id.as_ref())?;
+    invalid_if(
+        request.member_epoch == ShareHeartbeat::JOINS && !subscribes,
+        "Who joins must give SubscribedTopicNames.",
+    )?;
+    invalid_if(
+        request.member_epoch < ShareHeartbeat::LEAVES,
+        "MemberEpoch is invalid.",
+    )
 }
 
 fn accepted(member: Str, membership: &Membership) -> Response {
@@ -106,14 +97,6 @@ fn accepted(member: Str, membership: &Membership) -> Response {
         assignment: membership.assignment.as_ref().map(|partitions| Assignment {
             topic_partitions: by_topic(partitions).into_iter().map(topic).collect(),
         }),
-        ..Response::default()
-    }
-}
-
-fn refused(why: StateRefused) -> Response {
-    Response {
-        error_code: why.code.code(),
-        error_message: why.message,
         ..Response::default()
     }
 }

@@ -10,9 +10,9 @@ use model::{ErrorCode, Uuid};
 use tokio::sync::oneshot;
 use wire::Str;
 
-use crate::coordinators::{StateRefused, Told, Waiter};
+use crate::coordinators::{Told, Waiter};
 use crate::dispatch::{Keeps, Node, Reply};
-use crate::handlers::{CLUSTER_REFUSED, groups};
+use crate::handlers::{Refusal, groups};
 
 /// Brings each request to the shard of its share partition, all at once, and makes a response when all are answered.
 pub(super) fn serve<R: Send + 'static>(
@@ -63,17 +63,13 @@ pub(super) fn serve<R: Send + 'static>(
 
 /// What is told to who is no broker.
 pub(super) fn kept_out(asked: impl Iterator<Item = (PartitionId, StateRequest)>) -> Told<Arc<ShareState>> {
-    let refused = StateRefused {
-        code: ErrorCode::ClusterAuthorizationFailed,
-        message: Some(Str::from_static(CLUSTER_REFUSED)),
-    };
     let asked = asked.take(coordinator::GroupConfig::MAX_SHARE_PARTITIONS);
     asked
-        .map(|(partition, _)| (partition, Err(refused.clone())))
+        .map(|(partition, _)| (partition, Err(Refusal::CLUSTER)))
         .collect()
 }
 
-fn refusal(error: ShareStateError) -> StateRefused {
+fn refusal(error: ShareStateError) -> Refusal {
     let code = match error {
         ShareStateError::Invalid(_) | ShareStateError::NotInitialized => ErrorCode::InvalidRequest,
         ShareStateError::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
@@ -83,10 +79,7 @@ fn refusal(error: ShareStateError) -> StateRefused {
         ShareStateError::NotCoordinator => ErrorCode::NotCoordinator,
         ShareStateError::Write(error) => groups::code(error.into()),
     };
-    StateRefused {
-        code,
-        message: Some(error.to_string().into()),
-    }
+    Refusal::new(code, error)
 }
 
 /// Elements of a message, topic by topic, of partitions that come in order.
@@ -109,7 +102,7 @@ pub(super) fn nest<A, P, T>(
 }
 
 /// An answer as messages have it: a code, a text, and what is said where there is no error.
-pub(super) fn to_fields<T: Default>(answer: Result<T, StateRefused>) -> (i16, Option<Str>, T) {
+pub(super) fn to_fields<T: Default>(answer: Result<T, Refusal>) -> (i16, Option<Str>, T) {
     match answer {
         Ok(said) => (ErrorCode::None.code(), None, said),
         Err(refused) => (refused.code.code(), refused.message, T::default()),
@@ -117,9 +110,9 @@ pub(super) fn to_fields<T: Default>(answer: Result<T, StateRefused>) -> (i16, Op
 }
 
 /// The other way.
-pub(super) fn from_fields<T>(code: i16, message: Option<Str>, said: T) -> Result<T, StateRefused> {
+pub(super) fn from_fields<T>(code: i16, message: Option<Str>, said: T) -> Result<T, Refusal> {
     match ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError) {
         ErrorCode::None => Ok(said),
-        code => Err(StateRefused { code, message }),
+        code => Err(Refusal { code, message }),
     }
 }

@@ -54,7 +54,6 @@ impl Handler for DeleteTopics {
                 });
             }
         };
-
         let commands = topics.clone();
         let rights = node.rights(context);
         let (payer, asker) = (admitted.clone(), rights.clone());

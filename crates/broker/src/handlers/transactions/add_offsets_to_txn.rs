@@ -12,6 +12,7 @@ use wire::messages::add_offsets_to_txn::{
 
 use super::{ask, identity, may_commit, offsets_partition};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct AddOffsetsToTxn;
@@ -25,22 +26,15 @@ impl Handler for AddOffsetsToTxn {
     ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        let answer = |code: ErrorCode| Response {
-            error_code: code.code(),
-            ..Response::default()
-        };
-        if let Err(code) = may_commit(
-            &node.rights(context),
-            &request.transactional_id,
-            &request.group_id,
-        ) {
-            return Reply::Now(answer(code));
+        let rights = node.rights(context);
+        if let Err(code) = may_commit(&rights, &request.transactional_id, &request.group_id) {
+            return Reply::refused(code);
         }
         if request.transactional_id.is_empty() {
-            return Reply::Now(answer(ErrorCode::InvalidRequest));
+            return Reply::refused(ErrorCode::InvalidRequest);
         }
         let Some(partition) = offsets_partition(node, &request.group_id) else {
-            return Reply::Now(answer(ErrorCode::CoordinatorNotAvailable));
+            return Reply::refused(ErrorCode::CoordinatorNotAvailable);
         };
         let add = AddPartitions {
             id: (&*request.transactional_id).into(),
@@ -52,10 +46,8 @@ impl Handler for AddOffsetsToTxn {
         let added = async move {
             let id = add.id.clone();
             let added = ask(&node, &id, move |shard, now, waiter| shard.add(now, &add, waiter)).await;
-            Reply::Now(answer(match added {
-                Ok(_) => ErrorCode::None,
-                Err(refused) => refused.code(version, 2),
-            }))
+            let outcome = added.map(drop).map_err(|refused| refused.code(version, 2));
+            Reply::Now(Response::telling(outcome))
         };
         Reply::of_future(added, Keeps::Request)
     }

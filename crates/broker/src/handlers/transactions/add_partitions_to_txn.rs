@@ -49,10 +49,7 @@ impl Handler for AddPartitionsToTxn {
             return add_own(node.clone(), rights, version, request);
         }
         if let Err(code) = rights.on_cluster(Operation::ClusterAction) {
-            return Reply::Now(Response {
-                error_code: code.code(),
-                ..Response::default()
-            });
+            return Reply::refused(code);
         }
         let begun = request
             .transactions
@@ -137,25 +134,22 @@ fn add(
     if id.is_empty() {
         return Adding::Answered(answer(topics, |_, _| ErrorCode::InvalidRequest));
     }
-    let unknown = {
-        let image = node.metadata.image();
-        let is_there = |topic: &str, index: i32| {
-            let found = image.topics.by_name(topic);
-            found.is_some_and(|found| found.partition(index).is_some())
-        };
-        let judged = |topic: &str, index| match is_there(topic, index) {
-            _ if forbidden.contains(topic) => ErrorCode::TopicAuthorizationFailed,
-            true => ErrorCode::OperationNotAttempted,
-            false => ErrorCode::UnknownTopicOrPartition,
-        };
-        let all = |topic: &AddPartitionsToTxnTopic| {
-            let mut partitions = topic.partitions.iter();
-            partitions.all(|index| is_there(&topic.name, *index))
-        };
-        (!forbidden.is_empty() || !topics.iter().all(all)).then(|| answer(topics, judged))
+    let image = node.metadata.image();
+    let is_there = |topic: &str, index: i32| {
+        let found = image.topics.by_name(topic);
+        found.is_some_and(|found| found.partition(index).is_some())
     };
-    if let Some(unknown) = unknown {
-        return Adding::Answered(unknown);
+    let judged = |topic: &str, index| match is_there(topic, index) {
+        _ if forbidden.contains(topic) => ErrorCode::TopicAuthorizationFailed,
+        true => ErrorCode::OperationNotAttempted,
+        false => ErrorCode::UnknownTopicOrPartition,
+    };
+    let all = |topic: &AddPartitionsToTxnTopic| {
+        let mut partitions = topic.partitions.iter();
+        partitions.all(|index| is_there(&topic.name, *index))
+    };
+    if !forbidden.is_empty() || !topics.iter().all(all) {
+        return Adding::Answered(answer(topics, judged));
     }
     let partitions = topics.iter().flat_map(|topic| {
         let name: Arc<str> = Arc::from(&*topic.name);

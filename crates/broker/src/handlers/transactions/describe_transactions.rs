@@ -13,7 +13,7 @@ use wire::messages::describe_transactions::{
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
-use crate::handlers::distinct;
+use crate::handlers::{Refusable, distinct};
 
 /// The handler.
 pub struct DescribeTransactions;
@@ -29,15 +29,10 @@ impl Handler for DescribeTransactions {
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let rights = node.rights(context);
         let describe = |id: &Str| {
-            let mut state = find(node, &rights, id).unwrap_or_else(|error| TransactionState {
-                error_code: error.code(),
-                ..TransactionState::default()
-            });
+            let mut state = find(node, &rights, id).unwrap_or_else(TransactionState::refused);
             state.topics.retain(|it| rights.sees_topic(&it.topic));
-            TransactionState {
-                transactional_id: id.clone(),
-                ..state
-            }
+            state.transactional_id = id.clone();
+            state
         };
         Reply::Now(Response {
             transaction_states: distinct(request.transactional_ids.iter()).map(describe).collect(),

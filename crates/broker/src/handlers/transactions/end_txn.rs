@@ -10,6 +10,7 @@ use wire::messages::end_txn::{EndTxnRequest as Request, EndTxnResponse as Respon
 
 use super::{Refused, ask, fresh_id, identity};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct EndTxn;
@@ -20,14 +21,9 @@ impl Handler for EndTxn {
     const ACCESS: Access = Access::Each(&[(Operation::Write, ResourceType::TransactionalId)]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        if let Err(code) = node
-            .rights(context)
-            .on_transaction(Operation::Write, &request.transactional_id)
-        {
-            return Reply::Now(Response {
-                error_code: code.code(),
-                ..Response::default()
-            });
+        let rights = node.rights(context);
+        if let Err(code) = rights.on_transaction(Operation::Write, &request.transactional_id) {
+            return Reply::refused(code);
         }
         let version = context.api_version;
         let end = EndTransaction {
@@ -48,10 +44,7 @@ impl Handler for EndTxn {
                     producer_epoch: producer.epoch.0,
                     ..Response::default()
                 },
-                Err(refused) => Response {
-                    error_code: refused.code(version, 2).code(),
-                    ..Response::default()
-                },
+                Err(refused) => Response::refused(refused.code(version, 2)),
             })
         };
         Reply::of_future(answer, Keeps::Request)
@@ -60,15 +53,11 @@ impl Handler for EndTxn {
 
 async fn carry_out(node: &Node, mut end: EndTransaction) -> Result<ProducerIdentity, Refused> {
     let id = end.id.clone();
-    let first = end.clone();
-    match ask(node, &id, move |shard, now, waiter| {
-        shard.end(now, &first, waiter)
-    })
-    .await
-    {
+    let first = ask(node, &id, |shard, now, waiter| shard.end(now, &end, waiter)).await;
+    match first {
         Err(Refused::Rule(TransactionError::NeedsProducerId)) => {
             end.fresh_id = Some(fresh_id(node).await?);
-            ask(node, &id, move |shard, now, waiter| shard.end(now, &end, waiter)).await
+            ask(node, &id, |shard, now, waiter| shard.end(now, &end, waiter)).await
         }
         answered => answered,
     }

@@ -83,18 +83,11 @@ fn allowed(rights: &Rights, transactional_id: Option<&str>) -> Result<(), ErrorC
 
 async fn initialize(node: &Node, mut init: InitProducer) -> Result<ProducerIdentity, Refused> {
     let id = init.id.clone();
-    let first = init.clone();
-    match ask(node, &id, move |shard, now, waiter| {
-        shard.init(now, &first, waiter)
-    })
-    .await
-    {
+    let first = ask(node, &id, |shard, now, waiter| shard.init(now, &init, waiter)).await;
+    match first {
         Err(Refused::Rule(TransactionError::NeedsProducerId)) => {
             init.fresh_id = Some(fresh_id(node).await?);
-            ask(node, &id, move |shard, now, waiter| {
-                shard.init(now, &init, waiter)
-            })
-            .await
+            ask(node, &id, |shard, now, waiter| shard.init(now, &init, waiter)).await
         }
         answered => answered,
     }

@@ -36,7 +36,7 @@ impl Handler for ListTransactions {
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let pattern = request.transactional_id_pattern.as_deref();
         let pattern = match pattern.filter(|pattern| !pattern.is_empty()).map(whole) {
-            Some(None) => return failed(ErrorCode::InvalidRegularExpression),
+            Some(None) => return Reply::refused(ErrorCode::InvalidRegularExpression),
             pattern => pattern.flatten(),
         };
         let filter = Filter::of(&request);
@@ -61,7 +61,7 @@ impl Handler for ListTransactions {
             });
         let found = match found {
             Ok(found) => found.into_iter().flatten(),
-            Err(unavailable) => return failed(unavailable.code()),
+            Err(unavailable) => return Reply::refused(unavailable.code()),
         };
         // Who may have been replaced does not know what has begun since.
         if !vouches
@@ -74,7 +74,7 @@ impl Handler for ListTransactions {
         let (began, mut budget, mut listed) = (Instant::now(), AnswerBudget::default(), Vec::new());
         for (id, producer_id, state) in found {
             if budget.check().is_err() || pattern.is_some() && began.elapsed() > MATCHING_MAX {
-                return failed(ErrorCode::InvalidRequest);
+                return Reply::refused(ErrorCode::InvalidRequest);
             }
             if !rights.could(Operation::Describe, Resource::transactional_id(&id)) {
                 searched.clear();
@@ -98,13 +98,6 @@ impl Handler for ListTransactions {
             ..Response::default()
         })
     }
-}
-
-fn failed(error: ErrorCode) -> Reply<Response> {
-    Reply::Now(Response {
-        error_code: error.code(),
-        ..Response::default()
-    })
 }
 
 struct Filter {

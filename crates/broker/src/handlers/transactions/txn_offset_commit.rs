@@ -9,7 +9,6 @@ use std::sync::Arc;
 use coordinator::{Answer, CommitOffsets, GroupError};
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use tokio::sync::oneshot;
 use wire::messages::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::txn_offset_commit::{
     TxnOffsetCommitRequest as Request, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponse as Response,
@@ -17,10 +16,9 @@ use wire::messages::txn_offset_commit::{
 };
 
 use super::{Enlisted, enlist, identity, may_commit, offsets_partition};
-use crate::coordinators::Waiter;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::groups::offset_commit::{Judged, Offered, TopicNames, judge_topic};
-use crate::handlers::groups::{code, own, own_some};
+use crate::handlers::groups::offset_commit::{Judged, Offered, code_at, judge_topic};
+use crate::handlers::groups::{code, own, own_some, submit};
 use crate::replicas::Verification;
 
 /// The handler.
@@ -42,10 +40,9 @@ impl Handler for TxnOffsetCommit {
             let (image, rights) = (node.metadata.image(), node.rights(context));
             let admitted =
                 may_commit(&rights, &request.transactional_id, &request.group_id).map(|()| &rights);
-            let names = TopicNames::of(version >= 6);
             let topics = request.topics.iter().map(as_commit);
             topics
-                .map(|topic| judge_topic(&image, admitted, names, &topic, &mut offsets))
+                .map(|topic| judge_topic(&image, admitted, version >= 6, &topic, &mut offsets))
                 .collect()
         };
         if offsets.is_empty() {
@@ -63,11 +60,7 @@ impl Handler for TxnOffsetCommit {
         let (node, client) = (node.clone(), context.connection.peer.ip());
         let answer = async move {
             Reply::Now(match carry_out(&node, version, client, &request, commit).await {
-                Ok(results) => respond(judged, |place| match results.get(place) {
-                    Some(Ok(())) => ErrorCode::None,
-                    Some(Err(coordinator::MetadataTooLarge)) => ErrorCode::OffsetMetadataTooLarge,
-                    None => ErrorCode::UnknownServerError,
-                }),
+                Ok(results) => respond(judged, |place| code_at(&results, place)),
                 Err(error) => respond(judged, |_| error),
             })
         };
@@ -107,8 +100,6 @@ async fn carry_out(
             Some(error) => return Err(*error),
         }
     }
-    let (sender, receiver) = oneshot::channel();
-    let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
     let verification = match &attempt {
         Some(attempt) => Verification::Confirmed(attempt),
         None if is_verified => Verification::Unasked,
@@ -117,7 +108,7 @@ async fn carry_out(
     let decided = match hosted.admit(producer, verification) {
         // Held until the offsets are appended: no marker comes between (rule 27).
         Ok(mut admitted) => {
-            let decided = node.groups().decide(&request.group_id, |shard, now| {
+            let decided = submit(node, &request.group_id, |shard, now, waiter| {
                 shard.commit_in_transaction(now, commit, producer, waiter)
             });
             hosted.written_by(&mut admitted, producer.id, client);
@@ -126,8 +117,7 @@ async fn carry_out(
         Err(ErrorCode::NotLeaderOrFollower) => return Err(ErrorCode::NotCoordinator),
         Err(code) => return Err(code),
     };
-    decided.map_err(|unavailable| unavailable.code())?;
-    match receiver.await {
+    match decided?.await {
         Ok(Answer::Commit(Ok(results))) => Ok(results),
         Ok(Answer::Commit(Err(GroupError::GroupNotFound | GroupError::StaleMemberEpoch))) if version < 6 => {
             Err(ErrorCode::IllegalGeneration)
