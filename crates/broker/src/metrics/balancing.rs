@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use super::page::{Kind, Page};
+use super::page::Page;
 use crate::dispatch::Node;
 
 /// See the module.
@@ -46,49 +46,34 @@ impl Balancing {
 
 pub(super) fn write(page: &mut Page, node: &Node) {
     let counts = &node.metrics.balancing;
-    let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
     let sync_time = node
         .broker
         .get()
         .and_then(|broker| broker.replicas.sync_time_us());
-    for (name, kind, help, value) in [
-        (
-            "gracchus_balancer_active",
-            Kind::Gauge,
-            "1 on the broker that balances the cluster.",
-            u64::from(!counts.state().is_empty()),
-        ),
-        (
-            "gracchus_balancer_steps_total",
-            Kind::Counter,
-            "Moves, changes of leaders and cancellations that the balancer has begun.",
-            read(&counts.steps),
-        ),
-        (
-            "gracchus_balancer_bytes_total",
-            Kind::Counter,
-            "The sizes of the replicas that it has begun to move.",
-            read(&counts.bytes),
-        ),
-        (
-            "gracchus_balancer_moves",
-            Kind::Gauge,
-            "Its moves between brokers that are running.",
-            read(&counts.moves),
-        ),
-        (
-            "gracchus_balancer_blocked_replicas",
-            Kind::Gauge,
-            "Replicas that cannot leave a broker that is drained: the log says why.",
-            read(&counts.blocked),
-        ),
-        (
-            "gracchus_balancer_sync_microseconds",
-            Kind::Gauge,
-            "What a sync has lately taken in the slowest log directory of this broker; 0 where there were too few.",
-            sync_time.unwrap_or(0),
-        ),
-    ] {
-        page.one(name, kind, help, value);
-    }
+    page.gauge(
+        "gracchus_balancer_active",
+        "1 on the broker that balances the cluster.",
+        u64::from(!counts.state().is_empty()),
+    );
+    page.counter(
+        "gracchus_balancer_steps_total",
+        "Moves, changes of leaders and cancellations that the balancer has begun.",
+        &counts.steps,
+    );
+    page.counter(
+        "gracchus_balancer_bytes_total",
+        "The sizes of the replicas that it has begun to move.",
+        &counts.bytes,
+    );
+    page.gauge(
+        "gracchus_balancer_moves",
+        "Its moves between brokers that are running.",
+        counts.moves.load(Ordering::Relaxed),
+    );
+    page.gauge(
+        "gracchus_balancer_blocked_replicas",
+        "Replicas that cannot leave a broker that is drained: the log says why.",
+        counts.blocked.load(Ordering::Relaxed),
+    );
+    page.gauge("gracchus_balancer_sync_microseconds", "What a sync has lately taken in the slowest log directory of this broker; 0 where there were too few.", sync_time.unwrap_or(0));
 }

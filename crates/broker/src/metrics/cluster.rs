@@ -1,30 +1,27 @@
 //! What the cluster looks like from here: the quorum, and from its leader brokers and partitions without one.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use metadata::Image;
 use model::BrokerId;
 use quorum::raft::Raft;
 
-use super::page::{Kind, Page};
+use super::page::Page;
 use crate::dispatch::Node;
 
 pub(super) async fn write(page: &mut Page, node: &Arc<Node>) {
     write_quorum(page, node).await;
     if node.config.roles.is_controller() {
         let is_active = node.controller.is_active();
-        page.one(
+        page.gauge(
             "kafka_controller_kafkacontroller_activecontrollercount",
-            Kind::Gauge,
             "1 on the active controller, 0 on the others.",
             u8::from(is_active),
         );
-        page.one(
+        page.counter(
             "kafka_controller_controllerstats_uncleanleaderelections_total",
-            Kind::Counter,
             "Partitions that this controller gave a leader who may lack acknowledged records.",
-            node.metrics.unclean_elections.load(Ordering::Relaxed),
+            &node.metrics.unclean_elections,
         );
         write_image(page, &node.metadata.image(), is_active);
         if is_active {
@@ -45,52 +42,43 @@ fn write_image(page: &mut Page, image: &Image, is_active: bool) {
         let brokers = image.cluster.brokers().filter(|_| is_active);
         brokers.filter(|broker| broker.fenced == fenced).count()
     };
-    for (name, help, value) in [
-        (
-            "kafka_controller_kafkacontroller_globaltopiccount",
-            "Topics of the cluster.",
-            if is_active { image.topics.len() } else { 0 },
-        ),
-        (
-            "kafka_controller_kafkacontroller_globalpartitioncount",
-            "Partitions of the cluster.",
-            partitions,
-        ),
-        (
-            "kafka_controller_kafkacontroller_offlinepartitionscount",
-            "Partitions without a leader: nobody can write or read them.",
-            offline,
-        ),
-        (
-            "kafka_controller_kafkacontroller_preferredreplicaimbalancecount",
-            "Partitions that another replica leads than the preferred one.",
-            not_preferred,
-        ),
-        (
-            "kafka_controller_kafkacontroller_activebrokercount",
-            "Brokers that serve.",
-            brokers(false),
-        ),
-        (
-            "kafka_controller_kafkacontroller_fencedbrokercount",
-            "Brokers that are registered and do not serve.",
-            brokers(true),
-        ),
-    ] {
-        page.one(name, Kind::Gauge, help, value);
-    }
+    page.gauge(
+        "kafka_controller_kafkacontroller_globaltopiccount",
+        "Topics of the cluster.",
+        if is_active { image.topics.len() } else { 0 },
+    );
+    page.gauge(
+        "kafka_controller_kafkacontroller_globalpartitioncount",
+        "Partitions of the cluster.",
+        partitions,
+    );
+    page.gauge(
+        "kafka_controller_kafkacontroller_offlinepartitionscount",
+        "Partitions without a leader: nobody can write or read them.",
+        offline,
+    );
+    page.gauge(
+        "kafka_controller_kafkacontroller_preferredreplicaimbalancecount",
+        "Partitions that another replica leads than the preferred one.",
+        not_preferred,
+    );
+    page.gauge(
+        "kafka_controller_kafkacontroller_activebrokercount",
+        "Brokers that serve.",
+        brokers(false),
+    );
+    page.gauge(
+        "kafka_controller_kafkacontroller_fencedbrokercount",
+        "Brokers that are registered and do not serve.",
+        brokers(true),
+    );
 }
 
 fn write_brokers(page: &mut Page, node: &Node) {
     let image = node.metadata.image();
     let serving = image.cluster.brokers().filter(|broker| !broker.fenced);
-    page.one(
-        "kafka_brokers",
-        Kind::Gauge,
-        "Brokers that serve.",
-        serving.count(),
-    );
-    let mut info = page.family("kafka_broker_info", Kind::Gauge, "Brokers and where they listen.");
+    page.gauge("kafka_brokers", "Brokers that serve.", serving.count());
+    let mut info = page.gauges("kafka_broker_info", "Brokers and where they listen.");
     for broker in image.cluster.brokers() {
         let address = broker.endpoint(&node.config.inter_broker_listener);
         let address = address.map_or_else(String::new, |it| format!("{}:{}", it.host, it.port));
@@ -121,33 +109,28 @@ async fn write_quorum(page: &mut Page, node: &Arc<Node>) {
     let Ok((state, leader, epoch, high_watermark, of_voters)) = looked.await else {
         return;
     };
-    page.family(
+    page.gauges(
         "kafka_server_raftmetrics_current_state",
-        Kind::Gauge,
         "What this node is to the quorum of the metadata.",
     )
     .add(&[("current_state", state)], 1);
-    for (name, help, value) in [
-        (
-            "kafka_server_raftmetrics_current_leader",
-            "The id of the active controller; -1 while there is none.",
-            i64::from(leader.0),
-        ),
-        (
-            "kafka_server_raftmetrics_current_epoch",
-            "The epoch of the quorum: each election begins one.",
-            i64::from(epoch.0),
-        ),
-        (
-            "kafka_server_raftmetrics_high_watermark",
-            "The offset up to which the metadata log is committed, as this node knows it.",
-            high_watermark.0,
-        ),
-    ] {
-        page.one(name, Kind::Gauge, help, value);
-    }
+    page.gauge(
+        "kafka_server_raftmetrics_current_leader",
+        "The id of the active controller; -1 while there is none.",
+        i64::from(leader.0),
+    );
+    page.gauge(
+        "kafka_server_raftmetrics_current_epoch",
+        "The epoch of the quorum: each election begins one.",
+        i64::from(epoch.0),
+    );
+    page.gauge(
+        "kafka_server_raftmetrics_high_watermark",
+        "The offset up to which the metadata log is committed, as this node knows it.",
+        high_watermark.0,
+    );
     for (name, help, value) in of_voters {
-        page.one(name, Kind::Gauge, help, value);
+        page.gauge(name, help, value);
     }
 }
 

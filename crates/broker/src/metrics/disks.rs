@@ -1,19 +1,17 @@
 //! Which log directories work.
 
-use super::page::{Kind, Page};
+use super::page::Page;
 use crate::replicas::Replicas;
 
 pub(super) fn write(page: &mut Page, replicas: &Replicas) {
     let states = replicas.dir_states();
-    page.one(
+    page.gauge(
         "kafka_log_logmanager_offlinelogdirectorycount",
-        Kind::Gauge,
         "Log directories that are out of use: `gracchus cluster health` says why, and what is being done.",
         states.iter().filter(|state| state.trouble.is_some()).count(),
     );
-    let mut offline = page.family(
+    let mut offline = page.gauges(
         "kafka_log_logmanager_logdirectoryoffline",
-        Kind::Gauge,
         "1 where a log directory is out of use.",
     );
     for state in &states {
@@ -23,18 +21,16 @@ pub(super) fn write(page: &mut Page, replicas: &Replicas) {
             u8::from(state.trouble.is_some()),
         );
     }
-    let mut returns = page.family(
+    let mut returns = page.counters(
         "gracchus_log_directory_returns_total",
-        Kind::Counter,
         "How often a log directory was taken into use again: one that does so often is dying.",
     );
     for state in &states {
         let path = state.path.display().to_string();
         returns.add(&[("logdirectory", path.as_str())], state.returns);
     }
-    page.one(
+    page.gauge(
         "kafka_log_logmanager_cordonedlogdirectorycount",
-        Kind::Gauge,
         "Log directories that take no new replicas.",
         replicas.cordoned_dirs().len(),
     );

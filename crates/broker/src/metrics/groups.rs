@@ -12,7 +12,7 @@ use wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
 };
 
-use super::page::{Kind, Page};
+use super::page::Page;
 use super::partitions::Ends;
 use crate::dispatch::Node;
 use crate::peers::{Address, Lane};
@@ -29,9 +29,8 @@ pub(super) async fn write(page: &mut Page, node: &Arc<Node>, mut ends: Ends) {
     // Where a family has no room for all, it lacks those that take most.
     groups.sort_by_key(|group| group.group.len().saturating_mul(group.offsets.len().max(1)));
     find_ends(node, &groups, &mut ends).await;
-    let mut members = page.family(
+    let mut members = page.gauges(
         "kafka_consumergroup_members",
-        Kind::Gauge,
         "Members of a group, from its coordinator.",
     );
     for group in &groups {
@@ -79,7 +78,7 @@ fn write_offsets(
     value: impl Fn(&TopicPartition, i64) -> Option<i64>,
 ) {
     let mut sums: BTreeMap<(&Arc<str>, &Arc<str>), i64> = BTreeMap::new();
-    let mut family = page.family(of_partition.0, Kind::Gauge, of_partition.1);
+    let mut family = page.gauges(of_partition.0, of_partition.1);
     for group in groups {
         for (partition, offset) in &group.offsets {
             let Some(value) = value(partition, *offset) else {
@@ -97,7 +96,7 @@ fn write_offsets(
             *sum = sum.saturating_add(value);
         }
     }
-    let mut family = page.family(of_topic.0, Kind::Gauge, of_topic.1);
+    let mut family = page.gauges(of_topic.0, of_topic.1);
     for ((group, topic), sum) in sums {
         family.add(&[("consumergroup", group), ("topic", topic)], sum);
     }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::page::{Kind, Page};
+use super::page::Page;
 
 /// Of all log directories together.
 #[derive(Debug, Default)]
@@ -27,32 +27,24 @@ impl LogDirMoves {
 }
 
 pub(super) fn write(page: &mut Page, counts: &LogDirMoves) {
-    for (name, kind, help, count) in [
-        (
-            "gracchus_log_dir_moves",
-            Kind::Gauge,
-            "Replicas that are being copied to another log directory, or wait for it.",
-            &counts.pending,
-        ),
-        (
-            "gracchus_log_dir_moves_copied_bytes_total",
-            Kind::Counter,
-            "Bytes that were copied between log directories.",
-            &counts.copied_bytes,
-        ),
-        (
-            "gracchus_log_dir_moves_completed_total",
-            Kind::Counter,
-            "Replicas that have arrived in another log directory.",
-            &counts.completed,
-        ),
-        (
-            "gracchus_log_dir_moves_failed_total",
-            Kind::Counter,
-            "Moves that a disk, or want of room, has ended: the log says what to do.",
-            &counts.failed,
-        ),
-    ] {
-        page.one(name, kind, help, count.load(Ordering::Relaxed));
-    }
+    page.gauge(
+        "gracchus_log_dir_moves",
+        "Replicas that are being copied to another log directory, or wait for it.",
+        counts.pending.load(Ordering::Relaxed),
+    );
+    page.counter(
+        "gracchus_log_dir_moves_copied_bytes_total",
+        "Bytes that were copied between log directories.",
+        &counts.copied_bytes,
+    );
+    page.counter(
+        "gracchus_log_dir_moves_completed_total",
+        "Replicas that have arrived in another log directory.",
+        &counts.completed,
+    );
+    page.counter(
+        "gracchus_log_dir_moves_failed_total",
+        "Moves that a disk, or want of room, has ended: the log says what to do.",
+        &counts.failed,
+    );
 }

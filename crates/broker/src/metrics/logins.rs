@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-use super::page::{Kind, Page};
+use super::page::Page;
 
 /// What is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,7 +84,7 @@ impl LoginCounts {
 pub(super) fn write(page: &mut Page, counts: &LoginCounts) {
     let listeners = counts.0.lock().clone();
     for (event, name, help) in FAMILIES {
-        let mut family = page.family(name, Kind::Counter, help);
+        let mut family = page.counters(name, help);
         for (listener, counts) in &listeners {
             family.add(
                 &[("listener", listener.as_str())],

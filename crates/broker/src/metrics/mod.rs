@@ -31,7 +31,7 @@ pub use log_dir_moves::LogDirMoves;
 pub use logins::{LoginCounts, LoginEvent};
 pub(crate) use otlp::push;
 pub(crate) use page::CONTENT_TYPE;
-use page::{Kind, Page};
+use page::Page;
 use recent::Recent;
 pub(crate) use requests::{ProduceTimes, Requests};
 pub use scrubbing::Scrubbing;
@@ -108,49 +108,43 @@ impl Drop for Connected {
 }
 
 fn write_connections(page: &mut Page, metrics: &Metrics) {
-    let mut open = page.family(
+    let mut open = page.gauges(
         "kafka_server_socket_server_metrics_connection_count",
-        Kind::Gauge,
         "Open connections.",
     );
     for (listener, count) in metrics.connections.lock().iter() {
         open.add(&[("listener", listener)], count);
     }
-    page.one(
+    page.counter(
         "gracchus_quota_throttle_time_ms_total",
-        Kind::Counter,
         "Milliseconds that clients were made to wait for their quotas of bytes and time.",
-        metrics.throttled_ms.load(Ordering::Relaxed),
+        &metrics.throttled_ms,
     );
 }
 
 fn write_audit(page: &mut Page, node: &Node) {
     let counts = &node.audit.counts;
-    page.one(
+    page.counter(
         "gracchus_authorization_refusals_total",
-        Kind::Counter,
         "Operations that clients asked for and no ACL allows.",
-        counts.refusals.load(Ordering::Relaxed),
+        &counts.refusals,
     );
-    page.one(
+    page.counter(
         "gracchus_authentication_failures_total",
-        Kind::Counter,
         "Logins and handshakes that failed.",
-        counts.failed_authentications.load(Ordering::Relaxed),
+        &counts.failed_authentications,
     );
-    page.one(
+    page.counter(
         "gracchus_audit_lines_dropped_total",
-        Kind::Counter,
         "Lines that the audit log lacks, since its disk was too slow or failed.",
-        counts.dropped.load(Ordering::Relaxed),
+        &counts.dropped,
     );
 }
 
 fn write_tls(page: &mut Page, node: &Node) {
     let listeners = node.secured.all();
-    let mut ends = page.family(
+    let mut ends = page.gauges(
         "gracchus_tls_certificate_expiry_timestamp_seconds",
-        Kind::Gauge,
         "When the certificate that a listener shows expires.",
     );
     for (listener, tls) in &listeners {
@@ -162,9 +156,8 @@ fn write_tls(page: &mut Page, node: &Node) {
     if listeners.is_empty() {
         return;
     }
-    let mut handshakes = page.family(
+    let mut handshakes = page.counters(
         "gracchus_tls_handshakes_total",
-        Kind::Counter,
         "Handshakes of TLS on all listeners.",
     );
     let counts = &node.secured.handshakes;
@@ -181,15 +174,13 @@ fn write_telemetry(page: &mut Page, node: &Node) {
     let Some(outbox) = &node.telemetry.outbox else {
         return;
     };
-    page.one(
+    page.gauge(
         "gracchus_client_metrics_instances",
-        Kind::Gauge,
         "Clients that have lately asked for their subscription or pushed.",
         node.telemetry.instance_count(),
     );
-    let mut pushes = page.family(
+    let mut pushes = page.counters(
         "gracchus_client_metrics_pushes_total",
-        Kind::Counter,
         "Pushes of clients that were forwarded to the collector, or dropped.",
     );
     for (outcome, count) in [("forwarded", &outbox.forwarded), ("dropped", &outbox.dropped)] {
@@ -213,18 +204,12 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
     logins::write(&mut page, &node.metrics.logins);
     write_tls(&mut page, node);
     if node.broker.get().is_some() {
-        page.one(
+        page.gauge(
             "kafka_log_logcleanermanager_uncleanable_partitions_count",
-            Kind::Gauge,
             "Partitions whose compaction has failed and is not tried again: the log says why.",
             node.replicas().uncleanable(),
         );
-        page.one(
-            "gracchus_hanging_transactions_aborted_total",
-            Kind::Counter,
-            "Transactions that no coordinator would have ended, and that this broker aborted in a partition it leads.",
-            node.metrics.hanging_transactions_aborted.load(Ordering::Relaxed),
-        );
+        page.counter("gracchus_hanging_transactions_aborted_total", "Transactions that no coordinator would have ended, and that this broker aborted in a partition it leads.", &node.metrics.hanging_transactions_aborted);
         disks::write(&mut page, node.replicas());
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         balancing::write(&mut page, node);
@@ -234,9 +219,8 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
         let led = partitions::write(&mut page, node);
         groups::write(&mut page, node, led).await;
     }
-    page.one(
+    page.gauge(
         "gracchus_metrics_samples_left_out",
-        Kind::Gauge,
         "Samples that this page lacks, since their families are too large.",
         page.left_out(),
     );

@@ -1,37 +1,33 @@
 //! Partitions that move, and how fast.
 
-use super::page::{Kind, Page};
+use super::page::Page;
 use crate::dispatch::Node;
 
 pub(super) fn write(page: &mut Page, node: &Node) {
     let (image, me) = (node.metadata.image(), Some(node.config.node_id));
-    page.one(
+    page.gauge(
         "kafka_server_replicamanager_reassigningpartitions",
-        Kind::Gauge,
         "Partitions led here that a reassignment is under way for.",
         image.topics.moving().filter(|(_, _, it)| it.leader == me).count(),
     );
     let throttles = node.replicas().throttles();
     let both = [&throttles.incoming, &throttles.outgoing].map(|it| ([("direction", it.name)], it.figures()));
-    let mut copied = page.family(
+    let mut copied = page.counters(
         "gracchus_reassignment_bytes_total",
-        Kind::Counter,
         "Bytes that this broker has fetched or sent for replicas that are added or throttled.",
     );
     for (labels, figures) in &both {
         copied.add(labels, figures.copied_bytes);
     }
-    let mut rates = page.family(
+    let mut rates = page.gauges(
         "gracchus_reassignment_limit_bytes_per_second",
-        Kind::Gauge,
         "What replicas that are added may copy now; 0 while nothing holds them back.",
     );
     for (labels, figures) in &both {
         rates.add(labels, figures.rate.unwrap_or(0));
     }
-    let mut outrun = page.family(
+    let mut outrun = page.gauges(
         "gracchus_reassignment_outrun",
-        Kind::Gauge,
         "1 while partitions that move are written faster than reassignment.max.bytes.per.second.",
     );
     for (labels, figures) in &both {

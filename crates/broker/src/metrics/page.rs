@@ -1,6 +1,7 @@
 //! Families of samples, each with its help and type: in the text format of Prometheus, version 0.0.4, or in OTLP's JSON.
 
 use std::fmt::{self, Display, Write as _};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// How the page is announced.
 pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -54,7 +55,7 @@ impl Page {
     }
 
     /// Begins a family. What follows until the next one belongs to it.
-    pub(super) fn family(&mut self, name: &'static str, kind: Kind, help: &str) -> Family<'_> {
+    fn family(&mut self, name: &'static str, kind: Kind, help: &str) -> Family<'_> {
         Family {
             start: self.text.len(),
             page: self,
@@ -68,6 +69,26 @@ impl Page {
     /// A family with one value.
     pub(super) fn one(&mut self, name: &'static str, kind: Kind, help: &str, value: impl Display) {
         self.family(name, kind, help).add(&[], value);
+    }
+
+    /// One value that goes up and down.
+    pub(super) fn gauge(&mut self, name: &'static str, help: &str, value: impl Display) {
+        self.one(name, Kind::Gauge, help, value);
+    }
+
+    /// One value that only rises.
+    pub(super) fn counter(&mut self, name: &'static str, help: &str, count: &AtomicU64) {
+        self.one(name, Kind::Counter, help, count.load(Ordering::Relaxed));
+    }
+
+    /// Begins a family of values that go up and down.
+    pub(super) fn gauges(&mut self, name: &'static str, help: &str) -> Family<'_> {
+        self.family(name, Kind::Gauge, help)
+    }
+
+    /// Begins a family of values that only rise.
+    pub(super) fn counters(&mut self, name: &'static str, help: &str) -> Family<'_> {
+        self.family(name, Kind::Counter, help)
     }
 
     /// How many samples are missing so far.

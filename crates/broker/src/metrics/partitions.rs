@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use metadata::image::Partition;
 use model::TopicPartition;
 
-use super::page::{Kind, Page};
-use super::traffic::TrafficThen;
+use super::page::Page;
+use super::traffic::{Flow, TrafficThen};
 use crate::dispatch::Node;
 use crate::replicas::{Figures, Hosted};
 
@@ -81,54 +80,46 @@ fn write_counts(page: &mut Page, node: &Node, seen: &[Seen]) {
         seen.led()
             .is_some_and(|it| it.isr.len() < it.replication_factor())
     };
-    for (name, help, value) in [
-        (
-            "kafka_server_replicamanager_partitioncount",
-            "Partitions here.",
-            seen.len() as u64,
-        ),
-        (
-            "kafka_server_replicamanager_leadercount",
-            "Partitions that this broker leads.",
-            count(|seen| seen.leads),
-        ),
-        (
-            "kafka_server_replicamanager_offlinereplicacount",
-            "Partitions here that cannot be used: see the log for why.",
-            count(|seen| seen.figures.is_none()),
-        ),
-        (
-            "kafka_server_replicamanager_underreplicatedpartitions",
-            "Partitions led here with replicas that are not in sync.",
-            count(lacks),
-        ),
-        (
-            "kafka_server_replicamanager_underminisrpartitioncount",
-            "Partitions led here that refuse acks=all: fewer are in sync than min.insync.replicas.",
-            count(|seen| seen.spare().is_some_and(|spare| spare < 0)),
-        ),
-        (
-            "kafka_server_replicamanager_atminisrpartitioncount",
-            "Partitions led here that would refuse acks=all without one more replica.",
-            count(|seen| seen.spare() == Some(0)),
-        ),
-    ] {
-        page.one(name, Kind::Gauge, help, value);
-    }
-    for (name, help, counter) in [
-        (
-            "kafka_server_replicamanager_isrshrinks_total",
-            "In-sync sets that this broker had made smaller.",
-            &node.metrics.in_sync_shrinks,
-        ),
-        (
-            "kafka_server_replicamanager_isrexpands_total",
-            "In-sync sets that this broker had made larger.",
-            &node.metrics.in_sync_expands,
-        ),
-    ] {
-        page.one(name, Kind::Counter, help, counter.load(Ordering::Relaxed));
-    }
+    page.gauge(
+        "kafka_server_replicamanager_partitioncount",
+        "Partitions here.",
+        seen.len() as u64,
+    );
+    page.gauge(
+        "kafka_server_replicamanager_leadercount",
+        "Partitions that this broker leads.",
+        count(|seen| seen.leads),
+    );
+    page.gauge(
+        "kafka_server_replicamanager_offlinereplicacount",
+        "Partitions here that cannot be used: see the log for why.",
+        count(|seen| seen.figures.is_none()),
+    );
+    page.gauge(
+        "kafka_server_replicamanager_underreplicatedpartitions",
+        "Partitions led here with replicas that are not in sync.",
+        count(lacks),
+    );
+    page.gauge(
+        "kafka_server_replicamanager_underminisrpartitioncount",
+        "Partitions led here that refuse acks=all: fewer are in sync than min.insync.replicas.",
+        count(|seen| seen.spare().is_some_and(|spare| spare < 0)),
+    );
+    page.gauge(
+        "kafka_server_replicamanager_atminisrpartitioncount",
+        "Partitions led here that would refuse acks=all without one more replica.",
+        count(|seen| seen.spare() == Some(0)),
+    );
+    page.counter(
+        "kafka_server_replicamanager_isrshrinks_total",
+        "In-sync sets that this broker had made smaller.",
+        &node.metrics.in_sync_shrinks,
+    );
+    page.counter(
+        "kafka_server_replicamanager_isrexpands_total",
+        "In-sync sets that this broker had made larger.",
+        &node.metrics.in_sync_expands,
+    );
 }
 
 fn write_traffic(page: &mut Page, seen: &[Seen]) {
@@ -140,58 +131,57 @@ fn write_traffic(page: &mut Page, seen: &[Seen]) {
         let sum = topics.entry(topic).or_default();
         *sum = sum.and(figures.traffic);
     }
-    type Read = fn(&TrafficThen) -> u64;
-    let families: [(&'static str, &str, Read); 9] = [
+    let families = [
         (
             "kafka_server_brokertopicmetrics_messagesin_total",
             "Records that clients produced.",
-            |it| it.records_in,
+            Flow::RecordsIn,
         ),
         (
             "kafka_server_brokertopicmetrics_bytesin_total",
             "Bytes that clients produced.",
-            |it| it.bytes_in,
+            Flow::BytesIn,
         ),
         (
             "kafka_server_brokertopicmetrics_bytesout_total",
             "Bytes that consumers fetched.",
-            |it| it.bytes_out,
+            Flow::BytesOut,
         ),
         (
             "kafka_server_brokertopicmetrics_replicationbytesin_total",
             "Bytes fetched from leaders.",
-            |it| it.replicated_bytes_in,
+            Flow::ReplicatedBytesIn,
         ),
         (
             "kafka_server_brokertopicmetrics_replicationbytesout_total",
             "Bytes that followers fetched.",
-            |it| it.replicated_bytes_out,
+            Flow::ReplicatedBytesOut,
         ),
         (
             "kafka_server_brokertopicmetrics_totalproducerequests_total",
             "Produces, one for each partition of a request.",
-            |it| it.produces,
+            Flow::Produces,
         ),
         (
             "kafka_server_brokertopicmetrics_failedproducerequests_total",
             "Those of them that were refused.",
-            |it| it.failed_produces,
+            Flow::FailedProduces,
         ),
         (
             "kafka_server_brokertopicmetrics_totalfetchrequests_total",
             "Reads of consumers, one for each partition.",
-            |it| it.fetches,
+            Flow::Fetches,
         ),
         (
             "kafka_server_brokertopicmetrics_failedfetchrequests_total",
             "Those of them that were refused.",
-            |it| it.failed_fetches,
+            Flow::FailedFetches,
         ),
     ];
-    for (name, help, read) in families {
-        let mut family = page.family(name, Kind::Counter, help);
+    for (name, help, flow) in families {
+        let mut family = page.counters(name, help);
         for (topic, traffic) in &topics {
-            family.add(&[("topic", topic)], read(traffic));
+            family.add(&[("topic", topic)], traffic.of(flow));
         }
     }
 }
@@ -217,7 +207,7 @@ fn write_logs(page: &mut Page, seen: &[Seen]) {
         ),
     ];
     for (name, help, read) in families {
-        let mut family = page.family(name, Kind::Gauge, help);
+        let mut family = page.gauges(name, help);
         for seen in seen {
             if let Some(figures) = &seen.figures {
                 family.add(&seen.labels(), read(figures));
@@ -282,7 +272,7 @@ fn write_in_sync(page: &mut Page, seen: &[Seen]) {
         ),
     ];
     for (name, help, read) in families {
-        let mut family = page.family(name, Kind::Gauge, help);
+        let mut family = page.gauges(name, help);
         for seen in seen {
             if let Some(value) = read(seen) {
                 family.add(&seen.labels(), value);
@@ -295,7 +285,7 @@ fn write_topics(page: &mut Page, node: &Node, seen: &[Seen]) {
     let image = node.metadata.image();
     let led = || seen.iter().filter(|seen| seen.leads);
     // One broker speaks for a topic, so that sums over all are right.
-    let mut family = page.family("kafka_topic_partitions", Kind::Gauge, "Partitions of a topic.");
+    let mut family = page.gauges("kafka_topic_partitions", "Partitions of a topic.");
     for seen in led().filter(|seen| seen.index == "0") {
         if let Some(topic) = image.topics.by_name(&seen.topic) {
             family.add(&[("topic", &seen.topic)], topic.partition_count());
@@ -315,7 +305,7 @@ fn write_topics(page: &mut Page, node: &Node, seen: &[Seen]) {
         ),
     ];
     for (name, help, read) in families {
-        let mut family = page.family(name, Kind::Gauge, help);
+        let mut family = page.gauges(name, help);
         for seen in led() {
             if let Some(figures) = &seen.figures {
                 family.add(&seen.labels(), read(figures));

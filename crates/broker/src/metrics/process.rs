@@ -17,25 +17,18 @@ pub(super) fn write(page: &mut Page) {
     }
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     if let Some(kilobytes) = number_after(&status, "VmRSS:") {
-        page.one(
+        page.gauge(
             "process_resident_memory_bytes",
-            Kind::Gauge,
             "Bytes of memory in use.",
             kilobytes * 1024,
         );
     }
     if let Ok(open) = fs::read_dir("/proc/self/fd") {
-        page.one(
-            "process_open_fds",
-            Kind::Gauge,
-            "Open files and sockets.",
-            open.count(),
-        );
+        page.gauge("process_open_fds", "Open files and sockets.", open.count());
     }
     if let Some(most) = rustix::process::getrlimit(rustix::process::Resource::Nofile).current {
-        page.one(
+        page.gauge(
             "process_max_fds",
-            Kind::Gauge,
             "The most files and sockets that may be open.",
             most,
         );

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use wire::api::ApiKey;
 
-use super::page::{Kind, Page};
+use super::page::Page;
 use super::requests::TimesThen;
 use super::{Metrics, process};
 use crate::dispatch::Node;
@@ -60,9 +60,8 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
     let now = Look::of(metrics);
     let recent = metrics.recent.lock();
     let Some(then) = recent.looks.front() else { return };
-    let mut times = page.family(
+    let mut times = page.gauges(
         "kafka_network_requestmetrics_totaltimems",
-        Kind::Gauge,
         "Milliseconds from the receipt of a request to its answer, in the last minute.",
     );
     for (api, all) in &now.requests {
@@ -86,18 +85,16 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
         let share = busy_us as f64 / (elapsed_us * threads.max(1) as f64).max(1.0);
         (1.0 - share).clamp(0.0, 1.0)
     };
-    page.one(
+    page.gauge(
         "kafka_network_socketserver_networkprocessoravgidle_percent",
-        Kind::Gauge,
         "The share of the last minute in which network threads had nothing to do, from 0 to 1.",
         idle(
             now.network_busy_us.saturating_sub(then.network_busy_us),
             network.network_threads + of_listeners,
         ),
     );
-    page.one(
+    page.gauge(
         "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
-        Kind::Gauge,
         "The share of the last minute in which request handlers had nothing to do, from 0 to 1.",
         idle(
             now.handlers_busy_us.saturating_sub(then.handlers_busy_us),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use wire::api::ApiKey;
 
 use super::Metrics;
-use super::page::{Kind, Page};
+use super::page::Page;
 
 /// Times are counted by their power of two, in microseconds: up to 36 minutes.
 const BUCKETS: usize = 32;
@@ -124,28 +124,24 @@ pub(super) fn write(page: &mut Page, metrics: &Metrics) {
             (count > 0).then_some((api.name(), count, times.total_us.load(Ordering::Relaxed)))
         })
     };
-    let mut counts = page.family(
+    let mut counts = page.counters(
         "kafka_network_requestmetrics_requests_total",
-        Kind::Counter,
         "Answered requests.",
     );
     for (api, count, _) in answered() {
         counts.add(&[("request", api)], count);
     }
-    let mut times = page.family(
+    let mut times = page.counters(
         "kafka_network_requestmetrics_totaltimems_total",
-        Kind::Counter,
         "Milliseconds from the receipt of a request to its answer, of all together.",
     );
     for (api, _, total_us) in answered() {
         times.add(&[("request", api)], total_us as f64 / 1000.0);
     }
-    let trailing = metrics.trailing_bytes.load(Ordering::Relaxed);
-    page.one(
+    page.counter(
         "gracchus_requests_with_trailing_bytes_total",
-        Kind::Counter,
         "Requests with bytes behind their body, which were ignored.",
-        trailing,
+        &metrics.trailing_bytes,
     );
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::page::{Kind, Page};
+use super::page::Page;
 
 /// Of all log directories together.
 #[derive(Debug, Default)]
@@ -20,38 +20,29 @@ pub struct Scrubbing {
 }
 
 pub(super) fn write(page: &mut Page, counts: &Scrubbing) {
-    for (name, kind, help, count) in [
-        (
-            "gracchus_scrubber_checked_bytes_total",
-            Kind::Counter,
-            "Bytes of sealed segments that were read back and checked.",
-            &counts.checked_bytes,
-        ),
-        (
-            "gracchus_scrubber_passes_total",
-            Kind::Counter,
-            "Completed passes over a log directory.",
-            &counts.passes,
-        ),
-        (
-            "gracchus_scrubber_found_segments_total",
-            Kind::Counter,
-            "Segments in which batches or indexes were found damaged.",
-            &counts.found,
-        ),
-        (
-            "gracchus_scrubber_repaired_segments_total",
-            Kind::Counter,
-            "Segments that were repaired.",
-            &counts.repaired,
-        ),
-        (
-            "gracchus_scrubber_damaged_segments",
-            Kind::Gauge,
-            "Segments that are known to be damaged now: the log says what to do.",
-            &counts.damaged,
-        ),
-    ] {
-        page.one(name, kind, help, count.load(Ordering::Relaxed));
-    }
+    page.counter(
+        "gracchus_scrubber_checked_bytes_total",
+        "Bytes of sealed segments that were read back and checked.",
+        &counts.checked_bytes,
+    );
+    page.counter(
+        "gracchus_scrubber_passes_total",
+        "Completed passes over a log directory.",
+        &counts.passes,
+    );
+    page.counter(
+        "gracchus_scrubber_found_segments_total",
+        "Segments in which batches or indexes were found damaged.",
+        &counts.found,
+    );
+    page.counter(
+        "gracchus_scrubber_repaired_segments_total",
+        "Segments that were repaired.",
+        &counts.repaired,
+    );
+    page.gauge(
+        "gracchus_scrubber_damaged_segments",
+        "Segments that are known to be damaged now: the log says what to do.",
+        counts.damaged.load(Ordering::Relaxed),
+    );
 }

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use share::{Figures, Verdict};
 
-use super::page::{Kind, Page};
+use super::page::Page;
 use crate::share_partitions::SharePartitions;
 
 /// A name, its help, and its value.
@@ -32,7 +32,7 @@ pub(super) fn write(page: &mut Page, all: &SharePartitions) {
     write_totals(page, all);
     let shares = all.figures();
     for (name, help, value) in OF_EACH {
-        let mut family = page.family(name, Kind::Gauge, help);
+        let mut family = page.gauges(name, help);
         for (group, log, figures) in &shares {
             let partition = log.topic_partition();
             let index = partition.partition.to_string();
@@ -49,31 +49,26 @@ pub(super) fn write(page: &mut Page, all: &SharePartitions) {
 fn write_totals(page: &mut Page, all: &SharePartitions) {
     let (sessions, partitions) = all.session_count();
     let name = "kafka_server_sharesessioncache_sharesessionscount";
-    page.one(name, Kind::Gauge, "Share sessions.", sessions);
+    page.gauge(name, "Share sessions.", sessions);
     let name = "kafka_server_sharesessioncache_sharepartitionscount";
-    page.one(name, Kind::Gauge, "Partitions in share sessions.", partitions);
-    for (name, help, count) in [
-        (
-            "kafka_server_sharesessioncache_sharesessionevictions_total",
-            "Share sessions that ended with their connection.",
-            &all.counts.disconnected,
-        ),
-        (
-            "kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total",
-            "Records whose locks ran out.",
-            &all.counts.expired,
-        ),
-        (
-            "gracchus_share_dead_letters_total",
-            "Records that were written to dead-letter topics.",
-            &all.counts.letters,
-        ),
-    ] {
-        page.one(name, Kind::Counter, help, count.load(Ordering::Relaxed));
-    }
-    let mut acknowledged = page.family(
+    page.gauge(name, "Partitions in share sessions.", partitions);
+    page.counter(
+        "kafka_server_sharesessioncache_sharesessionevictions_total",
+        "Share sessions that ended with their connection.",
+        &all.counts.disconnected,
+    );
+    page.counter(
+        "kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total",
+        "Records whose locks ran out.",
+        &all.counts.expired,
+    );
+    page.counter(
+        "gracchus_share_dead_letters_total",
+        "Records that were written to dead-letter topics.",
+        &all.counts.letters,
+    );
+    let mut acknowledged = page.counters(
         "kafka_server_sharegroupmetrics_recordacknowledgements_total",
-        Kind::Counter,
         "Records that members of share groups have acknowledged.",
     );
     for verdict in [Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew] {
