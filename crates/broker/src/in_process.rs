@@ -2,8 +2,7 @@
 //! million, on a disk in memory.
 
 use std::net::SocketAddr;
-use std::sync::atomic::AtomicI64;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::Thread;
 use std::time::{Duration, Instant};
@@ -14,7 +13,7 @@ use wire::Segment;
 
 use crate::broker::{Parts, StartError, start_parts};
 use crate::config::{ListenerUse, NodeConfig};
-use crate::dispatch::{ANONYMOUS, ApiTable, ConnectionInfo, ListenerInfo, Outcome, Pending, parse};
+use crate::dispatch::{ApiTable, ConnectionInfo, ListenerInfo, Outcome, Pending, Proof, parse};
 use crate::handlers::APIS;
 
 /// The node, with one connection that never ends.
@@ -38,14 +37,8 @@ impl InProcess {
             parts: start_parts(disk, Arc::new(config), &[])?,
             apis: ApiTable::new(APIS, ListenerUse::Broker),
             connection: Arc::new(ConnectionInfo {
-                id: 1,
-                peer: address,
-                listener: Arc::new(listener),
-                principal: ANONYMOUS.into(),
-                proof: crate::dispatch::Proof::ThisNode,
-                software: OnceLock::new(),
-                muted_until_ms: AtomicI64::default(),
-                at_end: OnceLock::new(),
+                proof: Proof::ThisNode,
+                ..ConnectionInfo::new(1, address, Arc::new(listener))
             }),
         })
     }

@@ -174,12 +174,6 @@ impl Given {
         self.settings.get(key).map(|(_, origin)| origin)
     }
 
-    /// Whether a change of the file can mend a mistake: what was given elsewhere comes before it.
-    pub fn is_of_file(&self, mistake: &ConfigError) -> bool {
-        let origin = mistake.key().and_then(|key| self.origin(key));
-        !matches!(origin, Some(Origin::Variable(_) | Origin::Flag(_)))
-    }
-
     /// A mistake behind the place where it stands.
     pub fn located(&self, mistake: &ConfigError) -> String {
         match mistake.key().and_then(|key| self.origin(key)) {

@@ -25,10 +25,8 @@ pub struct ApiSpec {
     newest: i16,
     /// Whether ApiVersions shows it only on a node that has a collector of metrics.
     pub needs_collector: bool,
-    /// Whether controllers' listeners serve it, where Apache Kafka's do.
-    on_controller: bool,
-    /// Whether brokers' listeners serve it, where Apache Kafka's do.
-    on_broker: bool,
+    /// The kind of listener on which another handler serves it.
+    not_on: Option<ListenerUse>,
     /// Whether only the active controller can do it: brokers forward it.
     pub by_controller: bool,
     /// Whether the broker that is asked does a part of it first, and forwards the rest itself.
@@ -81,8 +79,7 @@ impl ApiSpec {
             advertised_min: None,
             newest: R::MAX_VERSION,
             needs_collector: false,
-            on_controller: true,
-            on_broker: true,
+            not_on: None,
             by_controller: false,
             has_part_of_broker: false,
             order: Order::Alone,
@@ -90,18 +87,10 @@ impl ApiSpec {
         }
     }
 
-    /// Controllers' listeners do not serve it yet.
-    pub const fn not_on_controller(self) -> ApiSpec {
+    /// Another handler serves it on listeners of this kind.
+    pub const fn not_on(self, role: ListenerUse) -> ApiSpec {
         ApiSpec {
-            on_controller: false,
-            ..self
-        }
-    }
-
-    /// Another handler serves it on brokers' listeners.
-    pub const fn not_on_broker(self) -> ApiSpec {
-        ApiSpec {
-            on_broker: false,
+            not_on: Some(role),
             ..self
         }
     }
@@ -150,13 +139,12 @@ impl ApiSpec {
 
     /// Whether a listener of this kind serves it.
     pub fn is_on(&self, role: ListenerUse) -> bool {
-        match (role, self.key.listeners()) {
-            (ListenerUse::Broker, Listeners::Broker | Listeners::Both) => self.on_broker,
-            (ListenerUse::Controller, Listeners::Controller | Listeners::Both) => self.on_controller,
-            (ListenerUse::Broker, Listeners::Controller) | (ListenerUse::Controller, Listeners::Broker) => {
-                false
-            }
-        }
+        let is_in_kafka = match self.key.listeners() {
+            Listeners::Broker => role == ListenerUse::Broker,
+            Listeners::Controller => role == ListenerUse::Controller,
+            Listeners::Both => true,
+        };
+        is_in_kafka && self.not_on != Some(role)
     }
 
     /// Whether a version is served.

@@ -51,16 +51,7 @@ impl RequestContext {
     pub(crate) fn detached(&self) -> RequestContext {
         let own = &self.connection;
         RequestContext {
-            connection: Arc::new(ConnectionInfo {
-                id: own.id,
-                peer: own.peer,
-                listener: own.listener.clone(),
-                principal: own.principal.clone(),
-                proof: own.proof,
-                software: own.software.clone(),
-                muted_until_ms: AtomicI64::default(),
-                at_end: OnceLock::new(),
-            }),
+            connection: Arc::new(own.of_principal(own.principal.clone(), own.proof)),
             ..self.clone()
         }
     }
@@ -68,27 +59,22 @@ impl RequestContext {
     /// A request of some client, for tests of handlers.
     #[cfg(test)]
     pub(crate) fn for_test(api_version: i16) -> RequestContext {
-        let address = SocketAddr::from(([127, 0, 0, 1], 9092));
+        let listener = ListenerInfo {
+            name: "PLAINTEXT".to_owned(),
+            used_by: crate::config::ListenerUse::Broker,
+            protocol: security::SecurityProtocol::Plaintext,
+            address: SocketAddr::from(([127, 0, 0, 1], 9092)),
+        };
         RequestContext {
             api_key: ApiKey::ApiVersions,
             api_version,
             correlation_id: 7,
             client_id: Some("test-client".into()),
-            connection: Arc::new(ConnectionInfo {
-                id: 1,
-                peer: SocketAddr::from(([127, 0, 0, 1], 40_000)),
-                listener: Arc::new(ListenerInfo {
-                    name: "PLAINTEXT".to_owned(),
-                    used_by: crate::config::ListenerUse::Broker,
-                    protocol: security::SecurityProtocol::Plaintext,
-                    address,
-                }),
-                principal: ANONYMOUS.into(),
-                proof: crate::dispatch::Proof::None,
-                software: OnceLock::new(),
-                muted_until_ms: AtomicI64::default(),
-                at_end: OnceLock::new(),
-            }),
+            connection: Arc::new(ConnectionInfo::new(
+                1,
+                SocketAddr::from(([127, 0, 0, 1], 40_000)),
+                Arc::new(listener),
+            )),
         }
     }
 }
@@ -149,6 +135,30 @@ impl std::fmt::Debug for AtEnd {
 }
 
 impl ConnectionInfo {
+    /// One whose client has not said who it is.
+    pub(crate) fn new(id: u64, peer: SocketAddr, listener: Arc<ListenerInfo>) -> ConnectionInfo {
+        ConnectionInfo {
+            id,
+            peer,
+            listener,
+            principal: ANONYMOUS.into(),
+            proof: Proof::None,
+            software: OnceLock::new(),
+            muted_until_ms: AtomicI64::default(),
+            at_end: OnceLock::new(),
+        }
+    }
+
+    /// Another one between the same ends, for a client that is known as somebody. Nothing of this one ends with it.
+    pub(crate) fn of_principal(&self, principal: Arc<str>, proof: Proof) -> ConnectionInfo {
+        ConnectionInfo {
+            principal,
+            proof,
+            software: self.software.clone(),
+            ..ConnectionInfo::new(self.id, self.peer, self.listener.clone())
+        }
+    }
+
     /// Whether it stands for the client of a broker that has passed a request on, in an Envelope or by a call: one of its ends
     /// is no socket.
     pub(crate) fn is_passed_on(&self) -> bool {

@@ -5,8 +5,7 @@
 //! (KIP-368). Whatever the gate answers itself has its connection to itself: the next frame is not taken before.
 
 use std::pin::Pin;
-use std::sync::atomic::AtomicI64;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -99,7 +98,7 @@ impl Gate {
             State::Admitted(session) => {
                 // A renewal changes nobody, and what ends with the connection must not end now.
                 if self.session.is_none() {
-                    *connection = Arc::new(logged_in(connection, session));
+                    *connection = Arc::new(connection.of_principal(session.principal.clone(), session.proof));
                 }
                 self.session = Some(session.clone());
                 (self.state, self.frames, self.deadline) = (State::Idle, 0, None);
@@ -269,19 +268,6 @@ impl Gate {
             });
             outcome
         })
-    }
-}
-
-fn logged_in(stranger: &ConnectionInfo, session: &Session) -> ConnectionInfo {
-    ConnectionInfo {
-        id: stranger.id,
-        peer: stranger.peer,
-        listener: stranger.listener.clone(),
-        principal: session.principal.clone(),
-        proof: session.proof,
-        software: stranger.software.clone(),
-        muted_until_ms: AtomicI64::default(),
-        at_end: OnceLock::new(),
     }
 }
 

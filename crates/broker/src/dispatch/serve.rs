@@ -207,12 +207,8 @@ impl Request {
         self,
         connection: &Arc<ConnectionInfo>,
     ) -> Result<(R, RequestContext), Outcome> {
-        let (api, version) = (self.api().name(), self.version());
         let (_, context, mut body) = self.parts(connection);
-        match R::decode(&mut body, version) {
-            Ok(message) => Ok((message, context)),
-            Err(error) => Err(Outcome::Close(CloseReason::MalformedBody { api, version, error })),
-        }
+        Ok((decode(&mut body, &context)?, context))
     }
 
     fn parts(self, connection: &Arc<ConnectionInfo>) -> (ServeApi, RequestContext, Reader) {
@@ -231,15 +227,9 @@ impl Request {
 pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut body: Reader) -> Outcome {
     let head = Head::new(H::SPEC.key, context.api_version, context.correlation_id);
     let request_bytes = body.remaining();
-    let request = match H::Request::decode(&mut body, context.api_version) {
+    let request = match decode::<H::Request>(&mut body, &context) {
         Ok(request) => request,
-        Err(error) => {
-            return Outcome::Close(CloseReason::MalformedBody {
-                api: H::SPEC.key.name(),
-                version: context.api_version,
-                error,
-            });
-        }
+        Err(closed) => return closed,
     };
     if body.remaining() > 0 {
         // Apache Kafka does not look; some clients depend on that (bad input 13).
@@ -274,6 +264,12 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
     outcome(head, Some(Box::new(bill)), reply)
 }
 
+fn decode<R: Message>(body: &mut Reader, context: &RequestContext) -> Result<R, Outcome> {
+    let (api, version) = (context.api_key.name(), context.api_version);
+    R::decode(body, version)
+        .map_err(|error| Outcome::Close(CloseReason::MalformedBody { api, version, error }))
+}
+
 /// To say that one is a broker frees nobody of a quota.
 fn is_from_broker(node: &Node, context: &RequestContext) -> bool {
     context.listener().name == node.config.inter_broker_listener && node.rights(context).are_a_brokers()
@@ -294,7 +290,7 @@ impl Bill {
         let wait_ms = node.quotas.charge(&node.metadata.image(), context, &self.used);
         context.connection.mute(wait_ms);
         if wait_ms > 0 {
-            crate::metrics::Metrics::add(&node.metrics.throttled_ms, wait_ms.unsigned_abs().into());
+            Metrics::add(&node.metrics.throttled_ms, wait_ms.unsigned_abs().into());
         }
         wait_ms
     }

@@ -4,8 +4,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ use super::log_limit::LogLimit;
 use super::processors::Processors;
 use super::server::{Bound, bind_one};
 use crate::config::{Listener, NetworkConfig};
-use crate::dispatch::{ANONYMOUS, ApiTable, ConnectionInfo, ListenerInfo};
+use crate::dispatch::{ApiTable, ConnectionInfo, ListenerInfo};
 use crate::secured::Secured;
 
 /// The pause when the process or the system has no room for another connection (rule 111).
@@ -169,16 +168,9 @@ impl Acceptor {
                 return;
             }
         };
-        let info = Arc::new(ConnectionInfo {
-            id: NEXT_CONNECTION_ID.fetch_add(1, Ordering::Relaxed),
-            peer: SocketAddr::new(peer.ip().to_canonical(), peer.port()),
-            listener: listener.clone(),
-            principal: ANONYMOUS.into(),
-            proof: crate::dispatch::Proof::None,
-            software: OnceLock::new(),
-            muted_until_ms: AtomicI64::default(),
-            at_end: OnceLock::new(),
-        });
+        let id = NEXT_CONNECTION_ID.fetch_add(1, Ordering::Relaxed);
+        let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+        let info = Arc::new(ConnectionInfo::new(id, peer, listener.clone()));
         let accepted = Accepted {
             socket,
             tls: None,

@@ -22,7 +22,7 @@ use wire::messages::fetch::{FetchPartition, FetchRequest as Request, FetchRespon
 use answer::{refuse_all, response};
 
 use super::guide::Guide;
-
+use crate::config::ListenerUse;
 use crate::dispatch::{
     Access, ApiSpec, Awaited, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
@@ -49,7 +49,7 @@ impl Handler for Fetch {
 
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline)
         .pipelined()
-        .not_on_controller();
+        .not_on(ListenerUse::Controller);
     const ACCESS: Access = Access::Each(&[
         (Operation::Read, ResourceType::Topic),
         (Operation::ClusterAction, ResourceType::Cluster),

@@ -1,15 +1,14 @@
 //! `Envelope` (KIP-590): a broker brings what a client asked it and only the active controller can do, and who asked.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::atomic::AtomicI64;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
 use model::ErrorCode;
 use model::acl::Operation;
-use wire::Segment;
 use wire::messages::envelope::{EnvelopeRequest as Request, EnvelopeResponse as Response};
+use wire::{Reader, Segment, Writer};
 
 use crate::config::ListenerUse;
 use crate::dispatch::{
@@ -69,15 +68,11 @@ fn client(context: &RequestContext, request: &Request) -> Option<Arc<ConnectionI
         [a, b, c, d] => Ipv4Addr::new(*a, *b, *c, *d).into(),
         bytes => Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).into(),
     };
+    let (broker, peer) = (&context.connection, SocketAddr::new(address.to_canonical(), 0));
     Some(Arc::new(ConnectionInfo {
-        id: context.connection.id,
-        peer: SocketAddr::new(address.to_canonical(), 0),
-        listener: context.connection.listener.clone(),
         principal: principal.into(),
         proof,
-        software: OnceLock::new(),
-        muted_until_ms: AtomicI64::default(),
-        at_end: OnceLock::new(),
+        ..ConnectionInfo::new(broker.id, peer, broker.listener.clone())
     }))
 }
 
@@ -85,44 +80,28 @@ fn client(context: &RequestContext, request: &Request) -> Option<Arc<ConnectionI
 /// shown.
 pub(crate) fn principal_data(principal: &str, proof: Proof) -> Bytes {
     let (kind, name) = principal.split_once(':').unwrap_or(("User", principal));
-    let mut bytes = BytesMut::from(&[0, 0][..]);
+    let mut writer = Writer::new();
+    writer.put(&[0, 0]);
     for text in [kind, name] {
-        let mut length = text.len() + 1;
-        while length >= 0x80 {
-            bytes.extend_from_slice(&[u8::try_from(length & 0x7f).unwrap_or(0) | 0x80]);
-            length >>= 7;
-        }
-        bytes.extend_from_slice(&[u8::try_from(length).unwrap_or(0)]);
-        bytes.extend_from_slice(text.as_bytes());
+        writer.put_unsigned_varint(u32::try_from(text.len() + 1).unwrap_or(u32::MAX));
+        writer.put(text.as_bytes());
     }
-    bytes.extend_from_slice(&[u8::from(proof == Proof::Token), 0]);
-    bytes.freeze()
+    writer.put(&[u8::from(proof == Proof::Token), 0]);
+    // Only a range of a file can fail.
+    writer.into_bytes().unwrap_or_default()
 }
 
 /// Nothing that comes this way is ever taken for this node itself.
 fn read_principal(data: Bytes) -> Option<(String, Proof)> {
-    let mut rest = data.strip_prefix(&[0, 0])?;
+    let mut reader = Reader::new(data);
+    reader.read_i16().ok().filter(|version| *version == 0)?;
     let mut text = || {
-        let (mut length, mut shift) = (0usize, 0);
-        loop {
-            let (first, left) = rest.split_first()?;
-            rest = left;
-            length |= usize::from(first & 0x7f) << shift;
-            shift += 7;
-            if first & 0x80 == 0 {
-                break;
-            }
-            if shift > 28 {
-                return None;
-            }
-        }
-        let (text, left) = rest.split_at_checked(length.checked_sub(1)?)?;
-        rest = left;
-        std::str::from_utf8(text).ok().map(str::to_owned)
+        let length = reader.read_unsigned_varint().ok()?.checked_sub(1)?;
+        reader.string(usize::try_from(length).ok()?).ok()
     };
     let (kind, name) = (text()?, text()?);
     let principal = format!("{kind}:{name}");
-    let proof = match *rest.first()? {
+    let proof = match reader.read_i8().ok()? {
         0 if principal == ANONYMOUS => Proof::None,
         0 => Proof::Own,
         _ => Proof::Token,

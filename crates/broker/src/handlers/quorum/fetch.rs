@@ -7,6 +7,7 @@ use model::acl::Operation;
 use wire::messages::fetch::{FetchRequest as Request, FetchResponse as Response};
 
 use super::ask;
+use crate::config::ListenerUse;
 use crate::controller::messages::fetch;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
@@ -15,7 +16,7 @@ pub struct FetchMetadata;
 
 impl Handler for FetchMetadata {
     type Request = Request;
-    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).not_on_broker();
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).not_on(ListenerUse::Broker);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
     fn refusal(_: Request) -> Option<Response> {
