@@ -33,6 +33,8 @@ pub struct ApiSpec {
     pub has_part_of_broker: bool,
     /// When a request may start.
     pub order: Order,
+    /// Whether its answer may wait for minutes, for others, with nothing left to do but to give it.
+    pub parks: bool,
     /// Where the handler runs.
     pub place: Place,
 }
@@ -83,6 +85,7 @@ impl ApiSpec {
             by_controller: false,
             has_part_of_broker: false,
             order: Order::Alone,
+            parks: false,
             place,
         }
     }
@@ -135,6 +138,12 @@ impl ApiSpec {
             order: Order::Pipelined,
             ..self
         }
+    }
+
+    /// Its answer may wait for minutes, and is dropped when its client leaves. A step that must still be taken keeps its
+    /// turn, [`Keeps::Turn`].
+    pub const fn parking(self) -> ApiSpec {
+        ApiSpec { parks: true, ..self }
     }
 
     /// Whether a listener of this kind serves it.

@@ -172,6 +172,11 @@ impl Request {
         self.api.spec.place == Place::InlineWhileFast
     }
 
+    /// Whether its answer is given up when its client leaves.
+    pub(crate) fn parks(&self) -> bool {
+        self.api.spec.parks
+    }
+
     /// Whether only the active controller can do it.
     pub(crate) fn is_by_controller(&self) -> bool {
         self.api.spec.by_controller

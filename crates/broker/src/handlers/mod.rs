@@ -132,6 +132,16 @@ mod tests {
     use super::*;
     use crate::dispatch::Place;
 
+    #[test]
+    fn what_waits_for_minutes_does_not_wait_for_a_client_that_has_left() {
+        let parking = APIS.iter().filter(|api| api.spec.parks);
+        let names: Vec<&str> = parking.map(|api| api.spec.key.name()).collect();
+        assert_eq!(
+            names,
+            ["Fetch", "JoinGroup", "SyncGroup", "DeleteRecords", "ShareFetch"]
+        );
+    }
+
     // A wrong place changes no answer: it holds up everybody else on the network thread.
     #[test]
     fn what_takes_long_or_writes_keeps_no_network_thread_from_its_connections() {

@@ -90,6 +90,13 @@ impl Awaited {
             Outcome::Answer(_) | Outcome::Nothing | Outcome::Close(_) => false,
         }
     }
+
+    /// Whether it has done all that it does, and may wait long for its answer.
+    fn is_parked(&self) -> bool {
+        self.timed.is_some_and(|timed| timed.parks)
+            && matches!(self.outcome, Outcome::Pending(_))
+            && !self.has_yet_to_act()
+    }
 }
 
 /// Which request, and since when it is here.
@@ -99,6 +106,8 @@ struct Timed {
     since: Instant,
     /// Whether its handler may append.
     writes: bool,
+    /// Whether its answer may wait for minutes.
+    parks: bool,
 }
 
 /// Whether something was done that may let something else be done.
@@ -280,6 +289,7 @@ impl Connection {
                 api: request.api(),
                 since: now,
                 writes: request.writes(),
+                parks: request.parks(),
             };
             let outcome = self.start(request, now);
             self.await_outcome(outcome, bytes, order, Some(timed));
@@ -528,12 +538,16 @@ impl Connection {
         }
     }
 
-    /// A client that leaves while it is not listened to keeps no socket for the rest of that time.
+    /// A client that leaves while it is not listened to, or while its answer is parked, keeps no socket for the rest of that
+    /// time. What it has sent before is done first.
     fn see_if_left(&mut self, context: &mut Context<'_>) -> Result<Step, End> {
-        let is_served =
-            self.held_back.is_none() && self.awaited.is_empty() && self.framed.sending().is_empty();
-        if is_served
-            && self.info.muted().is_some()
+        let only_waits = match self.awaited.back() {
+            Some(last) => last.is_parked(),
+            None => self.info.muted().is_some(),
+        };
+        if only_waits
+            && self.held_back.is_none()
+            && self.framed.sending().is_empty()
             && let Poll::Ready(end) = self.framed.poll_end(context)
         {
             return Err(end.into());

@@ -1,5 +1,6 @@
 //! The reactor with handlers that do what the test asks: order of starts and replies, threads, panics, the stop.
 
+use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use tokio::sync::oneshot;
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
+use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
 use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
 use wire::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse,
@@ -23,7 +25,7 @@ use crate::dispatch::{
 };
 use crate::format::{FormatOptions, format};
 
-static APIS: &[Api] = &[api::<Append>(), api::<Beat>(), api::<Leave>()];
+static APIS: &[Api] = &[api::<Append>(), api::<Beat>(), api::<Leave>(), api::<Join>()];
 
 /// What a request wants to happen, by the name it carries.
 static STARTED: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -177,6 +179,20 @@ impl Handler for Leave {
             std::thread::sleep(Duration::from_millis(20));
             LeaveGroupResponse::default()
         })
+    }
+}
+
+/// Alone, and parked for ever once a request handler has taken its step.
+struct Join;
+
+impl Handler for Join {
+    type Request = JoinGroupRequest;
+    const SPEC: ApiSpec = ApiSpec::of::<JoinGroupRequest>(Place::RequestHandler).parking();
+    const ACCESS: Access = Access::Open;
+
+    fn handle(_: &Arc<Node>, _: &RequestContext, request: JoinGroupRequest) -> Reply<JoinGroupResponse> {
+        STARTED.lock().push(request.group_id.to_string());
+        Reply::of_future(std::future::pending(), Keeps::Request)
     }
 }
 
@@ -536,6 +552,21 @@ fn what_a_connection_waits_for_is_let_go_of_when_it_ends() {
     drop(clients);
     wait_for_watches(1);
     other.assert_silent();
+}
+
+#[test]
+fn a_client_that_leaves_while_its_answer_is_parked_keeps_no_socket() {
+    let fixture = Fixture::start(&[]);
+    let mut client = fixture.connect();
+    let join = JoinGroupRequest {
+        group_id: "gone2".into(),
+        ..JoinGroupRequest::default()
+    };
+    client.leave("gone1");
+    client.send(5, &join);
+    client.socket.shutdown(Shutdown::Write).unwrap();
+    assert_eq!([client.next_answered(), client.next_answered()], [Some(1), None]);
+    assert_eq!(starts_of("gone"), ["gone1", "gone2"]);
 }
 
 #[test]

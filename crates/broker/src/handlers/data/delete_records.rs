@@ -36,7 +36,7 @@ pub struct DeleteRecords;
 impl Handler for DeleteRecords {
     type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler).parking();
     const ACCESS: Access = Access::Each(&[(Operation::Delete, ResourceType::Topic)]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
@@ -74,7 +74,7 @@ pub(crate) fn delete_records(
     }
     let (replicas, image, request) = (replicas.clone(), image.clone(), request.clone());
     let rights = rights.clone();
-    Reply::after(committed, Keeps::Request, move |_| {
+    Reply::after(committed, Keeps::Turn, move |_| {
         drop(waits);
         Reply::Blocking(Box::new(move || {
             delete_committed(&replicas, &image, &rights, &request)

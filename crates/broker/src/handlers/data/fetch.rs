@@ -48,6 +48,7 @@ impl Handler for Fetch {
     type Request = Request;
 
     const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline)
+        .parking()
         .pipelined()
         .not_on(ListenerUse::Controller);
     const ACCESS: Access = Access::Each(&[

@@ -35,7 +35,7 @@ pub struct ShareFetch;
 impl Handler for ShareFetch {
     type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).parking();
     const ACCESS: Access = Access::Each(&[
         (Operation::Read, ResourceType::Group),
         (Operation::Read, ResourceType::Topic),

@@ -29,7 +29,7 @@ pub struct JoinGroup;
 
 impl Handler for JoinGroup {
     type Request = Request;
-    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast).parking();
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {

@@ -21,7 +21,7 @@ pub struct SyncGroup;
 
 impl Handler for SyncGroup {
     type Request = Request;
-    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast).parking();
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
