@@ -5,38 +5,37 @@ use std::sync::Arc;
 use controller::{ACLS_PER_REQUEST_MAX, AclError, create_acls};
 use model::acl::{Operation, PatternType, Permission, ResourceType, Rule};
 use tokio::sync::oneshot;
-use wire::messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
+use wire::messages::create_acls::{
+    AclCreation, AclCreationResult, CreateAclsRequest as Request, CreateAclsResponse as Response,
+};
 
-use super::{Refusal, disabled, not_allowed, of_decision, undecided, unknown_code};
+use super::{disabled, unknown_code};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusal;
 
 /// The handler.
 pub struct CreateAcls;
 
 impl Handler for CreateAcls {
-    type Request = CreateAclsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<CreateAclsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: CreateAclsRequest) -> Option<CreateAclsResponse> {
-        Some(refuse_all(request.creations.len(), not_allowed()))
+    fn refusal(request: Request) -> Option<Response> {
+        Some(refuse_all(request.creations.len(), Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: CreateAclsRequest,
-    ) -> Reply<CreateAclsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let count = request.creations.len();
         if node.config.authorizer.is_none() {
             return Reply::Now(refuse_all(count, disabled()));
         }
         if count > ACLS_PER_REQUEST_MAX {
-            return Reply::Now(refuse_all(count, of_decision(&AclError::TooManyMade)));
+            return Reply::Now(refuse_all(count, AclError::TooManyMade.into()));
         }
         let read: Vec<Option<Rule>> = request.creations.iter().map(rule).collect();
         let rules: Vec<Rule> = read.iter().flatten().cloned().collect();
-        let (rights, (sender, receiver)) = (node.rights(context), oneshot::channel::<CreateAclsResponse>());
+        let (rights, (sender, receiver)) = (node.rights(context), oneshot::channel::<Response>());
         node.controller.submit(
             None,
             move |context, entropy| create_acls(context, &rules, entropy),
@@ -52,7 +51,7 @@ impl Handler for CreateAcls {
                         made.for_each(|(rule, _)| rights.did(format_args!("made the ACL {rule}")));
                         respond(&read, &decided)
                     }
-                    Err(error) => refuse_all(count, undecided(error)),
+                    Err(error) => refuse_all(count, error.into()),
                 };
                 drop(sender.send(response));
             },
@@ -74,31 +73,31 @@ fn rule(given: &AclCreation) -> Option<Rule> {
     })
 }
 
-fn refused((error, message): Refusal) -> AclCreationResult {
+fn refused(why: Refusal) -> AclCreationResult {
     AclCreationResult {
-        error_code: error.code(),
-        error_message: Some(message),
+        error_code: why.code.code(),
+        error_message: why.message,
     }
 }
 
-fn refuse_all(count: usize, refusal: Refusal) -> CreateAclsResponse {
-    CreateAclsResponse {
+fn refuse_all(count: usize, refusal: Refusal) -> Response {
+    Response {
         throttle_time_ms: 0,
         results: vec![refused(refusal); count],
     }
 }
 
 /// `decided` has a result for each rule that could be read.
-fn respond(read: &[Option<Rule>], decided: &[Result<(), AclError>]) -> CreateAclsResponse {
+fn respond(read: &[Option<Rule>], decided: &[Result<(), AclError>]) -> Response {
     let mut decided = decided.iter();
     let results = read
         .iter()
         .map(|rule| match rule.as_ref().and_then(|_| decided.next()) {
             Some(Ok(())) => AclCreationResult::default(),
-            Some(Err(error)) => refused(of_decision(error)),
+            Some(Err(error)) => refused(Refusal::new(error.code(), error)),
             None => refused(unknown_code()),
         });
-    CreateAclsResponse {
+    Response {
         throttle_time_ms: 0,
         results: results.collect(),
     }

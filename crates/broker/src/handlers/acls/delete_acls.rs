@@ -8,35 +8,34 @@ use metadata::image::Acl;
 use model::acl::{Filter, Operation};
 use tokio::sync::oneshot;
 use wire::messages::delete_acls::{
-    DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
+    DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest as Request,
+    DeleteAclsResponse as Response,
 };
 
-use super::{Refusal, disabled, filter, not_allowed, of_decision, undecided, unknown_code};
+use super::{disabled, filter, unknown_code};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::deciding::outcome;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct DeleteAcls;
 
 impl Handler for DeleteAcls {
-    type Request = DeleteAclsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DeleteAclsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: DeleteAclsRequest) -> Option<DeleteAclsResponse> {
-        Some(refuse_all(request.filters.len(), not_allowed()))
+    fn refusal(request: Request) -> Option<Response> {
+        Some(refuse_all(request.filters.len(), Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DeleteAclsRequest,
-    ) -> Reply<DeleteAclsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let count = request.filters.len();
         if node.config.authorizer.is_none() {
             return Reply::Now(refuse_all(count, disabled()));
         }
         if count > ACLS_PER_REQUEST_MAX {
-            return Reply::Now(refuse_all(count, of_decision(&AclError::TooManyFilters)));
+            return Reply::Now(refuse_all(count, AclError::TooManyFilters.into()));
         }
         let read: Vec<Option<Filter>> = request.filters.iter().map(filter).collect();
         let filters: Vec<Filter> = read.iter().flatten().cloned().collect();
@@ -47,14 +46,7 @@ impl Handler for DeleteAcls {
             move |context, _| delete_acls(context, &filters),
             // The audit log is told here: also of a client that does not wait for its answer.
             move |reply| {
-                let removed = match reply {
-                    Ok(Ok(removed)) => {
-                        audit(&rights, &removed);
-                        Ok(removed)
-                    }
-                    Ok(Err(error)) => Err(of_decision(&error)),
-                    Err(error) => Err(undecided(error)),
-                };
+                let removed = outcome(reply).inspect(|removed| audit(&rights, removed));
                 drop(sender.send(removed));
             },
         );
@@ -75,23 +67,15 @@ fn audit(rights: &Rights, removed: &[Vec<Acl>]) {
     }
 }
 
-fn refused((error, message): Refusal) -> DeleteAclsFilterResult {
-    DeleteAclsFilterResult {
-        error_code: error.code(),
-        error_message: Some(message),
-        matching_acls: Vec::new(),
-    }
-}
-
-fn refuse_all(count: usize, refusal: Refusal) -> DeleteAclsResponse {
-    DeleteAclsResponse {
+fn refuse_all(count: usize, refusal: Refusal) -> Response {
+    Response {
         throttle_time_ms: 0,
-        filter_results: vec![refused(refusal); count],
+        filter_results: vec![DeleteAclsFilterResult::refused(refusal); count],
     }
 }
 
 /// `removed` has the rules of each filter that could be read.
-fn respond(read: &[Option<Filter>], removed: &[Vec<Acl>]) -> DeleteAclsResponse {
+fn respond(read: &[Option<Filter>], removed: &[Vec<Acl>]) -> Response {
     let mut removed = removed.iter();
     let results = read
         .iter()
@@ -101,9 +85,9 @@ fn respond(read: &[Option<Filter>], removed: &[Vec<Acl>]) -> DeleteAclsResponse 
                 error_message: None,
                 matching_acls: acls.iter().map(matching).collect(),
             },
-            None => refused(unknown_code()),
+            None => DeleteAclsFilterResult::refused(unknown_code()),
         });
-    DeleteAclsResponse {
+    Response {
         throttle_time_ms: 0,
         filter_results: results.collect(),
     }

@@ -7,45 +7,34 @@ use metadata::image::Acls;
 use model::acl::Operation;
 use wire::messages::delete_acls::DeleteAclsFilter;
 use wire::messages::describe_acls::{
-    AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse,
+    AclDescription, DescribeAclsRequest as Request, DescribeAclsResource, DescribeAclsResponse as Response,
 };
 
-use super::{Refusal, disabled, filter, not_allowed, unknown_code};
+use super::{disabled, filter, unknown_code};
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct DescribeAcls;
 
 impl Handler for DescribeAcls {
-    type Request = DescribeAclsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeAclsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
-    fn refusal(_: DescribeAclsRequest) -> Option<DescribeAclsResponse> {
-        Some(refused(not_allowed()))
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: DescribeAclsRequest,
-    ) -> Reply<DescribeAclsResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         if node.config.authorizer.is_none() {
-            return Reply::Now(refused(disabled()));
+            return Reply::refused(disabled());
         }
-        Reply::Now(describe(&node.metadata.image().acls, request).unwrap_or_else(refused))
+        Reply::Now(describe(&node.metadata.image().acls, request).unwrap_or_else(Response::refused))
     }
 }
 
-fn refused((error, message): Refusal) -> DescribeAclsResponse {
-    DescribeAclsResponse {
-        error_code: error.code(),
-        error_message: Some(message),
-        ..DescribeAclsResponse::default()
-    }
-}
-
-fn describe(acls: &Acls, request: DescribeAclsRequest) -> Result<DescribeAclsResponse, Refusal> {
+fn describe(acls: &Acls, request: Request) -> Result<Response, Refusal> {
     let given = DeleteAclsFilter {
         resource_type_filter: request.resource_type_filter,
         resource_name_filter: request.resource_name_filter,
@@ -61,9 +50,7 @@ fn describe(acls: &Acls, request: DescribeAclsRequest) -> Result<DescribeAclsRes
         AnswerBudget::default().widened(acls.count().saturating_mul(size_of::<AclDescription>()));
     let mut by_resource = BTreeMap::<(i8, &str, i8), Vec<AclDescription>>::new();
     for (_, acl) in acls.candidates(&filter).filter(|(_, acl)| acl.fits(&filter)) {
-        if let Err(full) = budget.check() {
-            return Err((full.code(), full.to_string().into()));
-        }
+        budget.check()?;
         let described = AclDescription {
             principal: (&*acl.principal).into(),
             host: (&*acl.host).into(),
@@ -83,8 +70,8 @@ fn describe(acls: &Acls, request: DescribeAclsRequest) -> Result<DescribeAclsRes
                 acls,
             },
         );
-    Ok(DescribeAclsResponse {
+    Ok(Response {
         resources: resources.collect(),
-        ..DescribeAclsResponse::default()
+        ..Response::default()
     })
 }

@@ -4,62 +4,43 @@
 
 use std::sync::Arc;
 
-use controller::{AlterPartitionReply, BrokerError, ProposedPartition, alter_partition};
+use controller::{AlterPartitionReply, ProposedPartition, alter_partition};
 use metadata::image::{LeaderRecovery, Partition};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch};
 use wire::messages::alter_partition::{
-    AlterPartitionRequest, AlterPartitionRequestPartitionData, AlterPartitionRequestTopicData,
-    AlterPartitionResponse, AlterPartitionResponsePartitionData, AlterPartitionResponseTopicData,
+    AlterPartitionRequest as Request, AlterPartitionRequestPartitionData, AlterPartitionRequestTopicData,
+    AlterPartitionResponse as Response, AlterPartitionResponsePartitionData, AlterPartitionResponseTopicData,
 };
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::deciding::answer_with;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct AlterPartition;
 
 impl Handler for AlterPartition {
-    type Request = AlterPartitionRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AlterPartitionRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: AlterPartitionRequest) -> Option<AlterPartitionResponse> {
-        Some(AlterPartitionResponse {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..AlterPartitionResponse::default()
-        })
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AlterPartitionRequest,
-    ) -> Reply<AlterPartitionResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let proposals: Vec<ProposedPartition> = request
             .topics
             .iter()
-            .flat_map(|topic| {
-                topic
-                    .partitions
-                    .iter()
-                    .map(|partition| proposal(version, topic, partition))
-            })
+            .flat_map(|topic| topic.partitions.iter().map(|it| proposal(version, topic, it)))
             .collect();
         let (id, epoch) = (BrokerId(request.broker_id), BrokerEpoch(request.broker_epoch));
         let decided = node
             .controller
             .ask_for_node(move |context, _, _| alter_partition(context, id, epoch, &proposals));
-        Reply::after(decided, Keeps::Request, move |reply| {
-            Reply::Now(match outcome(reply, BrokerError::code) {
-                Ok(results) => respond(&request, results),
-                Err((error, _)) => AlterPartitionResponse {
-                    error_code: error.code(),
-                    ..AlterPartitionResponse::default()
-                },
-            })
-        })
+        answer_with(decided, Keeps::Request, move |results| respond(&request, results))
     }
 }
 
@@ -87,30 +68,27 @@ fn proposal(
     }
 }
 
-fn respond(request: &AlterPartitionRequest, results: AlterPartitionReply) -> AlterPartitionResponse {
+fn respond(request: &Request, results: AlterPartitionReply) -> Response {
     let mut results = results.into_iter();
-    let mut outcome = |partition: &AlterPartitionRequestPartitionData| match results.next() {
-        Some(Ok(state)) => accepted(partition.partition_index, &state),
-        Some(Err(error)) => AlterPartitionResponsePartitionData {
-            partition_index: partition.partition_index,
-            error_code: error.code().code(),
-            ..AlterPartitionResponsePartitionData::default()
-        },
-        None => AlterPartitionResponsePartitionData {
-            partition_index: partition.partition_index,
-            error_code: ErrorCode::UnknownServerError.code(),
-            ..AlterPartitionResponsePartitionData::default()
-        },
+    let mut outcome = |partition: &AlterPartitionRequestPartitionData| {
+        let result = results.next().map(|result| result.map_err(|error| error.code()));
+        match result.unwrap_or(Err(ErrorCode::UnknownServerError)) {
+            Ok(state) => accepted(partition.partition_index, &state),
+            Err(code) => AlterPartitionResponsePartitionData {
+                partition_index: partition.partition_index,
+                ..AlterPartitionResponsePartitionData::refused(code)
+            },
+        }
     };
     let topics = request.topics.iter();
-    AlterPartitionResponse {
+    Response {
         topics: topics
             .map(|topic| AlterPartitionResponseTopicData {
                 topic_id: topic.topic_id,
                 partitions: topic.partitions.iter().map(&mut outcome).collect(),
             })
             .collect(),
-        ..AlterPartitionResponse::default()
+        ..Response::default()
     }
 }
 

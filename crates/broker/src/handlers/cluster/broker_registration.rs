@@ -5,14 +5,16 @@
 
 use std::sync::Arc;
 
-use controller::{BrokerError, BrokerRegistration as Registration, KeptLogs, register_broker};
+use controller::{BrokerRegistration as Registration, KeptLogs, register_broker};
 use metadata::image::{Endpoint, LevelRange};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
-use wire::messages::broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse};
+use wire::messages::broker_registration::{
+    BrokerRegistrationRequest as Request, BrokerRegistrationResponse as Response,
+};
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::deciding::outcome;
 use crate::network::LogLimit;
 
 static REFUSALS: LogLimit = LogLimit::new();
@@ -21,19 +23,15 @@ static REFUSALS: LogLimit = LogLimit::new();
 pub struct BrokerRegistration;
 
 impl Handler for BrokerRegistration {
-    type Request = BrokerRegistrationRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<BrokerRegistrationRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: BrokerRegistrationRequest) -> Option<BrokerRegistrationResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(respond(Err(ErrorCode::ClusterAuthorizationFailed)))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: BrokerRegistrationRequest,
-    ) -> Reply<BrokerRegistrationResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         if *request.cluster_id != *node.cluster_id {
             return Reply::Now(respond(Err(ErrorCode::InconsistentClusterId)));
         }
@@ -47,30 +45,31 @@ impl Handler for BrokerRegistration {
             register_broker(context, sessions, now_ms, &registration)
         });
         Reply::after(decided, Keeps::Bytes(0), move |reply| {
-            let joined = outcome(reply, BrokerError::code);
+            let joined = outcome(reply);
             match &joined {
                 Ok(epoch) => tracing::info!(broker = id, %epoch, "broker registered"),
-                Err((_, error)) => {
+                Err(why) => {
                     // Who comes back soon after a crash tries many times a second.
                     if let Some(left_out) = REFUSALS.permit() {
+                        let error = why.message.as_deref().unwrap_or_default();
                         tracing::warn!(broker = id, left_out, "broker refused: {error}");
                     }
                 }
             }
-            Reply::Now(respond(joined.map_err(|(code, _)| code)))
+            Reply::Now(respond(joined.map_err(|why| why.code)))
         })
     }
 }
 
-fn respond(joined: Result<BrokerEpoch, ErrorCode>) -> BrokerRegistrationResponse {
-    BrokerRegistrationResponse {
+fn respond(joined: Result<BrokerEpoch, ErrorCode>) -> Response {
+    Response {
         throttle_time_ms: 0,
         error_code: joined.err().unwrap_or(ErrorCode::None).code(),
         broker_epoch: joined.map_or(-1, |epoch| epoch.0),
     }
 }
 
-fn registration(request: &BrokerRegistrationRequest) -> Registration {
+fn registration(request: &Request) -> Registration {
     let epoch = |epoch: i64| (epoch >= 0).then_some(BrokerEpoch(epoch));
     let mut kept = KeptLogs {
         previous_broker_epoch: epoch(request.previous_broker_epoch),

@@ -2,58 +2,41 @@
 
 use std::sync::Arc;
 
-use controller::{BrokerError, ControllerRegistration as Registration, register_controller};
+use controller::{ControllerRegistration as Registration, register_controller};
 use metadata::image::{Endpoint, LevelRange};
-use model::ErrorCode;
 use model::acl::Operation;
 use wire::messages::controller_registration::{
-    ControllerRegistrationRequest, ControllerRegistrationResponse,
+    ControllerRegistrationRequest as Request, ControllerRegistrationResponse as Response,
 };
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::deciding::outcome;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct ControllerRegistration;
 
 impl Handler for ControllerRegistration {
-    type Request = ControllerRegistrationRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ControllerRegistrationRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: ControllerRegistrationRequest) -> Option<ControllerRegistrationResponse> {
-        Some(ControllerRegistrationResponse {
-            throttle_time_ms: 0,
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            error_message: Some(CLUSTER_REFUSED.into()),
-        })
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: ControllerRegistrationRequest,
-    ) -> Reply<ControllerRegistrationResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let registration = registration(&request);
         let decided = node
             .controller
             .ask_for_node(move |context, _, _| register_controller(context, &registration));
-        Reply::after(decided, Keeps::Bytes(0), move |reply| {
-            let (error, message) = match outcome(reply, BrokerError::code) {
-                Ok(()) => (ErrorCode::None, None),
-                Err((error, message)) => (error, Some(message)),
-            };
-            Reply::Now(ControllerRegistrationResponse {
-                throttle_time_ms: 0,
-                error_code: error.code(),
-                error_message: message.map(Into::into),
-            })
+        Reply::after(decided, Keeps::Bytes(0), |reply| {
+            Reply::Now(Response::telling(outcome(reply)))
         })
     }
 }
 
-fn registration(request: &ControllerRegistrationRequest) -> Registration {
+fn registration(request: &Request) -> Registration {
     let endpoints = request.listeners.iter().map(|listener| Endpoint {
         name: Arc::from(&*listener.name),
         host: Arc::from(&*listener.host),

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use controller::{ElectionError, ElectionResults, ElectionType, elect_leaders};
 use model::ErrorCode;
 use model::acl::Operation;
-use tokio::sync::oneshot;
 use wire::messages::elect_leaders::{
-    ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
+    ElectLeadersRequest as Request, ElectLeadersResponse as Response, PartitionResult, ReplicaElectionResult,
 };
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::topics::{controller_code, deadline_ms};
+use crate::handlers::Refusable;
+use crate::handlers::deciding::{controller_code, deadline_ms, submit};
 
 /// What the answer for a partition takes, but for its topic's name, which an error repeats.
 const ROW_BYTES: usize = 200;
@@ -22,19 +22,15 @@ const ROW_BYTES: usize = 200;
 pub struct ElectLeaders;
 
 impl Handler for ElectLeaders {
-    type Request = ElectLeadersRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ElectLeadersRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: ElectLeadersRequest) -> Option<ElectLeadersResponse> {
+    fn refusal(request: Request) -> Option<Response> {
         Some(refuse(&request, ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: ElectLeadersRequest,
-    ) -> Reply<ElectLeadersResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let election = match request.election_type {
             0 => ElectionType::Preferred,
             1 => ElectionType::Unclean,
@@ -57,55 +53,45 @@ impl Handler for ElectLeaders {
                 });
                 partitions.collect()
             });
-        let (sender, receiver) = oneshot::channel();
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            move |context, _| elect_leaders(context, election, named.as_deref()),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| match reply {
+        let decided = submit(node, deadline_ms(request.timeout_ms), move |context, _| {
+            elect_leaders(context, election, named.as_deref())
+        });
+        Reply::after(decided, Keeps::Request, move |reply| match reply {
             // Of all partitions it may be many.
-            Ok(results) => Reply::blocking(move || respond(&results)),
+            Ok(results) => Reply::blocking(move || respond(results)),
             Err(error) => Reply::Now(refuse(&request, controller_code(error))),
         })
     }
 }
 
 /// The first version has no error but those of the partitions.
-fn refuse(request: &ElectLeadersRequest, error: ErrorCode) -> ElectLeadersResponse {
+fn refuse(request: &Request, error: ErrorCode) -> Response {
     let partition = |index: &i32| PartitionResult {
         partition_id: *index,
-        error_code: error.code(),
-        error_message: None,
+        ..PartitionResult::refused(error)
     };
     let topics = request.topic_partitions.iter().flatten();
     let refused = topics.map(|topic| ReplicaElectionResult {
         topic: topic.topic.clone(),
         partition_result: topic.partitions.iter().map(partition).collect(),
     });
-    ElectLeadersResponse {
-        error_code: error.code(),
+    Response {
         replica_election_results: refused.collect(),
-        ..ElectLeadersResponse::default()
+        ..Response::refused(error)
     }
 }
 
-fn respond(results: &ElectionResults) -> ElectLeadersResponse {
-    let partition = |(index, result): &(i32, Result<(), ElectionError>)| {
-        let error = result.as_ref().err();
-        PartitionResult {
-            partition_id: *index,
-            error_code: error.map_or(ErrorCode::None, ElectionError::code).code(),
-            error_message: error.map(|error| error.to_string().into()),
-        }
+fn respond(results: ElectionResults) -> Response {
+    let partition = |(partition_id, result): (i32, Result<(), ElectionError>)| PartitionResult {
+        partition_id,
+        ..PartitionResult::telling(result)
     };
-    let topics = results.iter().map(|(topic, results)| ReplicaElectionResult {
-        topic: (&**topic).into(),
-        partition_result: results.iter().map(partition).collect(),
+    let topics = results.into_iter().map(|(topic, results)| ReplicaElectionResult {
+        topic: (&*topic).into(),
+        partition_result: results.into_iter().map(partition).collect(),
     });
-    ElectLeadersResponse {
+    Response {
         replica_election_results: topics.collect(),
-        ..ElectLeadersResponse::default()
+        ..Response::default()
     }
 }

@@ -6,62 +6,42 @@ use std::sync::Arc;
 
 use controller::Decision;
 use metadata::image::Topics;
+use model::BrokerId;
 use model::acl::Operation;
-use model::{BrokerId, ErrorCode};
-use tokio::sync::oneshot;
 use wire::messages::list_partition_reassignments::{
-    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, OngoingPartitionReassignment,
-    OngoingTopicReassignment,
+    ListPartitionReassignmentsRequest as Request, ListPartitionReassignmentsResponse as Response,
+    OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
-use crate::handlers::topics::{controller_code, deadline_ms};
+use crate::handlers::deciding::{deadline_ms, submit};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct ListPartitionReassignments;
 
 impl Handler for ListPartitionReassignments {
-    type Request = ListPartitionReassignmentsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ListPartitionReassignmentsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
-    fn refusal(_: ListPartitionReassignmentsRequest) -> Option<ListPartitionReassignmentsResponse> {
-        Some(refuse(ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED))
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: ListPartitionReassignmentsRequest,
-    ) -> Reply<ListPartitionReassignmentsResponse> {
-        let (sender, receiver) = oneshot::channel();
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            |context, _| Decision::without_records(context.image.topics.clone()),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| match reply {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+        let decided = submit(node, deadline_ms(request.timeout_ms), |context, _| {
+            Decision::without_records(context.image.topics.clone())
+        });
+        Reply::after(decided, Keeps::Request, move |reply| match reply {
             // They may be many.
             Ok(topics) => Reply::blocking(move || respond(&request, &topics)),
-            Err(error) => Reply::Now(refuse(controller_code(error), &error.to_string())),
+            Err(error) => Reply::refused(error),
         })
     }
 }
 
-fn refuse(code: ErrorCode, why: &str) -> ListPartitionReassignmentsResponse {
-    ListPartitionReassignmentsResponse {
-        error_code: code.code(),
-        error_message: Some(why.into()),
-        ..ListPartitionReassignmentsResponse::default()
-    }
-}
-
-fn respond(
-    request: &ListPartitionReassignmentsRequest,
-    known: &Topics,
-) -> ListPartitionReassignmentsResponse {
+fn respond(request: &Request, known: &Topics) -> Response {
     let mut named = BTreeSet::new();
     for topic in request.topics.iter().flatten() {
         if let Some(found) = known.by_name(&topic.name) {
@@ -88,9 +68,9 @@ fn respond(
             }),
         }
     }
-    ListPartitionReassignmentsResponse {
+    Response {
         error_message: None,
         topics,
-        ..ListPartitionReassignmentsResponse::default()
+        ..Response::default()
     }
 }

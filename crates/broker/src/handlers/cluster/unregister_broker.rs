@@ -2,50 +2,36 @@
 
 use std::sync::Arc;
 
-use controller::{BrokerError, unregister_broker};
+use controller::unregister_broker;
+use model::BrokerId;
 use model::acl::Operation;
-use model::{BrokerId, ErrorCode};
-use wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
+use wire::messages::unregister_broker::{
+    UnregisterBrokerRequest as Request, UnregisterBrokerResponse as Response,
+};
 
-use super::outcome;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::deciding::outcome;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct UnregisterBroker;
 
 impl Handler for UnregisterBroker {
-    type Request = UnregisterBrokerRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<UnregisterBrokerRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(_: UnregisterBrokerRequest) -> Option<UnregisterBrokerResponse> {
-        Some(UnregisterBrokerResponse {
-            throttle_time_ms: 0,
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            error_message: Some(CLUSTER_REFUSED.into()),
-        })
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: UnregisterBrokerRequest,
-    ) -> Reply<UnregisterBrokerResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let id = BrokerId(request.broker_id);
         let decided = node
             .controller
             .ask_for_client(move |context, sessions, _| unregister_broker(context, sessions, id));
-        Reply::after(decided, Keeps::Bytes(0), move |reply| {
-            let (error, message) = match outcome(reply, BrokerError::code) {
-                Ok(()) => (ErrorCode::None, None),
-                Err((error, message)) => (error, Some(message)),
-            };
-            Reply::Now(UnregisterBrokerResponse {
-                throttle_time_ms: 0,
-                error_code: error.code(),
-                error_message: message.map(Into::into),
-            })
+        Reply::after(decided, Keeps::Bytes(0), |reply| {
+            Reply::Now(Response::telling(outcome(reply)))
         })
     }
 }

@@ -20,13 +20,14 @@ use model::config::{
 use model::{ErrorCode, validate_topic_name};
 use wire::Str;
 use wire::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse,
-    DescribeConfigsResult, DescribeConfigsSynonym,
+    DescribeConfigsRequest as Request, DescribeConfigsResource, DescribeConfigsResourceResult,
+    DescribeConfigsResponse as Response, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 
-use super::{BROKER_LOGGER, Refusal, authorize};
+use super::{BROKER_LOGGER, authorize, wrong};
 use crate::config::{ConfigSource, Layers, NodeConfig, Setting};
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::Refusal;
 use crate::log_levels;
 
 /// What the texts of one entry take, about: its value, and its synonyms'.
@@ -38,19 +39,15 @@ const TOPIC_BYTES: usize = 10_000;
 pub struct DescribeConfigs;
 
 impl Handler for DescribeConfigs {
-    type Request = DescribeConfigsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeConfigsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[
         (Operation::DescribeConfigs, ResourceType::Topic),
         (Operation::DescribeConfigs, ResourceType::Group),
         (Operation::DescribeConfigs, ResourceType::Cluster),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeConfigsRequest,
-    ) -> Reply<DescribeConfigsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         Reply::Now(describe(
             &node.rights(context),
             &node.metadata.image(),
@@ -61,12 +58,7 @@ impl Handler for DescribeConfigs {
 }
 
 /// Answers a request from the image.
-fn describe(
-    rights: &Rights,
-    image: &Image,
-    node: &NodeConfig,
-    request: &DescribeConfigsRequest,
-) -> DescribeConfigsResponse {
+fn describe(rights: &Rights, image: &Image, node: &NodeConfig, request: &Request) -> Response {
     // Tools ask for all topics in one request.
     let mut budget = AnswerBudget::default().widened(image.topics.len().saturating_mul(TOPIC_BYTES));
     let mut seen = BTreeSet::new();
@@ -89,13 +81,12 @@ fn describe(
             };
             let kind = ConfigKind(resource.resource_type);
             let allowed = authorize(rights, Operation::DescribeConfigs, kind, &resource.resource_name);
-            let described = allowed.and_then(|()| match budget.check() {
-                Ok(()) => description.configs(),
-                Err(full) => Err((full.code(), full.to_string())),
-            });
+            let described = allowed
+                .and_then(|()| budget.check().map_err(Refusal::from))
+                .and_then(|()| description.configs());
             let (error, message, configs) = match described {
                 Ok(configs) => (ErrorCode::None, Str::new(), configs),
-                Err((error, message)) => (error, message.into(), Vec::new()),
+                Err(why) => (why.code, why.message.unwrap_or_default(), Vec::new()),
             };
             for entry in &configs {
                 let documentation = entry.documentation.as_ref().map_or(0, |text| text.len());
@@ -111,7 +102,7 @@ fn describe(
             }
         })
         .collect();
-    DescribeConfigsResponse {
+    Response {
         throttle_time_ms: 0,
         results,
     }
@@ -121,7 +112,7 @@ fn describe(
 struct Description<'a> {
     image: &'a Image,
     node: &'a NodeConfig,
-    request: &'a DescribeConfigsRequest,
+    request: &'a Request,
     resource: &'a DescribeConfigsResource,
     /// The keys it asks for; none asks for all.
     keys: BTreeSet<&'a str>,
@@ -139,10 +130,7 @@ impl Description<'_> {
                 self.check_broker(name, " or empty string,")?;
                 Ok(self.of_this_broker())
             }
-            BROKER_LOGGER if name.is_empty() => Err((
-                ErrorCode::InvalidRequest,
-                "Broker id must not be empty".to_owned(),
-            )),
+            BROKER_LOGGER if name.is_empty() => Err(wrong("Broker id must not be empty")),
             BROKER_LOGGER => {
                 self.check_broker(name, "")?;
                 Ok(self.of_loggers())
@@ -153,17 +141,14 @@ impl Description<'_> {
                 client_metrics_keys(),
                 "Client metrics subscription name",
             ),
-            ConfigKind(kind) => Err((
-                ErrorCode::InvalidRequest,
-                format!("Unexpected resource type {kind}"),
-            )),
+            ConfigKind(kind) => Err(wrong(format!("Unexpected resource type {kind}"))),
         }
     }
 
     fn of_topic(&self, name: &str) -> Result<Configs, Refusal> {
-        validate_topic_name(name).map_err(|error| (ErrorCode::InvalidTopicException, error.to_string()))?;
+        validate_topic_name(name).map_err(|error| Refusal::new(ErrorCode::InvalidTopicException, error))?;
         if self.image.topics.by_name(name).is_none() {
-            return Err((ErrorCode::UnknownTopicOrPartition, String::new()));
+            return Err(ErrorCode::UnknownTopicOrPartition.into());
         }
         let given = self.image.configs.topic(name);
         let layers = Layers::of_topic(self.image, self.node, given);
@@ -177,12 +162,9 @@ impl Description<'_> {
     }
 
     fn check_broker(&self, name: &str, or: &str) -> Result<(), Refusal> {
-        let id = name.parse::<i32>().map_err(|_| {
-            (
-                ErrorCode::InvalidRequest,
-                format!("Broker id must be an integer, but it is: {name}"),
-            )
-        })?;
+        let id = name
+            .parse::<i32>()
+            .map_err(|_| wrong(format!("Broker id must be an integer, but it is: {name}")))?;
         if id == self.node.node_id.0 {
             return Ok(());
         }
@@ -190,7 +172,7 @@ impl Description<'_> {
             "Unexpected broker id, expected {}{or} but received {id}",
             self.node.node_id.0
         );
-        Err((ErrorCode::InvalidRequest, message))
+        Err(wrong(message))
     }
 
     fn of_this_broker(&self) -> Configs {
@@ -233,7 +215,7 @@ impl Description<'_> {
     fn of_named(&self, kind: ConfigKind, keys: &'static [ConfigKey], what: &str) -> Result<Configs, Refusal> {
         let name = &*self.resource.resource_name;
         if name.is_empty() {
-            return Err((ErrorCode::InvalidRequest, format!("{what} must not be empty")));
+            return Err(wrong(format!("{what} must not be empty")));
         }
         let layers = Layers::of_resource(self.image, self.node, kind, name);
         let given = self.image.configs.of(kind, name);
@@ -336,7 +318,7 @@ mod tests {
     use metadata::{Delta, MetadataRecord};
     use wire::internal::metadata_log::{ConfigRecord, TopicRecord};
 
-    fn asked(request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
+    fn asked(request: &Request) -> Response {
         describe(&Rights::all(), &image(), &node(), request)
     }
 
@@ -374,7 +356,7 @@ mod tests {
     }
 
     fn ask(kind: i8, name: &str, keys: Option<&[&str]>) -> DescribeConfigsResult {
-        let request = DescribeConfigsRequest {
+        let request = Request {
             resources: vec![DescribeConfigsResource {
                 resource_type: kind,
                 resource_name: name.into(),
@@ -482,10 +464,10 @@ mod tests {
             resource_name: format!("group-{number}").into(),
             configuration_keys: None,
         };
-        let request = DescribeConfigsRequest {
+        let request = Request {
             resources: (0..20_000).map(resource).collect(),
             include_documentation: true,
-            ..DescribeConfigsRequest::default()
+            ..Request::default()
         };
         let results = asked(&request).results;
         assert_eq!(results.len(), 20_000);
@@ -503,9 +485,9 @@ mod tests {
             resource_name: "1".into(),
             configuration_keys: None,
         };
-        let request = DescribeConfigsRequest {
+        let request = Request {
             resources: vec![broker; 60_000],
-            ..DescribeConfigsRequest::default()
+            ..Request::default()
         };
         assert_eq!(asked(&request).results.len(), 1);
     }

@@ -11,11 +11,12 @@ use metadata::image::ConfigKind;
 use model::ErrorCode;
 use model::acl::Operation;
 use wire::messages::list_config_resources::{
-    ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
+    ConfigResource, ListConfigResourcesRequest as Request, ListConfigResourcesResponse as Response,
 };
 
 use super::BROKER_LOGGER;
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::{Refusable, Refusal};
 
 const KINDS: [ConfigKind; 5] = [
     ConfigKind::TOPIC,
@@ -32,38 +33,28 @@ const NAME: usize = 50;
 pub struct ListConfigResources;
 
 impl Handler for ListConfigResources {
-    type Request = ListConfigResourcesRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ListConfigResourcesRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Cluster(Operation::DescribeConfigs);
 
-    fn refusal(_: ListConfigResourcesRequest) -> Option<ListConfigResourcesResponse> {
-        Some(ListConfigResourcesResponse {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            ..ListConfigResourcesResponse::default()
-        })
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ListConfigResourcesRequest,
-    ) -> Reply<ListConfigResourcesResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let mut kinds: BTreeSet<ConfigKind> = request.resource_types.into_iter().map(ConfigKind).collect();
         if context.api_version == 0 {
             kinds = [ConfigKind::CLIENT_METRICS].into();
         } else if kinds.is_empty() {
             kinds = KINDS.into();
         }
-        let image = node.metadata.image();
-        let (error, config_resources) = match list(&image, &kinds) {
-            Ok(resources) => (ErrorCode::None, resources),
-            Err(error) => (error, Vec::new()),
-        };
-        Reply::Now(ListConfigResourcesResponse {
-            throttle_time_ms: 0,
-            error_code: error.code(),
-            config_resources,
-        })
+        match list(&node.metadata.image(), &kinds) {
+            Ok(config_resources) => Reply::Now(Response {
+                config_resources,
+                ..Response::default()
+            }),
+            Err(error) => Reply::refused(error),
+        }
     }
 }
 

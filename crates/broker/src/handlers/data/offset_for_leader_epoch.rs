@@ -10,13 +10,13 @@ use model::{ErrorCode, LeaderEpoch};
 use storage::EpochEnd;
 use tokio::time::timeout;
 use wire::messages::offset_for_leader_epoch::{
-    EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
-    OffsetForLeaderTopicResult,
+    EpochEndOffset, OffsetForLeaderEpochRequest as Request, OffsetForLeaderEpochResponse as Response,
+    OffsetForLeaderPartition, OffsetForLeaderTopicResult,
 };
 
-use super::guide::{Guide, Named};
+use super::guide::Guide;
 use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
-use crate::replicas::{Hosted, Topics};
+use crate::replicas::Topics;
 
 /// For how long a client that has heard of a newer leader waits until this broker has too: clients ask right after a change, and
 /// some look again only after a second.
@@ -26,35 +26,28 @@ const CATCH_UP: Duration = Duration::from_millis(500);
 pub struct OffsetForLeaderEpoch;
 
 impl Handler for OffsetForLeaderEpoch {
-    type Request = OffsetForLeaderEpochRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<OffsetForLeaderEpochRequest>(Place::Inline);
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::Topic),
         (Operation::ClusterAction, ResourceType::Cluster),
     ]);
 
-    fn charge(request: &OffsetForLeaderEpochRequest) -> Charge {
+    fn charge(request: &Request) -> Charge {
         match request.replica_id >= 0 {
             true => Charge::Exempt,
             false => Charge::Time,
         }
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: OffsetForLeaderEpochRequest,
-    ) -> Reply<OffsetForLeaderEpochResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         when_known(Guide::of(node, context), request)
     }
 }
 
 /// Answers at once, or when the metadata has reached the epochs that the client knows.
-pub(super) fn when_known(
-    mut guide: Guide,
-    request: OffsetForLeaderEpochRequest,
-) -> Reply<OffsetForLeaderEpochResponse> {
+pub(super) fn when_known(mut guide: Guide, request: Request) -> Reply<Response> {
     if guide.rights.are_a_brokers() {
         guide.rights = Rights::all();
     }
@@ -71,7 +64,7 @@ pub(super) fn when_known(
     Reply::of_future(answer, Keeps::Request)
 }
 
-fn is_known(image: &Image, rights: &Rights, request: &OffsetForLeaderEpochRequest) -> bool {
+fn is_known(image: &Image, rights: &Rights, request: &Request) -> bool {
     request.topics.iter().all(|topic| {
         // To be kept waiting would tell that it exists.
         let known = image
@@ -84,29 +77,22 @@ fn is_known(image: &Image, rights: &Rights, request: &OffsetForLeaderEpochReques
     })
 }
 
-pub(super) fn offset_for_leader_epoch(
-    guide: &Guide,
-    request: &OffsetForLeaderEpochRequest,
-) -> OffsetForLeaderEpochResponse {
+pub(super) fn offset_for_leader_epoch(guide: &Guide, request: &Request) -> Response {
     let topics = guide.replicas.topics();
     let answers = request.topics.iter().map(|topic| {
         let allowed = guide.rights.on_topic(Operation::Describe, &topic.topic);
-        let partitions = topic.partitions.iter();
+        let partitions = topic.partitions.iter().map(|asked| {
+            let end = allowed.and_then(|()| find((&topics, guide), &topic.topic, asked));
+            answer(asked, end)
+        });
         OffsetForLeaderTopicResult {
             topic: topic.topic.clone(),
-            partitions: partitions
-                .map(|asked| {
-                    answer(
-                        asked,
-                        allowed.and_then(|()| find((&topics, guide), &topic.topic, asked)),
-                    )
-                })
-                .collect(),
+            partitions: partitions.collect(),
         }
     });
-    OffsetForLeaderEpochResponse {
+    Response {
         topics: answers.collect(),
-        ..OffsetForLeaderEpochResponse::default()
+        ..Response::default()
     }
 }
 
@@ -115,14 +101,7 @@ fn find(
     topic: &str,
     asked: &OffsetForLeaderPartition,
 ) -> Result<Option<EpochEnd>, ErrorCode> {
-    let hosted = topics
-        .by_name(topic)
-        .and_then(|topic| topic.partitions.get(&asked.partition));
-    let missing = || guide.missing(Named::Name(topic), asked.partition);
-    let partition = match hosted.ok_or_else(missing)? {
-        Hosted::Online(partition) => partition,
-        Hosted::Offline => return Err(ErrorCode::KafkaStorageError),
-    };
+    let partition = guide.online(topics, topic, asked.partition)?;
     let current = Some(LeaderEpoch(asked.current_leader_epoch)).filter(|epoch| epoch.0 >= 0);
     let end = partition.epoch_end(LeaderEpoch(asked.leader_epoch), current);
     end.map_err(|refusal| refusal.code())

@@ -22,8 +22,8 @@ use replication::{Accepted, Acks, AppendRefused};
 use storage::{AppendError, JudgedBatches};
 use wire::Str;
 use wire::messages::produce::{
-    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceData,
-    TopicProduceResponse,
+    PartitionProduceData, PartitionProduceResponse, ProduceRequest as Request, ProduceResponse as Response,
+    TopicProduceData, TopicProduceResponse,
 };
 use wire::records::{Attributes, BatchHeader, Codec};
 
@@ -35,6 +35,7 @@ use super::guide::{Guide, Named};
 use crate::dispatch::{
     Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
 };
+use crate::handlers::Refusal;
 use crate::replicas::{Hosted, HostedPartition, HostedTopic, ProduceToken, Sequence, Topics, Waits};
 
 /// The first version that may carry zstd.
@@ -53,9 +54,9 @@ const INLINE_UNPACKED_MAX: usize = 2 << 20;
 pub struct Produce;
 
 impl Handler for Produce {
-    type Request = ProduceRequest;
+    type Request = Request;
 
-    const SPEC: ApiSpec = ApiSpec::of::<ProduceRequest>(Place::InlineWhileFast)
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast)
         .pipelined()
         .advertised_from(0);
     const ACCESS: Access = Access::Each(&[
@@ -63,11 +64,11 @@ impl Handler for Produce {
         (Operation::Write, ResourceType::TransactionalId),
     ]);
 
-    fn charge(_: &ProduceRequest) -> Charge {
+    fn charge(_: &Request) -> Charge {
         Charge::Produced
     }
 
-    fn handle(node: &Arc<Node>, context: &RequestContext, request: ProduceRequest) -> Reply<ProduceResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let guide = Guide::of(node, context);
         if !guide.rights.are_unbounded() && !may_transact(&guide.rights, &request) {
             return match Acks::from_number(request.acks) {
@@ -93,11 +94,11 @@ impl Handler for Produce {
 }
 
 #[cfg(test)]
-pub(super) fn produce(guide: Guide, request: ProduceRequest) -> Reply<ProduceResponse> {
+pub(super) fn produce(guide: Guide, request: Request) -> Reply<Response> {
     append(guide, request, Answers::NONE)
 }
 
-fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<ProduceResponse> {
+fn append(guide: Guide, request: Request, enlisted: Answers) -> Reply<Response> {
     let Some(acks) = Acks::from_number(request.acks) else {
         return Reply::Now(refuse_allowed(&request, &guide, ErrorCode::InvalidRequiredAcks));
     };
@@ -118,9 +119,9 @@ fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<Pro
         left_from: None,
     };
     let data = request.topic_data;
-    let mut response = ProduceResponse {
+    let mut response = Response {
         responses: data.iter().map(|topic| append.topic(&topics, topic)).collect(),
-        ..ProduceResponse::default()
+        ..Response::default()
     };
     let Some(left_from) = append.left_from.take() else {
         return append.reply(response);
@@ -132,7 +133,7 @@ fn append(guide: Guide, request: ProduceRequest, enlisted: Answers) -> Reply<Pro
 }
 
 /// Refuses with `code` what is not refused for want of rights.
-fn refuse_allowed(request: &ProduceRequest, guide: &Guide, code: ErrorCode) -> ProduceResponse {
+fn refuse_allowed(request: &Request, guide: &Guide, code: ErrorCode) -> Response {
     refuse_all(request, |topic| {
         let named = named(guide.version, &topic.name, topic.topic_id);
         guide.allows(Operation::Write, named).err().unwrap_or(code)
@@ -144,8 +145,8 @@ fn after_handover(
     held: impl Future<Output = ()> + Send + 'static,
     guide: Guide,
     acks: Acks,
-    request: ProduceRequest,
-) -> Reply<ProduceResponse> {
+    request: Request,
+) -> Reply<Response> {
     let refused = async move {
         held.await;
         match acks {
@@ -180,21 +181,9 @@ struct Append {
 /// A topic as it is named, and as it is here.
 type Found<'t> = (Named<'t>, Option<&'t HostedTopic>);
 
-/// Why a partition was not appended to, before its replica was asked.
-struct Refusal {
-    code: ErrorCode,
-    message: Option<&'static str>,
-}
-
-impl From<ErrorCode> for Refusal {
-    fn from(code: ErrorCode) -> Refusal {
-        Refusal { code, message: None }
-    }
-}
-
 impl Append {
     /// What the appends come to, once all are done.
-    fn reply(self, response: ProduceResponse) -> Reply<ProduceResponse> {
+    fn reply(self, response: Response) -> Reply<Response> {
         let guide = self.guide;
         match (self.acks, self.waits) {
             (Acks::None, _) if has_error(&response) => Reply::Close("a produce with acks=0 failed"),
@@ -219,7 +208,7 @@ impl Append {
         topics: &Topics,
         data: &[TopicProduceData],
         left_from: usize,
-        response: &mut ProduceResponse,
+        response: &mut Response,
     ) {
         self.unpacked_max = usize::MAX;
         self.slots = 0;
@@ -306,7 +295,7 @@ impl Append {
                 }
             }
             Err(refusal) => PartitionProduceResponse {
-                error_message: refusal.message.map(Str::from_static),
+                error_message: refusal.message,
                 ..failed(data.index, refusal.code)
             },
         }
@@ -345,10 +334,8 @@ impl Append {
             return Err(self.guide.missing(named, index).into());
         };
         if is_internal(&topic.name) {
-            return Err(Refusal {
-                code: ErrorCode::InvalidTopicException,
-                message: Some("clients may not write to internal topics"),
-            });
+            let why = "clients may not write to internal topics";
+            return Err(Refusal::fixed(ErrorCode::InvalidTopicException, why));
         }
         match hosted {
             Hosted::Online(partition) => Ok(partition),
@@ -358,12 +345,9 @@ impl Append {
 
     /// What depends on the version; the rules of a batch are the log's.
     fn check(&self, data: &PartitionProduceData) -> Result<(Bytes, Option<BatchHeader>), Refusal> {
-        let no_batch = Refusal {
-            code: ErrorCode::InvalidRecord,
-            message: Some("exactly one batch is expected"),
-        };
         let Some(records) = data.records.as_ref().filter(|records| !records.is_empty()) else {
-            return Err(no_batch);
+            let why = "exactly one batch is expected";
+            return Err(Refusal::fixed(ErrorCode::InvalidRecord, why));
         };
         let records = records.to_bytes().map_err(|_| ErrorCode::UnknownServerError)?;
         let header = BatchHeader::parse(&records).ok();
@@ -371,10 +355,8 @@ impl Append {
             .as_ref()
             .map_or(Attributes::default(), |header| header.attributes);
         if attributes.codec() == Ok(Codec::Zstd) && self.guide.version < ZSTD_VERSION {
-            return Err(Refusal {
-                code: ErrorCode::UnsupportedCompressionType,
-                message: Some("zstd needs Produce version 7"),
-            });
+            let why = "zstd needs Produce version 7";
+            return Err(Refusal::fixed(ErrorCode::UnsupportedCompressionType, why));
         }
         if attributes.is_transactional() && self.transactional_id.is_none() {
             return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());

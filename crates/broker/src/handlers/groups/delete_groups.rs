@@ -11,10 +11,12 @@ use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
 use tokio::sync::oneshot;
 use wire::Str;
-use wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
+use wire::messages::delete_groups::{
+    DeletableGroupResult, DeleteGroupsRequest as Request, DeleteGroupsResponse as Response,
+};
 
-use super::{MISMATCH, code, own};
-use crate::coordinators::{Waiter, ask_group};
+use super::{MISMATCH, code, own, submit};
+use crate::coordinators::ask_group;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::distinct;
 use crate::handlers::share::see_through;
@@ -23,15 +25,11 @@ use crate::handlers::share::see_through;
 pub struct DeleteGroups;
 
 impl Handler for DeleteGroups {
-    type Request = DeleteGroupsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DeleteGroupsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[(Operation::Delete, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DeleteGroupsRequest,
-    ) -> Reply<DeleteGroupsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let rights = node.rights(context);
         // All at once: those of one shard share its syncs.
         let asked: Vec<_> = distinct(request.groups_names.iter())
@@ -57,9 +55,9 @@ impl Handler for DeleteGroups {
                     error_message: None,
                 });
             }
-            Reply::Now(DeleteGroupsResponse {
+            Reply::Now(Response {
                 results,
-                ..DeleteGroupsResponse::default()
+                ..Response::default()
             })
         };
         Reply::of_future(answers, Keeps::Request)
@@ -68,16 +66,9 @@ impl Handler for DeleteGroups {
 
 fn delete(node: &Node, rights: &Rights, group: &Str) -> Result<oneshot::Receiver<Answer>, ErrorCode> {
     rights.on_group(Operation::Delete, group)?;
-    let (sender, receiver) = oneshot::channel();
-    // A connection that is gone waits for nothing.
-    let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
-    let id = own(group);
-    let decided = node
-        .groups()
-        .decide(group, |shard, now| shard.delete(now, &id, waiter));
-    decided
-        .map(|()| receiver)
-        .map_err(|unavailable| unavailable.code())
+    submit(node, group, |shard, now, waiter| {
+        shard.delete(now, &own(group), waiter)
+    })
 }
 
 async fn delete_with_state(node: Arc<Node>, errand: Errand) -> ErrorCode {

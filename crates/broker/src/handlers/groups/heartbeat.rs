@@ -7,29 +7,25 @@
 
 use std::sync::Arc;
 
-use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
+use wire::messages::heartbeat::{HeartbeatRequest as Request, HeartbeatResponse as Response};
 
 use super::{code, own, own_some};
 use crate::coordinators::Unavailable;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct Heartbeat;
 
 impl Handler for Heartbeat {
-    type Request = HeartbeatRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<HeartbeatRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: HeartbeatRequest,
-    ) -> Reply<HeartbeatResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
-            return Reply::Now(response(error));
+            return Reply::refused(error);
         }
         let heartbeat = coordinator::Heartbeat {
             group: own(&request.group_id),
@@ -37,21 +33,14 @@ impl Handler for Heartbeat {
             member: own(&request.member_id),
             instance: own_some(&request.group_instance_id),
         };
-        let error = match node
+        let outcome = match node
             .groups()
             .look(&request.group_id, |shard, now| shard.heartbeat(now, &heartbeat))
         {
-            Ok(result) => result.err().map_or(ErrorCode::None, code),
-            Err(Unavailable::Loading) => ErrorCode::None,
-            Err(unavailable) => unavailable.code(),
+            Ok(result) => result.map_err(code),
+            Err(Unavailable::Loading) => Ok(()),
+            Err(unavailable) => Err(unavailable.code()),
         };
-        Reply::Now(response(error))
-    }
-}
-
-fn response(error: ErrorCode) -> HeartbeatResponse {
-    HeartbeatResponse {
-        error_code: error.code(),
-        ..HeartbeatResponse::default()
+        Reply::Now(Response::telling(outcome))
     }
 }

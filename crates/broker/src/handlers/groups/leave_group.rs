@@ -8,26 +8,25 @@ use std::sync::Arc;
 use coordinator::{Answer, LeavingMember, LeftMember};
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
+use wire::messages::leave_group::{
+    LeaveGroupRequest as Request, LeaveGroupResponse as Response, MemberResponse,
+};
 
 use super::{MISMATCH, ask, code, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct LeaveGroup;
 
 impl Handler for LeaveGroup {
-    type Request = LeaveGroupRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<LeaveGroupRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: LeaveGroupRequest,
-    ) -> Reply<LeaveGroupResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
-            return Reply::Now(refused(error));
+            return Reply::refused(error);
         }
         let version = context.api_version;
         let members = if version <= 2 {
@@ -56,33 +55,26 @@ impl Handler for LeaveGroup {
             move |shard, now, waiter| shard.leave(now, leave, waiter),
             move |answer| match answer {
                 Ok(Answer::Leave(Ok(left))) => answered(version, &left),
-                Ok(Answer::Leave(Err(error))) => refused(code(error)),
-                Ok(_) => refused(MISMATCH),
-                Err(error) => refused(error),
+                Ok(Answer::Leave(Err(error))) => Response::refused(code(error)),
+                Ok(_) => Response::refused(MISMATCH),
+                Err(error) => Response::refused(error),
             },
         )
     }
 }
 
-fn answered(version: i16, left: &[LeftMember]) -> LeaveGroupResponse {
+fn answered(version: i16, left: &[LeftMember]) -> Response {
     let error = |member: &LeftMember| member.result.err().map_or(ErrorCode::None, code);
     if version <= 2 {
-        return refused(left.first().map_or(ErrorCode::None, error));
+        return Response::refused(left.first().map_or(ErrorCode::None, error));
     }
     let members = left.iter().map(|member| MemberResponse {
         member_id: text(&member.member),
         group_instance_id: member.instance.as_ref().map(text),
         error_code: error(member).code(),
     });
-    LeaveGroupResponse {
+    Response {
         members: members.collect(),
-        ..LeaveGroupResponse::default()
-    }
-}
-
-fn refused(error: ErrorCode) -> LeaveGroupResponse {
-    LeaveGroupResponse {
-        error_code: error.code(),
-        ..LeaveGroupResponse::default()
+        ..Response::default()
     }
 }

@@ -21,13 +21,12 @@ use model::{ErrorCode, Uuid};
 use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::offset_fetch::{
-    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
-    OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
-    OffsetFetchResponseTopic, OffsetFetchResponseTopics,
+    OffsetFetchRequest as Request, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+    OffsetFetchResponse as Response, OffsetFetchResponseGroup, OffsetFetchResponsePartition,
+    OffsetFetchResponsePartitions, OffsetFetchResponseTopic, OffsetFetchResponseTopics,
 };
 
-use super::{MISMATCH, code, own, own_some, text};
-use crate::coordinators::Waiter;
+use super::{MISMATCH, code, own, own_some, submit, text};
 use crate::dispatch::{
     Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
@@ -36,18 +35,14 @@ use crate::dispatch::{
 pub struct OffsetFetch;
 
 impl Handler for OffsetFetch {
-    type Request = OffsetFetchRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<OffsetFetchRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::Group),
         (Operation::Describe, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: OffsetFetchRequest,
-    ) -> Reply<OffsetFetchResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let stability = if request.require_stable {
             Stability::Required
@@ -95,7 +90,7 @@ struct Asking {
 }
 
 impl Asking {
-    fn go_on(mut self) -> Reply<OffsetFetchResponse> {
+    fn go_on(mut self) -> Reply<Response> {
         while let Some(group) = self.left.next() {
             let mut answer = match self.ask(&group) {
                 Ok(answer) => answer,
@@ -139,14 +134,9 @@ impl Asking {
             topics,
             stability: self.stability,
         };
-        let (sender, receiver) = oneshot::channel();
-        // A connection that is gone waits for nothing.
-        let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
-        let groups = &self.node.groups();
-        groups
-            .decide(&group.group_id, |shard, now| shard.fetch(now, request, waiter))
-            .map_err(|unavailable| unavailable.code())?;
-        Ok(receiver)
+        submit(&self.node, &group.group_id, |shard, now, waiter| {
+            shard.fetch(now, request, waiter)
+        })
     }
 
     fn by_id(&self) -> bool {
@@ -202,7 +192,7 @@ impl Asking {
 }
 
 /// Before v8 the request is about one group.
-fn single_group(request: OffsetFetchRequest) -> OffsetFetchRequestGroup {
+fn single_group(request: Request) -> OffsetFetchRequestGroup {
     let topics = request.topics.map(|topics| {
         let topics = topics.into_iter().map(|topic| OffsetFetchRequestTopics {
             name: topic.name,
@@ -340,11 +330,11 @@ fn refused_topic(topic: &OffsetFetchRequestTopics, error: ErrorCode) -> OffsetFe
     }
 }
 
-fn response(version: i16, mut groups: Vec<OffsetFetchResponseGroup>) -> OffsetFetchResponse {
+fn response(version: i16, mut groups: Vec<OffsetFetchResponseGroup>) -> Response {
     if version >= 8 {
-        return OffsetFetchResponse {
+        return Response {
             groups,
-            ..OffsetFetchResponse::default()
+            ..Response::default()
         };
     }
     let group = groups.pop().unwrap_or_default();
@@ -362,10 +352,10 @@ fn response(version: i16, mut groups: Vec<OffsetFetchResponseGroup>) -> OffsetFe
             })
             .collect(),
     });
-    OffsetFetchResponse {
+    Response {
         topics: topics.collect(),
         error_code: group.error_code,
-        ..OffsetFetchResponse::default()
+        ..Response::default()
     }
 }
 

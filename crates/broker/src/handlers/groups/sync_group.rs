@@ -10,30 +10,27 @@ use bytes::Bytes;
 use coordinator::Answer;
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
+use wire::messages::sync_group::{SyncGroupRequest as Request, SyncGroupResponse as Response};
 
 use super::{MISMATCH, ask, code, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct SyncGroup;
 
 impl Handler for SyncGroup {
-    type Request = SyncGroupRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<SyncGroupRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast).parking();
     const ACCESS: Access = Access::Each(&[(Operation::Read, ResourceType::Group)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: SyncGroupRequest,
-    ) -> Reply<SyncGroupResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let says_protocol = request.protocol_type.is_some() && request.protocol_name.is_some();
         if context.api_version >= 5 && !says_protocol {
-            return Reply::Now(refused(ErrorCode::InconsistentGroupProtocol));
+            return Reply::refused(ErrorCode::InconsistentGroupProtocol);
         }
         if let Err(error) = node.rights(context).on_group(Operation::Read, &request.group_id) {
-            return Reply::Now(refused(error));
+            return Reply::refused(error);
         }
         let assignments = request.assignments.iter().map(|assignment| {
             (
@@ -55,23 +52,16 @@ impl Handler for SyncGroup {
             &request.group_id,
             move |shard, now, waiter| shard.sync(now, sync, waiter),
             |answer| match answer {
-                Ok(Answer::Sync(Ok(synced))) => SyncGroupResponse {
+                Ok(Answer::Sync(Ok(synced))) => Response {
                     protocol_type: synced.protocol_type.as_ref().map(text),
                     protocol_name: synced.protocol.as_ref().map(text),
                     assignment: synced.assignment,
-                    ..SyncGroupResponse::default()
+                    ..Response::default()
                 },
-                Ok(Answer::Sync(Err(error))) => refused(code(error)),
-                Ok(_) => refused(MISMATCH),
-                Err(error) => refused(error),
+                Ok(Answer::Sync(Err(error))) => Response::refused(code(error)),
+                Ok(_) => Response::refused(MISMATCH),
+                Err(error) => Response::refused(error),
             },
         )
-    }
-}
-
-fn refused(error: ErrorCode) -> SyncGroupResponse {
-    SyncGroupResponse {
-        error_code: error.code(),
-        ..SyncGroupResponse::default()
     }
 }

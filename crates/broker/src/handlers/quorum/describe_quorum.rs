@@ -11,19 +11,22 @@ use quorum::raft::{ReplicaProgress, VoterSet};
 use quorum_controller::QuorumController;
 use wire::Str;
 use wire::messages::describe_quorum::{
-    DescribeQuorumRequest, DescribeQuorumRequestTopicData, DescribeQuorumResponse,
+    DescribeQuorumRequest as Request, DescribeQuorumRequestTopicData, DescribeQuorumResponse as Response,
     DescribeQuorumResponsePartitionData, DescribeQuorumResponseTopicData, Listener, Node as QuorumNode,
     ReplicaState,
 };
 
 use super::operators;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::CLUSTER_REFUSED;
+use crate::handlers::{Refusable, Refusal};
 
 /// Apache Kafka says it with an empty text here, and its tools expect one.
 const NOTHING_WRONG: Option<Str> = Some(Str::from_static(""));
 
-const ONLY_ONE: &str = "only partition 0 of __cluster_metadata has a quorum";
+const ONLY_ONE: Refusal = Refusal::fixed(
+    ErrorCode::UnknownTopicOrPartition,
+    "only partition 0 of __cluster_metadata has a quorum",
+);
 /// So many topics and partitions without a quorum are refused one by one; more, by one error for all.
 const REFUSED_MAX: usize = 100;
 
@@ -31,23 +34,15 @@ const REFUSED_MAX: usize = 100;
 pub struct DescribeQuorum;
 
 impl Handler for DescribeQuorum {
-    type Request = DescribeQuorumRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeQuorumRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Describe);
 
-    fn refusal(_: DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {
-        Some(DescribeQuorumResponse {
-            error_code: ErrorCode::ClusterAuthorizationFailed.code(),
-            error_message: Some(CLUSTER_REFUSED.into()),
-            ..DescribeQuorumResponse::default()
-        })
+    fn refusal(_: Request) -> Option<Response> {
+        Some(Response::refused(Refusal::CLUSTER))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        _: &RequestContext,
-        request: DescribeQuorumRequest,
-    ) -> Reply<DescribeQuorumResponse> {
+    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
         let is_known = match request.topics.as_slice() {
             [topic] => {
                 &*topic.topic_name == CLUSTER_METADATA
@@ -69,26 +64,20 @@ impl Handler for DescribeQuorum {
     }
 }
 
-fn unknown(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
+fn unknown(request: &Request) -> Response {
     let named: usize = request
         .topics
         .iter()
         .map(|topic| 1 + topic.partitions.len())
         .sum();
     if named > REFUSED_MAX {
-        return DescribeQuorumResponse {
-            error_code: ErrorCode::UnknownTopicOrPartition.code(),
-            error_message: Some(ONLY_ONE.into()),
-            ..DescribeQuorumResponse::default()
-        };
+        return Response::refused(ONLY_ONE);
     }
     let partitions = |topic: &DescribeQuorumRequestTopicData| {
         let partitions = topic.partitions.iter();
         let refused = partitions.map(|partition| DescribeQuorumResponsePartitionData {
             partition_index: partition.partition_index,
-            error_code: ErrorCode::UnknownTopicOrPartition.code(),
-            error_message: Some(ONLY_ONE.into()),
-            ..DescribeQuorumResponsePartitionData::default()
+            ..DescribeQuorumResponsePartitionData::refused(ONLY_ONE)
         });
         refused.collect()
     };
@@ -99,13 +88,13 @@ fn unknown(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
             topic_name: topic.topic_name.clone(),
             partitions: partitions(topic),
         });
-    DescribeQuorumResponse {
+    Response {
         topics: topics.collect(),
-        ..DescribeQuorumResponse::default()
+        ..Response::default()
     }
 }
 
-fn describe(node: &QuorumController) -> DescribeQuorumResponse {
+fn describe(node: &QuorumController) -> Response {
     let raft = node.raft();
     let mut partition = DescribeQuorumResponsePartitionData {
         partition_index: 0,
@@ -129,7 +118,7 @@ fn describe(node: &QuorumController) -> DescribeQuorumResponse {
             partition.high_watermark = -1;
         }
     }
-    DescribeQuorumResponse {
+    Response {
         error_code: 0,
         error_message: NOTHING_WRONG,
         topics: vec![DescribeQuorumResponseTopicData {
@@ -137,7 +126,7 @@ fn describe(node: &QuorumController) -> DescribeQuorumResponse {
             partitions: vec![partition],
         }],
         nodes,
-        ..DescribeQuorumResponse::default()
+        ..Response::default()
     }
 }
 

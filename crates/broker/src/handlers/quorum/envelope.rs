@@ -1,15 +1,14 @@
 //! `Envelope` (KIP-590): a broker brings what a client asked it and only the active controller can do, and who asked.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::atomic::AtomicI64;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
 use model::ErrorCode;
 use model::acl::Operation;
-use wire::Segment;
-use wire::messages::envelope::{EnvelopeRequest, EnvelopeResponse};
+use wire::messages::envelope::{EnvelopeRequest as Request, EnvelopeResponse as Response};
+use wire::{Reader, Segment, Writer};
 
 use crate::config::ListenerUse;
 use crate::dispatch::{
@@ -25,19 +24,15 @@ const LENGTH_BYTES: usize = 4;
 pub struct Envelope;
 
 impl Handler for Envelope {
-    type Request = EnvelopeRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<EnvelopeRequest>(Place::Inline);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline);
     const ACCESS: Access = Access::Cluster(Operation::ClusterAction);
 
-    fn refusal(_: EnvelopeRequest) -> Option<EnvelopeResponse> {
+    fn refusal(_: Request) -> Option<Response> {
         Some(refused(ErrorCode::ClusterAuthorizationFailed))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: EnvelopeRequest,
-    ) -> Reply<EnvelopeResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         static FORWARDED: LazyLock<ApiTable> = LazyLock::new(|| ApiTable::new(APIS, ListenerUse::Broker));
         if !node.controller.is_active() {
             return Reply::Now(refused(ErrorCode::NotController));
@@ -55,16 +50,16 @@ impl Handler for Envelope {
     }
 }
 
-fn refused(error: ErrorCode) -> EnvelopeResponse {
-    EnvelopeResponse {
+fn refused(error: ErrorCode) -> Response {
+    Response {
         response_data: None,
         error_code: error.code(),
-        ..EnvelopeResponse::default()
+        ..Response::default()
     }
 }
 
 /// The client behind the broker.
-fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<ConnectionInfo>> {
+fn client(context: &RequestContext, request: &Request) -> Option<Arc<ConnectionInfo>> {
     let (principal, proof) = match &request.request_principal {
         Some(data) => read_principal(data.clone())?,
         None => (ANONYMOUS.to_owned(), Proof::None),
@@ -73,15 +68,11 @@ fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<Con
         [a, b, c, d] => Ipv4Addr::new(*a, *b, *c, *d).into(),
         bytes => Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).into(),
     };
+    let (broker, peer) = (&context.connection, SocketAddr::new(address.to_canonical(), 0));
     Some(Arc::new(ConnectionInfo {
-        id: context.connection.id,
-        peer: SocketAddr::new(address.to_canonical(), 0),
-        listener: context.connection.listener.clone(),
         principal: principal.into(),
         proof,
-        software: OnceLock::new(),
-        muted_until_ms: AtomicI64::default(),
-        at_end: OnceLock::new(),
+        ..ConnectionInfo::new(broker.id, peer, broker.listener.clone())
     }))
 }
 
@@ -89,44 +80,28 @@ fn client(context: &RequestContext, request: &EnvelopeRequest) -> Option<Arc<Con
 /// shown.
 pub(crate) fn principal_data(principal: &str, proof: Proof) -> Bytes {
     let (kind, name) = principal.split_once(':').unwrap_or(("User", principal));
-    let mut bytes = BytesMut::from(&[0, 0][..]);
+    let mut writer = Writer::new();
+    writer.put(&[0, 0]);
     for text in [kind, name] {
-        let mut length = text.len() + 1;
-        while length >= 0x80 {
-            bytes.extend_from_slice(&[u8::try_from(length & 0x7f).unwrap_or(0) | 0x80]);
-            length >>= 7;
-        }
-        bytes.extend_from_slice(&[u8::try_from(length).unwrap_or(0)]);
-        bytes.extend_from_slice(text.as_bytes());
+        writer.put_unsigned_varint(u32::try_from(text.len() + 1).unwrap_or(u32::MAX));
+        writer.put(text.as_bytes());
     }
-    bytes.extend_from_slice(&[u8::from(proof == Proof::Token), 0]);
-    bytes.freeze()
+    writer.put(&[u8::from(proof == Proof::Token), 0]);
+    // Only a range of a file can fail.
+    writer.into_bytes().unwrap_or_default()
 }
 
 /// Nothing that comes this way is ever taken for this node itself.
 fn read_principal(data: Bytes) -> Option<(String, Proof)> {
-    let mut rest = data.strip_prefix(&[0, 0])?;
+    let mut reader = Reader::new(data);
+    reader.read_i16().ok().filter(|version| *version == 0)?;
     let mut text = || {
-        let (mut length, mut shift) = (0usize, 0);
-        loop {
-            let (first, left) = rest.split_first()?;
-            rest = left;
-            length |= usize::from(first & 0x7f) << shift;
-            shift += 7;
-            if first & 0x80 == 0 {
-                break;
-            }
-            if shift > 28 {
-                return None;
-            }
-        }
-        let (text, left) = rest.split_at_checked(length.checked_sub(1)?)?;
-        rest = left;
-        std::str::from_utf8(text).ok().map(str::to_owned)
+        let length = reader.read_unsigned_varint().ok()?.checked_sub(1)?;
+        reader.string(usize::try_from(length).ok()?).ok()
     };
     let (kind, name) = (text()?, text()?);
     let principal = format!("{kind}:{name}");
-    let proof = match *rest.first()? {
+    let proof = match reader.read_i8().ok()? {
         0 if principal == ANONYMOUS => Proof::None,
         0 => Proof::Own,
         _ => Proof::Token,
@@ -135,7 +110,7 @@ fn read_principal(data: Bytes) -> Option<(String, Proof)> {
 }
 
 /// The answer to the client, once it is there.
-fn reply(node: &Arc<Node>, outcome: Outcome) -> Reply<EnvelopeResponse> {
+fn reply(node: &Arc<Node>, outcome: Outcome) -> Reply<Response> {
     match outcome {
         Outcome::Answer(frame) => Reply::Now(answer(node, &frame)),
         Outcome::Pending(pending) => Reply::Later {
@@ -153,7 +128,7 @@ fn reply(node: &Arc<Node>, outcome: Outcome) -> Reply<EnvelopeResponse> {
     }
 }
 
-fn answer(node: &Node, frame: &[Segment]) -> EnvelopeResponse {
+fn answer(node: &Node, frame: &[Segment]) -> Response {
     let mut bytes = BytesMut::new();
     for segment in frame {
         if let Segment::Bytes(part) = segment {
@@ -163,7 +138,7 @@ fn answer(node: &Node, frame: &[Segment]) -> EnvelopeResponse {
     // A client is answered once the image has its change, which may be before the controller has said how far it is.
     let acted_on = node.metadata.image().position.offset.0.saturating_add(1);
     let committed_end = acted_on.max(node.controller.standing().borrow().committed_end.0);
-    EnvelopeResponse {
+    Response {
         response_data: Some(bytes.freeze().slice(LENGTH_BYTES..)),
         error_code: 0,
         committed_end,
@@ -175,8 +150,8 @@ struct Enveloped {
     pending: Box<dyn Pending>,
 }
 
-impl Awaited<EnvelopeResponse> for Enveloped {
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<EnvelopeResponse>> {
+impl Awaited<Response> for Enveloped {
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<Response>> {
         let outcome = ready!(self.pending.poll(context));
         Poll::Ready(reply(&self.node, outcome))
     }

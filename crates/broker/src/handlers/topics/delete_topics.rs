@@ -10,31 +10,30 @@ use ::metadata::Image;
 use controller::{Context, Decision, DeletedTopic, TopicReference, delete_topics};
 use model::acl::{Operation, Resource, ResourceType};
 use model::{ErrorCode, Uuid};
-use tokio::sync::oneshot;
 use wire::Str;
-use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
+use wire::messages::delete_topics::{
+    DeletableTopicResult, DeleteTopicsRequest as Request, DeleteTopicsResponse as Response,
+};
 
-use super::{controller_code, deadline_ms, quota};
+use super::quota;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::deciding::{deadline_ms, submit};
 use crate::handlers::permissions::TOPIC_REFUSED;
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct DeleteTopics;
 
 impl Handler for DeleteTopics {
-    type Request = DeleteTopicsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DeleteTopicsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Each(&[
         (Operation::Delete, ResourceType::Cluster),
         (Operation::Delete, ResourceType::Topic),
         (Operation::Describe, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DeleteTopicsRequest,
-    ) -> Reply<DeleteTopicsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let topics = references(context.api_version, &request);
         if !node.config.topics.delete_enable {
             let error = if context.api_version < 3 {
@@ -42,34 +41,31 @@ impl Handler for DeleteTopics {
             } else {
                 ErrorCode::TopicDeletionDisabled
             };
-            return Reply::Now(all_refused(&topics, error, "Topic deletion is disabled."));
+            let why = Refusal::fixed(error, "Topic deletion is disabled.");
+            return Reply::Now(all_refused(&topics, &why));
         }
         let admitted = match quota::admit(node, context, Self::SPEC.key) {
             Ok(admitted) => admitted,
             Err(exhausted) => {
-                let error = ErrorCode::ThrottlingQuotaExceeded;
-                return Reply::Now(DeleteTopicsResponse {
+                let why = Refusal::new(ErrorCode::ThrottlingQuotaExceeded, exhausted);
+                return Reply::Now(Response {
                     throttle_time_ms: exhausted.0,
-                    ..all_refused(&topics, error, &exhausted.to_string())
+                    ..all_refused(&topics, &why)
                 });
             }
         };
-        let (sender, receiver) = oneshot::channel();
         let commands = topics.clone();
         let rights = node.rights(context);
         let (payer, asker) = (admitted.clone(), rights.clone());
-        node.controller.submit(
-            deadline_ms(request.timeout_ms),
-            move |context, _| payer.charge(context, decide(context, &asker, commands)),
-            // A connection that is gone waits for nothing.
-            move |reply| drop(sender.send(reply)),
-        );
-        Reply::after(receiver, Keeps::Request, move |reply| {
+        let decided = submit(node, deadline_ms(request.timeout_ms), move |context, _| {
+            payer.charge(context, decide(context, &asker, commands))
+        });
+        Reply::after(decided, Keeps::Request, move |reply| {
             let response = match reply {
                 Ok(decided) => respond(&rights, decided),
-                Err(error) => all_refused(&topics, controller_code(error), &error.to_string()),
+                Err(error) => all_refused(&topics, &error.into()),
             };
-            Reply::Now(DeleteTopicsResponse {
+            Reply::Now(Response {
                 throttle_time_ms: admitted.pause(),
                 ..response
             })
@@ -77,7 +73,7 @@ impl Handler for DeleteTopics {
     }
 }
 
-fn references(version: i16, request: &DeleteTopicsRequest) -> Vec<TopicReference> {
+fn references(version: i16, request: &Request) -> Vec<TopicReference> {
     let name = |name: &Str| Arc::from(&**name);
     if version < 6 {
         let names = request.topic_names.iter();
@@ -142,47 +138,39 @@ fn refusal(image: &Image, rights: &Rights, topic: &TopicReference) -> Option<Top
     }
 }
 
-fn respond(rights: &Rights, (results, forbidden): Decided) -> DeleteTopicsResponse {
+fn respond(rights: &Rights, (results, forbidden): Decided) -> Response {
     let result = |topic: DeletedTopic| {
-        let reference = TopicReference {
-            name: topic.name,
-            id: topic.id,
-        };
-        match topic.result {
-            Ok(()) => {
-                tracing::info!(topic = reference.name.as_deref(), id = %reference.id, "topic deleted");
-                rights.did(format_args!(
-                    "deleted the topic {}",
-                    reference.name.as_deref().unwrap_or_default()
-                ));
-                outcome(&reference, ErrorCode::None, None)
-            }
-            Err(error) => outcome(&reference, error.code(), Some(&error.to_string())),
+        if topic.result.is_ok() {
+            let name = topic.name.as_deref();
+            tracing::info!(topic = name, id = %topic.id, "topic deleted");
+            rights.did(format_args!("deleted the topic {}", name.unwrap_or_default()));
         }
+        outcome(topic.name.as_deref(), topic.id, topic.result)
     };
-    let refused = all_refused(&forbidden, ErrorCode::TopicAuthorizationFailed, TOPIC_REFUSED);
-    DeleteTopicsResponse {
+    let why = Refusal::fixed(ErrorCode::TopicAuthorizationFailed, TOPIC_REFUSED);
+    let refused = all_refused(&forbidden, &why);
+    Response {
         throttle_time_ms: 0,
         responses: results.into_iter().map(result).chain(refused.responses).collect(),
     }
 }
 
-fn all_refused(topics: &[TopicReference], error: ErrorCode, message: &str) -> DeleteTopicsResponse {
-    let responses = topics
-        .iter()
-        .map(|topic| outcome(topic, error, Some(message)))
-        .collect();
-    DeleteTopicsResponse {
+fn all_refused(topics: &[TopicReference], why: &Refusal) -> Response {
+    let refused = |topic: &TopicReference| outcome(topic.name.as_deref(), topic.id, Err(why.clone()));
+    Response {
         throttle_time_ms: 0,
-        responses,
+        responses: topics.iter().map(refused).collect(),
     }
 }
 
-fn outcome(topic: &TopicReference, error: ErrorCode, message: Option<&str>) -> DeletableTopicResult {
+fn outcome(
+    name: Option<&str>,
+    topic_id: Uuid,
+    result: Result<(), impl Into<Refusal>>,
+) -> DeletableTopicResult {
     DeletableTopicResult {
-        name: topic.name.as_deref().map(Into::into),
-        topic_id: topic.id,
-        error_code: error.code(),
-        error_message: message.map(Into::into),
+        name: name.map(Into::into),
+        topic_id,
+        ..DeletableTopicResult::telling(result)
     }
 }

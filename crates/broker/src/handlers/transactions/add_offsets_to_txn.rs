@@ -6,43 +6,35 @@ use std::sync::Arc;
 use coordinator::{AddPartitions, TransactionVersion};
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
+use wire::messages::add_offsets_to_txn::{
+    AddOffsetsToTxnRequest as Request, AddOffsetsToTxnResponse as Response,
+};
 
 use super::{ask, identity, may_commit, offsets_partition};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct AddOffsetsToTxn;
 
 impl Handler for AddOffsetsToTxn {
-    type Request = AddOffsetsToTxnRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AddOffsetsToTxnRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[
         (Operation::Write, ResourceType::TransactionalId),
         (Operation::Read, ResourceType::Group),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AddOffsetsToTxnRequest,
-    ) -> Reply<AddOffsetsToTxnResponse> {
-        let answer = |code: ErrorCode| AddOffsetsToTxnResponse {
-            error_code: code.code(),
-            ..AddOffsetsToTxnResponse::default()
-        };
-        if let Err(code) = may_commit(
-            &node.rights(context),
-            &request.transactional_id,
-            &request.group_id,
-        ) {
-            return Reply::Now(answer(code));
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        let rights = node.rights(context);
+        if let Err(code) = may_commit(&rights, &request.transactional_id, &request.group_id) {
+            return Reply::refused(code);
         }
         if request.transactional_id.is_empty() {
-            return Reply::Now(answer(ErrorCode::InvalidRequest));
+            return Reply::refused(ErrorCode::InvalidRequest);
         }
         let Some(partition) = offsets_partition(node, &request.group_id) else {
-            return Reply::Now(answer(ErrorCode::CoordinatorNotAvailable));
+            return Reply::refused(ErrorCode::CoordinatorNotAvailable);
         };
         let add = AddPartitions {
             id: (&*request.transactional_id).into(),
@@ -54,10 +46,8 @@ impl Handler for AddOffsetsToTxn {
         let added = async move {
             let id = add.id.clone();
             let added = ask(&node, &id, move |shard, now, waiter| shard.add(now, &add, waiter)).await;
-            Reply::Now(answer(match added {
-                Ok(_) => ErrorCode::None,
-                Err(refused) => refused.code(version, 2),
-            }))
+            let outcome = added.map(drop).map_err(|refused| refused.code(version, 2));
+            Reply::Now(Response::telling(outcome))
         };
         Reply::of_future(added, Keeps::Request)
     }

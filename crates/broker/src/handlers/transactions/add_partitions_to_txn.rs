@@ -16,9 +16,9 @@ use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, is_internal};
 use tokio::sync::oneshot;
 use wire::messages::add_partitions_to_txn::{
-    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
-    AddPartitionsToTxnResult, AddPartitionsToTxnTopic, AddPartitionsToTxnTopicResult,
-    AddPartitionsToTxnTransaction,
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest as Request,
+    AddPartitionsToTxnResponse as Response, AddPartitionsToTxnResult, AddPartitionsToTxnTopic,
+    AddPartitionsToTxnTopicResult, AddPartitionsToTxnTransaction,
 };
 
 use super::{Refused, answer_of, identity, submit};
@@ -28,35 +28,28 @@ use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Repl
 pub struct AddPartitionsToTxn;
 
 impl Handler for AddPartitionsToTxn {
-    type Request = AddPartitionsToTxnRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AddPartitionsToTxnRequest>(Place::InlineWhileFast).pipelined();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast).pipelined();
     const ACCESS: Access = Access::Each(&[
         (Operation::Write, ResourceType::TransactionalId),
         (Operation::Write, ResourceType::Topic),
         (Operation::ClusterAction, ResourceType::Cluster),
     ]);
 
-    fn charge(request: &AddPartitionsToTxnRequest) -> Charge {
+    fn charge(request: &Request) -> Charge {
         match !request.transactions.is_empty() {
             true => Charge::Exempt,
             false => Charge::Time,
         }
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AddPartitionsToTxnRequest,
-    ) -> Reply<AddPartitionsToTxnResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (version, rights) = (context.api_version, node.rights(context));
         if version < 4 {
             return add_own(node.clone(), rights, version, request);
         }
         if let Err(code) = rights.on_cluster(Operation::ClusterAction) {
-            return Reply::Now(AddPartitionsToTxnResponse {
-                error_code: code.code(),
-                ..AddPartitionsToTxnResponse::default()
-            });
+            return Reply::refused(code);
         }
         let begun = request
             .transactions
@@ -71,9 +64,9 @@ impl Handler for AddPartitionsToTxn {
                     transactional_id: transaction.transactional_id,
                 });
             }
-            Reply::Now(AddPartitionsToTxnResponse {
+            Reply::Now(Response {
                 results_by_transaction: results,
-                ..AddPartitionsToTxnResponse::default()
+                ..Response::default()
             })
         };
         Reply::of_future(answer, Keeps::Request)
@@ -81,12 +74,7 @@ impl Handler for AddPartitionsToTxn {
 }
 
 /// A producer's request keeps its turn: records behind it count on their partitions being in.
-fn add_own(
-    node: Arc<Node>,
-    rights: Rights,
-    version: i16,
-    request: AddPartitionsToTxnRequest,
-) -> Reply<AddPartitionsToTxnResponse> {
+fn add_own(node: Arc<Node>, rights: Rights, version: i16, request: Request) -> Reply<Response> {
     let own = AddPartitionsToTxnTransaction {
         transactional_id: request.v3_and_below_transactional_id,
         producer_id: request.v3_and_below_producer_id,
@@ -96,9 +84,9 @@ fn add_own(
     };
     let answer = async move {
         let adding = add_allowed(&node, &rights, version, &own);
-        Reply::Now(AddPartitionsToTxnResponse {
+        Reply::Now(Response {
             results_by_topic_v3_and_below: adding.results(version, &own.topics).await,
-            ..AddPartitionsToTxnResponse::default()
+            ..Response::default()
         })
     };
     Reply::of_future(answer, Keeps::Turn)
@@ -146,25 +134,22 @@ fn add(
     if id.is_empty() {
         return Adding::Answered(answer(topics, |_, _| ErrorCode::InvalidRequest));
     }
-    let unknown = {
-        let image = node.metadata.image();
-        let is_there = |topic: &str, index: i32| {
-            let found = image.topics.by_name(topic);
-            found.is_some_and(|found| found.partition(index).is_some())
-        };
-        let judged = |topic: &str, index| match is_there(topic, index) {
-            _ if forbidden.contains(topic) => ErrorCode::TopicAuthorizationFailed,
-            true => ErrorCode::OperationNotAttempted,
-            false => ErrorCode::UnknownTopicOrPartition,
-        };
-        let all = |topic: &AddPartitionsToTxnTopic| {
-            let mut partitions = topic.partitions.iter();
-            partitions.all(|index| is_there(&topic.name, *index))
-        };
-        (!forbidden.is_empty() || !topics.iter().all(all)).then(|| answer(topics, judged))
+    let image = node.metadata.image();
+    let is_there = |topic: &str, index: i32| {
+        let found = image.topics.by_name(topic);
+        found.is_some_and(|found| found.partition(index).is_some())
     };
-    if let Some(unknown) = unknown {
-        return Adding::Answered(unknown);
+    let judged = |topic: &str, index| match is_there(topic, index) {
+        _ if forbidden.contains(topic) => ErrorCode::TopicAuthorizationFailed,
+        true => ErrorCode::OperationNotAttempted,
+        false => ErrorCode::UnknownTopicOrPartition,
+    };
+    let all = |topic: &AddPartitionsToTxnTopic| {
+        let mut partitions = topic.partitions.iter();
+        partitions.all(|index| is_there(&topic.name, *index))
+    };
+    if !forbidden.is_empty() || !topics.iter().all(all) {
+        return Adding::Answered(answer(topics, judged));
     }
     let partitions = topics.iter().flat_map(|topic| {
         let name: Arc<str> = Arc::from(&*topic.name);

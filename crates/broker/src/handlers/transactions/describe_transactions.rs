@@ -8,43 +8,35 @@ use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
 use wire::Str;
 use wire::messages::describe_transactions::{
-    DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
+    DescribeTransactionsRequest as Request, DescribeTransactionsResponse as Response, TopicData,
+    TransactionState,
 };
 
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
-use crate::handlers::distinct;
+use crate::handlers::{Refusable, distinct};
 
 /// The handler.
 pub struct DescribeTransactions;
 
 impl Handler for DescribeTransactions {
-    type Request = DescribeTransactionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<DescribeTransactionsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[
         (Operation::Describe, ResourceType::TransactionalId),
         (Operation::Describe, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: DescribeTransactionsRequest,
-    ) -> Reply<DescribeTransactionsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let rights = node.rights(context);
         let describe = |id: &Str| {
-            let mut state = find(node, &rights, id).unwrap_or_else(|error| TransactionState {
-                error_code: error.code(),
-                ..TransactionState::default()
-            });
+            let mut state = find(node, &rights, id).unwrap_or_else(TransactionState::refused);
             state.topics.retain(|it| rights.sees_topic(&it.topic));
-            TransactionState {
-                transactional_id: id.clone(),
-                ..state
-            }
+            state.transactional_id = id.clone();
+            state
         };
-        Reply::Now(DescribeTransactionsResponse {
+        Reply::Now(Response {
             transaction_states: distinct(request.transactional_ids.iter()).map(describe).collect(),
-            ..DescribeTransactionsResponse::default()
+            ..Response::default()
         })
     }
 }

@@ -6,28 +6,24 @@ use std::sync::Arc;
 
 use coordinator::{EndTransaction, ProducerIdentity, TransactionError, TransactionVersion};
 use model::acl::{Operation, ResourceType};
-use wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
+use wire::messages::end_txn::{EndTxnRequest as Request, EndTxnResponse as Response};
 
 use super::{Refused, ask, fresh_id, identity};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
+use crate::handlers::Refusable;
 
 /// The handler.
 pub struct EndTxn;
 
 impl Handler for EndTxn {
-    type Request = EndTxnRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<EndTxnRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[(Operation::Write, ResourceType::TransactionalId)]);
 
-    fn handle(node: &Arc<Node>, context: &RequestContext, request: EndTxnRequest) -> Reply<EndTxnResponse> {
-        if let Err(code) = node
-            .rights(context)
-            .on_transaction(Operation::Write, &request.transactional_id)
-        {
-            return Reply::Now(EndTxnResponse {
-                error_code: code.code(),
-                ..EndTxnResponse::default()
-            });
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        let rights = node.rights(context);
+        if let Err(code) = rights.on_transaction(Operation::Write, &request.transactional_id) {
+            return Reply::refused(code);
         }
         let version = context.api_version;
         let end = EndTransaction {
@@ -43,15 +39,12 @@ impl Handler for EndTxn {
         let node = node.clone();
         let answer = async move {
             Reply::Now(match carry_out(&node, end).await {
-                Ok(producer) => EndTxnResponse {
+                Ok(producer) => Response {
                     producer_id: producer.id.0,
                     producer_epoch: producer.epoch.0,
-                    ..EndTxnResponse::default()
+                    ..Response::default()
                 },
-                Err(refused) => EndTxnResponse {
-                    error_code: refused.code(version, 2).code(),
-                    ..EndTxnResponse::default()
-                },
+                Err(refused) => Response::refused(refused.code(version, 2)),
             })
         };
         Reply::of_future(answer, Keeps::Request)
@@ -60,15 +53,11 @@ impl Handler for EndTxn {
 
 async fn carry_out(node: &Node, mut end: EndTransaction) -> Result<ProducerIdentity, Refused> {
     let id = end.id.clone();
-    let first = end.clone();
-    match ask(node, &id, move |shard, now, waiter| {
-        shard.end(now, &first, waiter)
-    })
-    .await
-    {
+    let first = ask(node, &id, |shard, now, waiter| shard.end(now, &end, waiter)).await;
+    match first {
         Err(Refused::Rule(TransactionError::NeedsProducerId)) => {
             end.fresh_id = Some(fresh_id(node).await?);
-            ask(node, &id, move |shard, now, waiter| shard.end(now, &end, waiter)).await
+            ask(node, &id, |shard, now, waiter| shard.end(now, &end, waiter)).await
         }
         answered => answered,
     }

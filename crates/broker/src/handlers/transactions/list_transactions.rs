@@ -13,7 +13,8 @@ use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
 use wire::Str;
 use wire::messages::list_transactions::{
-    ListTransactionsRequest, ListTransactionsResponse, SearchedPartition, TransactionState,
+    ListTransactionsRequest as Request, ListTransactionsResponse as Response, SearchedPartition,
+    TransactionState,
 };
 
 use crate::dispatch::{
@@ -28,18 +29,14 @@ pub(crate) const MATCHING_MAX: Duration = Duration::from_secs(2);
 pub struct ListTransactions;
 
 impl Handler for ListTransactions {
-    type Request = ListTransactionsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<ListTransactionsRequest>(Place::RequestHandler);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::RequestHandler);
     const ACCESS: Access = Access::Each(&[(Operation::Describe, ResourceType::TransactionalId)]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: ListTransactionsRequest,
-    ) -> Reply<ListTransactionsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let pattern = request.transactional_id_pattern.as_deref();
         let pattern = match pattern.filter(|pattern| !pattern.is_empty()).map(whole) {
-            Some(None) => return failed(ErrorCode::InvalidRegularExpression),
+            Some(None) => return Reply::refused(ErrorCode::InvalidRegularExpression),
             pattern => pattern.flatten(),
         };
         let filter = Filter::of(&request);
@@ -64,7 +61,7 @@ impl Handler for ListTransactions {
             });
         let found = match found {
             Ok(found) => found.into_iter().flatten(),
-            Err(unavailable) => return failed(unavailable.code()),
+            Err(unavailable) => return Reply::refused(unavailable.code()),
         };
         // Who may have been replaced does not know what has begun since.
         if !vouches
@@ -77,7 +74,7 @@ impl Handler for ListTransactions {
         let (began, mut budget, mut listed) = (Instant::now(), AnswerBudget::default(), Vec::new());
         for (id, producer_id, state) in found {
             if budget.check().is_err() || pattern.is_some() && began.elapsed() > MATCHING_MAX {
-                return failed(ErrorCode::InvalidRequest);
+                return Reply::refused(ErrorCode::InvalidRequest);
             }
             if !rights.could(Operation::Describe, Resource::transactional_id(&id)) {
                 searched.clear();
@@ -94,20 +91,13 @@ impl Handler for ListTransactions {
                 listed.extend(row);
             }
         }
-        Reply::Now(ListTransactionsResponse {
+        Reply::Now(Response {
             unknown_state_filters: filter.unknown_states,
             transaction_states: listed,
             searched,
-            ..ListTransactionsResponse::default()
+            ..Response::default()
         })
     }
-}
-
-fn failed(error: ErrorCode) -> Reply<ListTransactionsResponse> {
-    Reply::Now(ListTransactionsResponse {
-        error_code: error.code(),
-        ..ListTransactionsResponse::default()
-    })
 }
 
 struct Filter {
@@ -120,7 +110,7 @@ struct Filter {
 }
 
 impl Filter {
-    fn of(request: &ListTransactionsRequest) -> Filter {
+    fn of(request: &Request) -> Filter {
         let state = |name: &str| State::ALL.into_iter().find(|state| state.name() == name);
         let names = request.state_filters.iter();
         Filter {

@@ -9,47 +9,40 @@ use std::sync::Arc;
 use coordinator::{Answer, CommitOffsets, GroupError};
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
-use tokio::sync::oneshot;
 use wire::messages::offset_commit::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use wire::messages::txn_offset_commit::{
-    TxnOffsetCommitRequest, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponse,
+    TxnOffsetCommitRequest as Request, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponse as Response,
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 
 use super::{Enlisted, enlist, identity, may_commit, offsets_partition};
-use crate::coordinators::Waiter;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::groups::offset_commit::{Judged, Offered, TopicNames, judge_topic};
-use crate::handlers::groups::{code, own, own_some};
+use crate::handlers::groups::offset_commit::{Judged, Offered, code_at, judge_topic};
+use crate::handlers::groups::{code, own, own_some, submit};
 use crate::replicas::Verification;
 
 /// The handler.
 pub struct TxnOffsetCommit;
 
 impl Handler for TxnOffsetCommit {
-    type Request = TxnOffsetCommitRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<TxnOffsetCommitRequest>(Place::InlineWhileFast);
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::InlineWhileFast);
     const ACCESS: Access = Access::Each(&[
         (Operation::Write, ResourceType::TransactionalId),
         (Operation::Read, ResourceType::Group),
         (Operation::Read, ResourceType::Topic),
     ]);
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: TxnOffsetCommitRequest,
-    ) -> Reply<TxnOffsetCommitResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let mut offsets = Offered::default();
         let judged: Vec<Judged> = {
             let (image, rights) = (node.metadata.image(), node.rights(context));
             let admitted =
                 may_commit(&rights, &request.transactional_id, &request.group_id).map(|()| &rights);
-            let names = TopicNames::of(version >= 6);
             let topics = request.topics.iter().map(as_commit);
             topics
-                .map(|topic| judge_topic(&image, admitted, names, &topic, &mut offsets))
+                .map(|topic| judge_topic(&image, admitted, version >= 6, &topic, &mut offsets))
                 .collect()
         };
         if offsets.is_empty() {
@@ -67,11 +60,7 @@ impl Handler for TxnOffsetCommit {
         let (node, client) = (node.clone(), context.connection.peer.ip());
         let answer = async move {
             Reply::Now(match carry_out(&node, version, client, &request, commit).await {
-                Ok(results) => respond(judged, |place| match results.get(place) {
-                    Some(Ok(())) => ErrorCode::None,
-                    Some(Err(coordinator::MetadataTooLarge)) => ErrorCode::OffsetMetadataTooLarge,
-                    None => ErrorCode::UnknownServerError,
-                }),
+                Ok(results) => respond(judged, |place| code_at(&results, place)),
                 Err(error) => respond(judged, |_| error),
             })
         };
@@ -85,7 +74,7 @@ async fn carry_out(
     node: &Arc<Node>,
     version: i16,
     client: IpAddr,
-    request: &TxnOffsetCommitRequest,
+    request: &Request,
     commit: CommitOffsets,
 ) -> Result<Committed, ErrorCode> {
     let producer = identity(request.producer_id, request.producer_epoch);
@@ -111,8 +100,6 @@ async fn carry_out(
             Some(error) => return Err(*error),
         }
     }
-    let (sender, receiver) = oneshot::channel();
-    let waiter = Waiter::new(move |answer| drop(sender.send(answer)));
     let verification = match &attempt {
         Some(attempt) => Verification::Confirmed(attempt),
         None if is_verified => Verification::Unasked,
@@ -121,7 +108,7 @@ async fn carry_out(
     let decided = match hosted.admit(producer, verification) {
         // Held until the offsets are appended: no marker comes between (rule 27).
         Ok(mut admitted) => {
-            let decided = node.groups().decide(&request.group_id, |shard, now| {
+            let decided = submit(node, &request.group_id, |shard, now, waiter| {
                 shard.commit_in_transaction(now, commit, producer, waiter)
             });
             hosted.written_by(&mut admitted, producer.id, client);
@@ -130,8 +117,7 @@ async fn carry_out(
         Err(ErrorCode::NotLeaderOrFollower) => return Err(ErrorCode::NotCoordinator),
         Err(code) => return Err(code),
     };
-    decided.map_err(|unavailable| unavailable.code())?;
-    match receiver.await {
+    match decided?.await {
         Ok(Answer::Commit(Ok(results))) => Ok(results),
         Ok(Answer::Commit(Err(GroupError::GroupNotFound | GroupError::StaleMemberEpoch))) if version < 6 => {
             Err(ErrorCode::IllegalGeneration)
@@ -156,7 +142,7 @@ fn as_commit(topic: &TxnOffsetCommitRequestTopic) -> OffsetCommitRequestTopic {
     }
 }
 
-fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> TxnOffsetCommitResponse {
+fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> Response {
     let topics = judged.into_iter().map(|(topic, partitions)| {
         let partitions =
             partitions
@@ -171,8 +157,8 @@ fn respond(judged: Vec<Judged>, committed: impl Fn(usize) -> ErrorCode) -> TxnOf
             partitions: partitions.collect(),
         }
     });
-    TxnOffsetCommitResponse {
+    Response {
         topics: topics.collect(),
-        ..TxnOffsetCommitResponse::default()
+        ..Response::default()
     }
 }

@@ -9,30 +9,27 @@ use model::ErrorCode;
 use model::acl::Operation;
 use security::credential::{Credential, ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
 use wire::messages::alter_user_scram_credentials::{
-    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
-    ScramCredentialUpsertion,
+    AlterUserScramCredentialsRequest as Request, AlterUserScramCredentialsResponse as Response,
+    AlterUserScramCredentialsResult, ScramCredentialUpsertion,
 };
 
 use super::decided;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
+use crate::handlers::{Refusable, Refusal};
 
 /// The handler.
 pub struct AlterUserScramCredentials;
 
 impl Handler for AlterUserScramCredentials {
-    type Request = AlterUserScramCredentialsRequest;
-    const SPEC: ApiSpec = ApiSpec::of::<AlterUserScramCredentialsRequest>(Place::Inline).by_controller();
+    type Request = Request;
+    const SPEC: ApiSpec = ApiSpec::of::<Request>(Place::Inline).by_controller();
     const ACCESS: Access = Access::Cluster(Operation::Alter);
 
-    fn refusal(request: AlterUserScramCredentialsRequest) -> Option<AlterUserScramCredentialsResponse> {
-        Some(refused(&request, ErrorCode::ClusterAuthorizationFailed, None))
+    fn refusal(request: Request) -> Option<Response> {
+        Some(refused(&request, &ErrorCode::ClusterAuthorizationFailed.into()))
     }
 
-    fn handle(
-        node: &Arc<Node>,
-        context: &RequestContext,
-        request: AlterUserScramCredentialsRequest,
-    ) -> Reply<AlterUserScramCredentialsResponse> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (node, rights) = (node.clone(), node.rights(context));
         // Not by its place: what comes in an Envelope runs where that does.
         Reply::Blocking(Box::new(move || {
@@ -49,12 +46,11 @@ impl Handler for AlterUserScramCredentials {
                     }
                 },
                 move |reply| match reply {
-                    Ok(Ok(results)) => response(results.iter().map(|(user, altered)| match altered {
-                        Ok(()) => result(user, ErrorCode::None, None),
-                        Err(error) => result(user, error.code(), Some(&error.to_string())),
-                    })),
-                    Ok(Err(error)) => refused(&request, error.code(), Some(&error.to_string())),
-                    Err(error) => refused(&request, error, None),
+                    Ok(Ok(results)) => {
+                        response(results.into_iter().map(|(user, altered)| result(&user, altered)))
+                    }
+                    Ok(Err(error)) => refused(&request, &error.into()),
+                    Err(error) => refused(&request, &error.into()),
                 },
             )
         }))
@@ -91,7 +87,7 @@ pub(crate) fn checked_iterations(iterations: i32) -> Result<u32, ScramError> {
 }
 
 /// Deletions come first, as in Apache Kafka.
-fn changes(request: &AlterUserScramCredentialsRequest) -> Vec<ScramChange> {
+fn changes(request: &Request) -> Vec<ScramChange> {
     let deletions = request.deletions.iter().map(|deletion| ScramChange {
         user: Arc::from(&*deletion.name),
         wish: known(deletion.mechanism).map(|mechanism| ScramWish::Delete(mechanism.code())),
@@ -114,29 +110,22 @@ fn known(mechanism: i8) -> Result<ScramMechanism, ScramError> {
 }
 
 /// The same answer for every user that is named.
-fn refused(
-    request: &AlterUserScramCredentialsRequest,
-    error: ErrorCode,
-    words: Option<&str>,
-) -> AlterUserScramCredentialsResponse {
+fn refused(request: &Request, why: &Refusal) -> Response {
     let deleted = request.deletions.iter().map(|deletion| &*deletion.name);
     let set = request.upsertions.iter().map(|upsertion| &*upsertion.name);
     let users: BTreeSet<&str> = deleted.chain(set).collect();
-    response(users.into_iter().map(|user| result(user, error, words)))
+    response(users.into_iter().map(|user| result(user, Err(why.clone()))))
 }
 
-fn result(user: &str, error: ErrorCode, words: Option<&str>) -> AlterUserScramCredentialsResult {
+fn result(user: &str, altered: Result<(), impl Into<Refusal>>) -> AlterUserScramCredentialsResult {
     AlterUserScramCredentialsResult {
         user: user.into(),
-        error_code: error.code(),
-        error_message: words.map(Into::into),
+        ..AlterUserScramCredentialsResult::telling(altered)
     }
 }
 
-fn response(
-    results: impl Iterator<Item = AlterUserScramCredentialsResult>,
-) -> AlterUserScramCredentialsResponse {
-    AlterUserScramCredentialsResponse {
+fn response(results: impl Iterator<Item = AlterUserScramCredentialsResult>) -> Response {
+    Response {
         throttle_time_ms: 0,
         results: results.collect(),
     }
