@@ -21,6 +21,10 @@ use crate::signals::until_signal;
 /// For how long the broker that is asked may not have heard of the request yet.
 const HEARD_WITHIN: Duration = Duration::from_secs(15);
 
+/// So many looks in a row have to find steps left before a balancer counts as stopped. One that is switched off takes the
+/// request back when it is done, too, and the broker that is asked may not have heard of its last steps by then.
+const UNEVEN_LOOKS: usize = 8;
+
 const GOES_ON: &str = "the cluster goes on balancing; `gracchus cluster balance --stop` stops it";
 
 #[derive(Debug, Args)]
@@ -102,17 +106,19 @@ fn ahead(look: &Look) -> (Plan, Left) {
 /// Until the balancer has taken the request back, or somebody else has.
 async fn follow(client: &Client, format: Format, left: Left) -> anyhow::Result<()> {
     let mut watch = Watch::new(format, "balancing", "steps", left);
-    let (begun, mut was_heard) = (Instant::now(), false);
+    let (begun, mut was_heard, mut ending) = (Instant::now(), false, Ending::default());
     loop {
         let look = watch.look(client).await?;
         let (plan, left) = ahead(&look);
         let is_even = left.steps == 0 && plan.wait.is_none();
         was_heard |= look.is_requested || begun.elapsed() >= HEARD_WITHIN;
-        if !look.is_requested && (was_heard || is_even) {
+        let is_over = !look.is_requested && (was_heard || is_even);
+        if is_over && (is_even || look.settings.is_enabled) {
             drop(watch);
-            if is_even || look.settings.is_enabled {
-                return output::done(format, "the cluster is even", &json!({ "even": true }));
-            }
+            return output::done(format, "the cluster is even", &json!({ "even": true }));
+        }
+        if ending.is_stopped(is_over) {
+            drop(watch);
             let sentence = format!("the balancer was stopped; steps that are left: {}", left.steps);
             output::done(format, &sentence, &json!({ "even": false, "steps": left.steps }))?;
             return Err(Exit(LEFT_TO_SEE_TO).into());
@@ -120,5 +126,31 @@ async fn follow(client: &Client, format: Format, left: Left) -> anyhow::Result<(
         let mut in_the_way = blocked_lines(&plan.blocked);
         in_the_way.extend(plan.wait.map(|why| format!("the balancer waits: {why}")));
         watch.show(&look, left, in_the_way);
+    }
+}
+
+/// The looks in a row at which the request was gone and steps were left.
+#[derive(Default)]
+struct Ending(usize);
+
+impl Ending {
+    /// Notes a look that found steps left.
+    fn is_stopped(&mut self, is_over: bool) -> bool {
+        self.0 = if is_over { self.0 + 1 } else { 0 };
+        self.0 >= UNEVEN_LOOKS
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steps_that_one_look_finds_left_do_not_mean_that_the_balancer_was_stopped() {
+        let mut ending = Ending::default();
+        assert!(!ending.is_stopped(true));
+        assert!(!ending.is_stopped(false));
+        let looks = (1..100).find(|_| ending.is_stopped(true));
+        assert_eq!(looks, Some(UNEVEN_LOOKS));
     }
 }
