@@ -1,7 +1,9 @@
 //! `gracchus broker`: what each broker carries, emptying one, and having the cluster forget it.
 
+use std::collections::BTreeSet;
+
 use anyhow::bail;
-use balancer::{Broker, Pace};
+use balancer::{Broker, Pace, Room};
 use clap::{Args, Subcommand};
 use client::Drain;
 use serde_json::{Value, json};
@@ -60,6 +62,15 @@ fn state(broker: &Broker, replicas: usize) -> String {
     words.collect::<Vec<_>>().join(",")
 }
 
+/// DescribeLogDirs names no file system: directories that tell the same size and the same free bytes are taken to share one.
+fn free_bytes(rooms: impl IntoIterator<Item = Room>) -> Option<u64> {
+    let distinct: BTreeSet<_> = rooms.into_iter().map(|room| (room.total, room.free)).collect();
+    distinct
+        .into_iter()
+        .map(|(_, free)| free)
+        .reduce(u64::saturating_add)
+}
+
 async fn list(args: ClusterArgs) -> anyhow::Result<()> {
     let look = Look::at(&args.connect.client().await?).await?;
     let sizes = look.facts.sizes();
@@ -70,8 +81,7 @@ async fn list(args: ClusterArgs) -> anyhow::Result<()> {
         let leaders = look.held_by(id).filter(|it| it.leader == Some(broker.id)).count();
         let bytes = look.held_by(id).filter_map(|it| sizes.get(&it.name).copied());
         let bytes = bytes.fold(0, u64::saturating_add);
-        let free = broker.dirs.iter().filter_map(|dir| Some(dir.room?.free));
-        let free = free.reduce(u64::saturating_add);
+        let free = free_bytes(broker.dirs.iter().filter_map(|dir| dir.room));
         let sync_us = look.told.get(&id).and_then(|said| said.sync_time_us);
         let state = state(broker, replicas);
         all.push(json!({
@@ -132,4 +142,16 @@ async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
         false => format!("broker {id} is removed"),
     };
     output::done(args.cluster.output, &sentence, &json!({ "removed": id }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_free_on_one_file_system_counts_once() {
+        let room = |total, free| Room { total, free };
+        assert_eq!(free_bytes([room(100, 40), room(100, 7), room(100, 40)]), Some(47));
+        assert_eq!(free_bytes([]), None);
+    }
 }
