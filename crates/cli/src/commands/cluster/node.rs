@@ -8,14 +8,19 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use broker::BindError;
+use broker::config::NodeConfig;
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::folder;
 use crate::output;
 
 /// The pause between looks at a process that is to end.
 const PAUSE: Duration = Duration::from_millis(50);
 /// So often a new process is looked at until it has its name.
 const NAME_LOOKS: usize = 200;
+/// So often the ports of a node that is to start are tried.
+const PORT_LOOKS: usize = 100;
 
 /// A node and where its files are.
 #[derive(Clone, Debug)]
@@ -87,6 +92,12 @@ impl Node {
         Pid::from_raw(pid)
     }
 
+    /// Whether its ports are free. A process that somebody has killed has no name any more, and may hold them a moment longer.
+    pub(super) fn check_ports(&self, config: &NodeConfig) -> Result<(), BindError> {
+        let looks = if self.pid_file().exists() { PORT_LOOKS } else { 0 };
+        once_free(config, looks, || std::thread::sleep(PAUSE))
+    }
+
     /// Sends a signal; whether there was a process to take it.
     pub(super) fn signal(&self, signal: Signal) -> bool {
         self.running()
@@ -101,6 +112,16 @@ fn holds_on(process: Pid) -> bool {
     status.is_ok_and(|status| !(status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n")))
 }
 
+fn once_free(config: &NodeConfig, looks: usize, mut pause: impl FnMut()) -> Result<(), BindError> {
+    for _ in 0..looks {
+        match broker::check_listeners(config) {
+            Err(BindError::InUse { .. }) => pause(),
+            checked => return checked,
+        }
+    }
+    broker::check_listeners(config)
+}
+
 /// `cluster start`.
 pub(super) fn start(nodes: &[Node]) -> anyhow::Result<()> {
     for node in nodes {
@@ -108,6 +129,7 @@ pub(super) fn start(nodes: &[Node]) -> anyhow::Result<()> {
             output::line(&format!("node {} runs already", node.id))?;
             continue;
         }
+        node.check_ports(&folder::config(node)?)?;
         node.spawn()?;
         output::line(&format!(
             "started node {}; it logs to {}, and serves in some seconds",
@@ -141,4 +163,23 @@ fn end(nodes: &[Node], signal: Signal, what: &str) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_that_is_held_a_moment_longer_is_waited_for() {
+        let holder = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = holder.local_addr().unwrap().port();
+        let dir = tempfile::tempdir().unwrap();
+        let nodes = folder::make(dir.path(), 1, port, 1).unwrap();
+        let mut config = folder::config(&nodes[0]).unwrap();
+        config.listeners.retain(|it| it.endpoint.port == port);
+        let held = once_free(&config, 2, || {});
+        assert!(matches!(held, Err(BindError::InUse { .. })));
+        let mut holder = Some(holder);
+        once_free(&config, PORT_LOOKS, || drop(holder.take())).unwrap();
+    }
 }

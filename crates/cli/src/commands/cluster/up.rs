@@ -57,7 +57,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<()> {
     let _lock = lock(&args.data_dir)?;
     for (node, config) in nodes.iter().zip(&configs) {
         if node.running().is_none() {
-            broker::check_listeners(config)?;
+            node.check_ports(config)?;
         }
     }
     folder::format_new(&args.data_dir, &configs)?;
