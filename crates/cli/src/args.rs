@@ -2,6 +2,7 @@
 
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -260,6 +261,11 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
 
 /// Runs a tool to its end on one thread.
 pub(crate) fn with_runtime<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    run_to_end(Box::pin(work))
+}
+
+/// The type of the work is erased: else the runtime's loop is compiled once for each tool.
+fn run_to_end<T>(work: Pin<Box<dyn Future<Output = anyhow::Result<T>> + '_>>) -> anyhow::Result<T> {
     log_to_stderr();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
