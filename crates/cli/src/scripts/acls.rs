@@ -100,6 +100,7 @@ pub(super) const SCRIPT: Script = Script {
         ),
     ],
     program: None,
+    run,
 };
 
 const RESOURCES: [(&str, ResourceType); 5] = [
@@ -129,7 +130,7 @@ struct Entry {
 
 type Plan = Vec<(Pattern, BTreeSet<Entry>)>;
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
     let outcome = with_runtime(async {
         let client = connect(parsed)?;

@@ -15,9 +15,10 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script shows which versions of which APIs each broker serves.",
     flags: &[BOOTSTRAP_SERVER, COMMAND_CONFIG],
     program: None,
+    run,
 };
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     parsed.require("bootstrap-server")?;
     with_runtime(async { print(&connect(parsed)?).await })
 }

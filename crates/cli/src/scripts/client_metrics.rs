@@ -40,6 +40,7 @@ pub(super) const SCRIPT: Script = Script {
         option("name", "String: name", "The subscription."),
     ],
     program: None,
+    run,
 };
 
 /// Flags, and the keys that they set.
@@ -49,7 +50,7 @@ const SETTINGS: [(&str, &str); 3] = [
     ("metrics", "metrics"),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
     let outcome = with_runtime(async {
         let client = connect(parsed)?;

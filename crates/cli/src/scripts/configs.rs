@@ -24,6 +24,7 @@ pub(super) const SCRIPT: Script = Script {
             or group",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 26] = [
@@ -141,7 +142,7 @@ struct Entity {
     with: Option<(String, Option<String>)>,
 }
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let entity = check(parsed)?;
     let changes = changes(parsed)?;
     let has_quotas = matches!(&*entity.kind, "users" | "clients" | "ips");

@@ -17,6 +17,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script reads records of topics and prints them.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 24] = [
@@ -131,7 +132,7 @@ const RENAMED: [(&str, &str); 3] = [
     ("consumer.config", "command-config"),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     check(parsed)?;
     crate::output::text(&parsed.renamed(&RENAMED, "Option")?)?;
     let formatter = formatter(parsed)?;

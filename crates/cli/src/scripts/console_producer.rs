@@ -18,6 +18,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script writes the lines of its input to a topic.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 25] = [
@@ -149,7 +150,7 @@ const FLAG_SETTINGS: [(&str, &str, Option<&str>); 8] = [
     ("metadata-expiry-ms", "metadata.max.age.ms", None),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let topic = parsed.require("topic")?.to_owned();
     parsed.require("bootstrap-server")?;
     let renamed = [

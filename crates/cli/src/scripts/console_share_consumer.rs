@@ -15,6 +15,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script reads records of a topic in a share group and prints them.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 /// The name of the client, and of its group where none is given.
@@ -103,7 +104,7 @@ const RENAMED: [(&str, &str); 3] = [
     ("property", "formatter-property"),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let topic = parsed.get("topic");
     let topics = [topic
         .ok_or_else(|| Misuse::with_usage("--topic is a required argument"))?

@@ -19,6 +19,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script lists and describes consumer groups, deletes them and their offsets, and moves them.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 30] = [
@@ -117,7 +118,7 @@ const ACTIONS: [&str; 6] = [
     "validate-regex",
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
         Misuse::with_usage(
             "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets, \

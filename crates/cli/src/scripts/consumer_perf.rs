@@ -14,6 +14,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This tool is used to verify the consumer performance.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 18] = [
@@ -105,7 +106,7 @@ struct Task {
     is_detailed: bool,
 }
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let task = Task::read(parsed)?;
     let (client, consumer) = configs(parsed)?;
     for (old, new) in [("messages", "num-records"), ("consumer.config", "command-config")] {

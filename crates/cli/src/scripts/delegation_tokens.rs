@@ -52,9 +52,10 @@ pub(super) const SCRIPT: Script = Script {
         optional(RENEWER, "String", "Who else may renew it, as User:name."),
     ],
     program: None,
+    run,
 };
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
     let outcome = with_runtime(async {
         let client = connect(parsed)?;

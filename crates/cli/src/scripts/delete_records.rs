@@ -17,6 +17,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This tool helps to delete records of the given partitions down to the specified offset.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 3] = [
@@ -38,7 +39,7 @@ const FLAGS: [Flag; 3] = [
     ),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let mut required = ["bootstrap-server", "offset-json-file"].into_iter();
     if let Some(missing) = required.find(|name| !parsed.has(name)) {
         return Err(Misuse::with_usage(format!("Missing required argument \"[{missing}]\"")).into());

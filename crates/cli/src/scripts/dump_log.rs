@@ -10,6 +10,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script prints the files of a data directory.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 15] = [
@@ -71,7 +72,7 @@ const FLAGS: [Flag; 15] = [
     ),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let files = parsed.require("files")?;
     let options = options(parsed)?;
     let files: Vec<PathBuf> = files.split(',').map(|file| PathBuf::from(file.trim())).collect();

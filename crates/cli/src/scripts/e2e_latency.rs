@@ -1,5 +1,6 @@
 //! `kafka-e2e-latency`: its flags and its lines. One record at a time: sent, acknowledged, read, then the next.
 
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use client::{
@@ -18,6 +19,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 10] = [
@@ -80,15 +82,17 @@ const POSITIONAL: [&str; 6] = [
 /// How long a record may take to arrive.
 const ARRIVAL: Duration = Duration::from_secs(60);
 
-/// Arguments without names, as older versions took them, with their names.
-pub(super) fn named(arguments: &[String]) -> Result<Vec<String>, Misuse> {
-    if arguments.is_empty() || arguments.iter().any(|argument| argument == "--bootstrap-server") {
-        return Ok(arguments.to_vec());
+pub(super) fn start(arguments: &[String]) -> ExitCode {
+    match named(arguments) {
+        Ok(arguments) => super::run(&SCRIPT, &arguments),
+        Err(misuse) => SCRIPT.refuse(&misuse),
     }
-    if arguments
-        .iter()
-        .any(|argument| argument.starts_with("--bootstrap-server=") || argument == "--version")
-    {
+}
+
+/// Arguments without names, as older versions took them, with their names.
+fn named(arguments: &[String]) -> Result<Vec<String>, Misuse> {
+    let is_name = |it: &String| it == "--version" || it.split('=').next() == Some("--bootstrap-server");
+    if arguments.is_empty() || arguments.iter().any(is_name) {
         return Ok(arguments.to_vec());
     }
     if !(5..=6).contains(&arguments.len()) {
@@ -124,19 +128,13 @@ struct Task {
     consumer: ConsumerConfig,
 }
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     with_runtime(measure(Task::read(parsed)?))
 }
 
 impl Task {
     fn read(parsed: &Parsed) -> anyhow::Result<Task> {
-        for name in [
-            "bootstrap-server",
-            "topic",
-            "num-records",
-            "producer-acks",
-            "record-size",
-        ] {
+        for name in &POSITIONAL[..5] {
             parsed.require(name)?;
         }
         let acks = parsed.require("producer-acks")?;

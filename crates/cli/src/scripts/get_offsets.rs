@@ -48,6 +48,7 @@ pub(super) const SCRIPT: Script = Script {
         ),
     ],
     program: None,
+    run,
 };
 
 /// The times that have names, from -1 down.
@@ -63,7 +64,7 @@ const TIMES: [(&str, OffsetSpec); 6] = [
 /// Some partitions of some topics.
 type Rule = (Regex, RangeInclusive<i32>);
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let servers = parsed
         .require("bootstrap-server")
         .or_else(|missing| parsed.get("broker-list").ok_or(missing))?;

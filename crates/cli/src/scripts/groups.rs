@@ -30,11 +30,12 @@ pub(super) const SCRIPT: Script = Script {
         flag("streams", "Only streams groups."),
     ],
     program: None,
+    run,
 };
 
 const TYPES: [&str; 4] = ["classic", "consumer", "share", "streams"];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     check(parsed)?;
     let listed = with_runtime(async { anyhow::Ok(connect(parsed)?.list_groups(&[], &[]).await?) })?;
     output::text(&list(&listed, parsed))

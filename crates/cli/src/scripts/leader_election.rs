@@ -17,6 +17,7 @@ pub(super) const SCRIPT: Script = Script {
             preferred replicas and unclean replicas.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 8] = [
@@ -52,7 +53,7 @@ const FLAGS: [Flag; 8] = [
 
 const TARGETS: [&str; 3] = ["topic", "all-topic-partitions", "path-to-json-file"];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let (kind, partitions) = check(parsed)?;
     let outcomes = with_runtime(async {
         let client = connect(parsed)?;

@@ -25,9 +25,10 @@ pub(super) const SCRIPT: Script = Script {
         option("topic-list", "String: Topic list", "Only these topics, as a,b,c."),
     ],
     program: None,
+    run,
 };
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     parsed.require("bootstrap-server")?;
     if !parsed.has("describe") {
         parsed.require("describe")?;

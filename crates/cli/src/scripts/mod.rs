@@ -40,81 +40,63 @@ mod streams_groups;
 mod topics;
 mod transactions;
 
-use options::{Misuse, Parsed, Script};
+use crate::failure::exit_code_of_script;
+use options::{Misuse, Script};
 
 /// A script that was called, with its arguments.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Invocation {
-    name: Name,
+    name: &'static str,
     arguments: Vec<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Name {
-    Topics,
-    ConsoleProducer,
-    ConsoleConsumer,
-    ConsoleShareConsumer,
-    ConsumerGroups,
-    ShareGroups,
-    Groups,
-    DeleteRecords,
-    DumpLog,
-    ProducerPerf,
-    ConsumerPerf,
-    EndToEndLatency,
-    ServerStart,
-    ServerStop,
-    Storage,
-    StreamsGroups,
-    Cluster,
-    Configs,
-    Features,
-    LeaderElection,
-    MetadataQuorum,
-    ApiVersions,
-    ClientMetrics,
-    GetOffsets,
-    LogDirs,
-    Transactions,
-    Acls,
-    DelegationTokens,
-    ReassignPartitions,
-    ReplicaVerification,
-    NotServed(&'static str),
+/// How a script reads its arguments.
+enum Reading {
+    /// By its list of flags.
+    Flags(&'static Script),
+    /// In its own way.
+    Own(fn(&[String]) -> ExitCode),
 }
 
-const NAMES: [(&str, Name); 30] = [
-    ("kafka-topics", Name::Topics),
-    ("kafka-console-producer", Name::ConsoleProducer),
-    ("kafka-console-consumer", Name::ConsoleConsumer),
-    ("kafka-console-share-consumer", Name::ConsoleShareConsumer),
-    ("kafka-consumer-groups", Name::ConsumerGroups),
-    ("kafka-share-groups", Name::ShareGroups),
-    ("kafka-groups", Name::Groups),
-    ("kafka-delete-records", Name::DeleteRecords),
-    ("kafka-dump-log", Name::DumpLog),
-    ("kafka-producer-perf-test", Name::ProducerPerf),
-    ("kafka-consumer-perf-test", Name::ConsumerPerf),
-    ("kafka-e2e-latency", Name::EndToEndLatency),
-    ("kafka-server-start", Name::ServerStart),
-    ("kafka-server-stop", Name::ServerStop),
-    ("kafka-storage", Name::Storage),
-    ("kafka-streams-groups", Name::StreamsGroups),
-    ("kafka-cluster", Name::Cluster),
-    ("kafka-configs", Name::Configs),
-    ("kafka-features", Name::Features),
-    ("kafka-leader-election", Name::LeaderElection),
-    ("kafka-metadata-quorum", Name::MetadataQuorum),
-    ("kafka-broker-api-versions", Name::ApiVersions),
-    ("kafka-client-metrics", Name::ClientMetrics),
-    ("kafka-get-offsets", Name::GetOffsets),
-    ("kafka-log-dirs", Name::LogDirs),
-    ("kafka-transactions", Name::Transactions),
-    ("kafka-acls", Name::Acls),
-    ("kafka-delegation-tokens", Name::DelegationTokens),
-    ("kafka-reassign-partitions", Name::ReassignPartitions),
-    ("kafka-replica-verification", Name::ReplicaVerification),
+use Reading::{Flags, Own};
+
+const SERVED: [(&str, Reading); 30] = [
+    ("kafka-topics", Flags(&topics::SCRIPT)),
+    ("kafka-console-producer", Flags(&console_producer::SCRIPT)),
+    ("kafka-console-consumer", Flags(&console_consumer::SCRIPT)),
+    (
+        "kafka-console-share-consumer",
+        Flags(&console_share_consumer::SCRIPT),
+    ),
+    ("kafka-consumer-groups", Flags(&consumer_groups::SCRIPT)),
+    ("kafka-share-groups", Flags(&share_groups::SCRIPT)),
+    ("kafka-groups", Flags(&groups::SCRIPT)),
+    ("kafka-delete-records", Flags(&delete_records::SCRIPT)),
+    ("kafka-dump-log", Flags(&dump_log::SCRIPT)),
+    ("kafka-producer-perf-test", Flags(&producer_perf::SCRIPT)),
+    ("kafka-consumer-perf-test", Flags(&consumer_perf::SCRIPT)),
+    ("kafka-e2e-latency", Own(e2e_latency::start)),
+    ("kafka-server-start", Own(node::server_start)),
+    ("kafka-server-stop", Own(|it| node::run(it, server_stop::run))),
+    ("kafka-storage", Own(node::storage)),
+    ("kafka-streams-groups", Flags(&streams_groups::SCRIPT)),
+    ("kafka-cluster", Own(|it| node::run(it, cluster::run))),
+    ("kafka-configs", Flags(&configs::SCRIPT)),
+    ("kafka-features", Own(|it| node::run(it, features::run))),
+    ("kafka-leader-election", Flags(&leader_election::SCRIPT)),
+    (
+        "kafka-metadata-quorum",
+        Own(|it| node::run(it, metadata_quorum::run)),
+    ),
+    ("kafka-broker-api-versions", Flags(&api_versions::SCRIPT)),
+    ("kafka-client-metrics", Flags(&client_metrics::SCRIPT)),
+    ("kafka-get-offsets", Flags(&get_offsets::SCRIPT)),
+    ("kafka-log-dirs", Flags(&log_dirs::SCRIPT)),
+    ("kafka-transactions", Own(|it| node::run(it, transactions::run))),
+    ("kafka-acls", Flags(&acls::SCRIPT)),
+    ("kafka-delegation-tokens", Flags(&delegation_tokens::SCRIPT)),
+    ("kafka-reassign-partitions", Flags(&reassign_partitions::SCRIPT)),
+    ("kafka-replica-verification", Flags(&replica_verification::SCRIPT)),
 ];
 
 /// The other scripts of Apache Kafka 4.4.0.
@@ -123,21 +105,19 @@ const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugi
     kafka-streams-application-reset kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
 
-impl Name {
-    fn of(text: &str) -> Option<Name> {
-        let file = text.rsplit('/').next().unwrap_or(text);
-        let bare = file.strip_suffix(".sh").unwrap_or(file);
-        let served = NAMES.iter().find(|(name, _)| *name == bare);
-        let not_served = || NOT_SERVED.split_whitespace().find(|name| *name == bare);
-        served
-            .map(|(_, name)| *name)
-            .or_else(|| not_served().map(Name::NotServed))
-    }
+/// The script of Kafka's that a word names.
+fn name_in(text: &str) -> Option<&'static str> {
+    let file = text.rsplit('/').next().unwrap_or(text);
+    let bare = file.strip_suffix(".sh").unwrap_or(file);
+    let served = SERVED.map(|(name, _)| name).into_iter();
+    served
+        .chain(NOT_SERVED.split_whitespace())
+        .find(|name| *name == bare)
 }
 
 /// What is said under the name of a script that is not served.
 fn not_served(script: &str) -> anyhow::Error {
-    let served = NAMES.map(|(name, _)| name).join(", ");
+    let served = SERVED.map(|(name, _)| name).join(", ");
     anyhow::anyhow!("{script} is not served yet; of Kafka's scripts this version serves {served}")
 }
 
@@ -146,7 +126,7 @@ impl Invocation {
     pub(crate) fn of(arguments: &[String]) -> Option<Invocation> {
         let found = |at: usize| {
             Some(Invocation {
-                name: Name::of(arguments.get(at)?)?,
+                name: name_in(arguments.get(at)?)?,
                 arguments: arguments.get(at + 1..)?.to_vec(),
             })
         };
@@ -155,57 +135,10 @@ impl Invocation {
 
     /// Runs it.
     pub(crate) fn run(self) -> ExitCode {
-        match self.name {
-            Name::Topics => run(&topics::SCRIPT, &self.arguments, topics::run),
-            Name::ConsoleProducer => run(&console_producer::SCRIPT, &self.arguments, console_producer::run),
-            Name::ConsoleConsumer => run(&console_consumer::SCRIPT, &self.arguments, console_consumer::run),
-            Name::ConsoleShareConsumer => run(
-                &console_share_consumer::SCRIPT,
-                &self.arguments,
-                console_share_consumer::run,
-            ),
-            Name::ConsumerGroups => run(&consumer_groups::SCRIPT, &self.arguments, consumer_groups::run),
-            Name::ShareGroups => run(&share_groups::SCRIPT, &self.arguments, share_groups::run),
-            Name::Groups => run(&groups::SCRIPT, &self.arguments, groups::run),
-            Name::DeleteRecords => run(&delete_records::SCRIPT, &self.arguments, delete_records::run),
-            Name::DumpLog => run(&dump_log::SCRIPT, &self.arguments, dump_log::run),
-            Name::ProducerPerf => run(&producer_perf::SCRIPT, &self.arguments, producer_perf::run),
-            Name::ConsumerPerf => run(&consumer_perf::SCRIPT, &self.arguments, consumer_perf::run),
-            Name::EndToEndLatency => match e2e_latency::named(&self.arguments) {
-                Ok(arguments) => run(&e2e_latency::SCRIPT, &arguments, e2e_latency::run),
-                Err(misuse) => e2e_latency::SCRIPT.refuse(&misuse),
-            },
-            Name::ServerStart => node::server_start(&self.arguments),
-            Name::ServerStop => node::run("kafka-server-stop", &self.arguments, server_stop::run),
-            Name::Storage => node::storage(&self.arguments),
-            Name::StreamsGroups => run(&streams_groups::SCRIPT, &self.arguments, streams_groups::run),
-            Name::Cluster => node::run("kafka-cluster", &self.arguments, cluster::run),
-            Name::Configs => run(&configs::SCRIPT, &self.arguments, configs::run),
-            Name::Features => node::run("kafka-features", &self.arguments, features::run),
-            Name::LeaderElection => run(&leader_election::SCRIPT, &self.arguments, leader_election::run),
-            Name::MetadataQuorum => node::run("kafka-metadata-quorum", &self.arguments, metadata_quorum::run),
-            Name::ApiVersions => run(&api_versions::SCRIPT, &self.arguments, api_versions::run),
-            Name::ClientMetrics => run(&client_metrics::SCRIPT, &self.arguments, client_metrics::run),
-            Name::GetOffsets => run(&get_offsets::SCRIPT, &self.arguments, get_offsets::run),
-            Name::LogDirs => run(&log_dirs::SCRIPT, &self.arguments, log_dirs::run),
-            Name::Transactions => node::run("kafka-transactions", &self.arguments, transactions::run),
-            Name::Acls => run(&acls::SCRIPT, &self.arguments, acls::run),
-            Name::DelegationTokens => run(
-                &delegation_tokens::SCRIPT,
-                &self.arguments,
-                delegation_tokens::run,
-            ),
-            Name::ReassignPartitions => run(
-                &reassign_partitions::SCRIPT,
-                &self.arguments,
-                reassign_partitions::run,
-            ),
-            Name::ReplicaVerification => run(
-                &replica_verification::SCRIPT,
-                &self.arguments,
-                replica_verification::run,
-            ),
-            Name::NotServed(script) => crate::failure::exit_code_of_script(Err(not_served(script))),
+        match SERVED.into_iter().find(|(name, _)| *name == self.name) {
+            Some((_, Flags(script))) => run(script, &self.arguments),
+            Some((_, Own(start))) => start(&self.arguments),
+            None => exit_code_of_script(Err(not_served(self.name))),
         }
     }
 }
@@ -220,7 +153,7 @@ fn version() -> String {
 }
 
 /// Parses the flags and runs a script. Mistakes go to the error output, with the flags there are, and exit code 1.
-fn run(script: &Script, arguments: &[String], work: fn(&Parsed) -> anyhow::Result<()>) -> ExitCode {
+fn run(script: &Script, arguments: &[String]) -> ExitCode {
     let parsed = match script.parse(arguments) {
         Ok(parsed) => parsed,
         Err(misuse) => return script.refuse(&misuse),
@@ -232,12 +165,14 @@ fn run(script: &Script, arguments: &[String], work: fn(&Parsed) -> anyhow::Resul
         println!("{}", version());
         return ExitCode::SUCCESS;
     }
-    match work(&parsed) {
-        Err(error) if error.is::<Misuse>() => match error.downcast::<Misuse>() {
-            Ok(misuse) => script.refuse(&misuse),
-            Err(error) => crate::failure::exit_code_of_script(Err(error)),
-        },
-        outcome => crate::failure::exit_code_of_script(outcome),
+    let outcome = (script.run)(&parsed);
+    match outcome
+        .as_ref()
+        .err()
+        .and_then(|error| error.downcast_ref::<Misuse>())
+    {
+        Some(misuse) => script.refuse(misuse),
+        None => exit_code_of_script(outcome),
     }
 }
 
@@ -245,7 +180,7 @@ fn run(script: &Script, arguments: &[String], work: fn(&Parsed) -> anyhow::Resul
 mod tests {
     use super::*;
 
-    fn invocation(line: &str) -> Option<(Name, usize)> {
+    fn invocation(line: &str) -> Option<(&'static str, usize)> {
         let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
         Invocation::of(&arguments).map(|invocation| (invocation.name, invocation.arguments.len()))
     }
@@ -258,7 +193,7 @@ mod tests {
             "gracchus kafka-topics --list",
             "./gracchus kafka-topics.sh --list",
         ] {
-            assert_eq!(invocation(line), Some((Name::Topics, 1)), "{line}");
+            assert_eq!(invocation(line), Some(("kafka-topics", 1)), "{line}");
         }
         assert_eq!(invocation("gracchus topic list"), None);
         assert_eq!(invocation("kafka-topics-old --list"), None);

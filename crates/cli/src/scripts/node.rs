@@ -30,9 +30,10 @@ enum Storage {
 }
 
 /// Parses arguments; mistakes are reported, with the exit code of a script.
-fn parse<P: Parser>(name: &str, arguments: &[String]) -> Result<P, ExitCode> {
-    let line = std::iter::once(name.to_owned()).chain(arguments.iter().cloned());
-    let parsed = P::command()
+fn parse<P: Parser>(arguments: &[String]) -> Result<P, ExitCode> {
+    let command = P::command();
+    let line = std::iter::once(command.get_name().to_owned()).chain(arguments.iter().cloned());
+    let parsed = command
         .disable_version_flag(true)
         .try_get_matches_from(line)
         .and_then(|matches| P::from_arg_matches(&matches));
@@ -47,19 +48,15 @@ fn parse<P: Parser>(name: &str, arguments: &[String]) -> Result<P, ExitCode> {
 }
 
 /// Parses arguments and runs a script.
-pub(super) fn run<P: Parser>(
-    name: &str,
-    arguments: &[String],
-    work: impl FnOnce(P) -> anyhow::Result<()>,
-) -> ExitCode {
-    match parse(name, arguments) {
+pub(super) fn run<P: Parser>(arguments: &[String], work: impl FnOnce(P) -> anyhow::Result<()>) -> ExitCode {
+    match parse(arguments) {
         Ok(script) => failure::exit_code_of_script(work(script)),
         Err(code) => code,
     }
 }
 
 pub(super) fn storage(arguments: &[String]) -> ExitCode {
-    run("kafka-storage", arguments, |script: Storage| match script {
+    run(arguments, |script: Storage| match script {
         Storage::Own(command) => storage::run(command),
         Storage::LookUp(look_up) => look_up.run(),
     })
@@ -84,7 +81,7 @@ pub(super) fn server_start(arguments: &[String]) -> ExitCode {
             _ => break,
         };
     }
-    match parse::<ServerStart>("kafka-server-start", rest) {
+    match parse::<ServerStart>(rest) {
         Ok(_) if is_daemon => failure::exit_code_of_script(start_daemon(rest)),
         Ok(script) => failure::exit_code_of_script(server::run(&script.args)),
         Err(code) => code,

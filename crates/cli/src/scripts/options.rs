@@ -31,6 +31,7 @@ pub(crate) struct Script {
     pub(crate) flags: &'static [Flag],
     /// The name before mistakes in the words of argparse4j; those of jopt-simple without one.
     pub(crate) program: Option<&'static str>,
+    pub(crate) run: fn(&Parsed) -> anyhow::Result<()>,
 }
 
 /// A flag.
@@ -342,6 +343,7 @@ mod tests {
             optional("state", "String", "The state."),
         ],
         program: None,
+        run: |_| Ok(()),
     };
 
     fn parse(line: &str) -> Result<Parsed, Misuse> {

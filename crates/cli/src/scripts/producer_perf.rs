@@ -21,6 +21,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This tool is used to verify the producer performance.",
     flags: &FLAGS,
     program: Some(PROGRAM),
+    run,
 };
 
 const FLAGS: [Flag; 17] = [
@@ -105,7 +106,7 @@ struct Task {
     producer: ProducerConfig,
 }
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let mut task = Task::read(parsed)?;
     for (old, new) in [
         ("producer-props", "command-property"),

@@ -53,9 +53,10 @@ pub(super) const SCRIPT: Script = Script {
         ),
     ],
     program: None,
+    run,
 };
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let servers = parsed.require("broker-list")?;
     let fetch_size: i32 = parsed.number("fetch-size")?.unwrap_or(1 << 20);
     let pause = Duration::from_millis(parsed.number("max-wait-ms")?.unwrap_or(1000));

@@ -58,7 +58,7 @@ fn file_of(process: &Path, binary: &Path) -> Option<PathBuf> {
 }
 
 fn file_in(line: &str) -> Option<&str> {
-    let is_start = |word: &str| word == "server" || super::Name::of(word) == Some(super::Name::ServerStart);
+    let is_start = |word: &str| word == "server" || super::name_in(word) == Some("kafka-server-start");
     let mut words = line.split('\0');
     words.by_ref().take(2).find(|word| is_start(word))?;
     loop {

@@ -77,12 +77,13 @@ pub(super) const SCRIPT: Script = Script {
         flag("verbose", "With --describe: more columns."),
     ],
     program: None,
+    run,
 };
 
 const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
         Misuse::with_usage(format!(
             "Command must include exactly one action: --{}.",

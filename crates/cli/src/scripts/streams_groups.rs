@@ -21,6 +21,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script lists and describes streams groups, deletes them, their offsets and their internal topics, and moves them.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 30] = [
@@ -110,7 +111,7 @@ const FLAGS: [Flag; 30] = [
 const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];
 const STATES: [&str; 6] = ["NotReady", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
         Misuse::with_usage(
             "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or --delete-offsets.",

@@ -22,6 +22,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script creates, lists, describes, alters and deletes topics.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const FLAGS: [Flag; 24] = [
@@ -119,7 +120,7 @@ const PARTITION_FILTERS: [&str; 4] = [
     "at-min-isr-partitions",
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
     let outcome = with_runtime(async {
         let client = connect(parsed)?;

@@ -25,6 +25,7 @@ pub(super) const SCRIPT: Script = Script {
     about: "This script moves partitions between brokers and between their log directories.",
     flags: &FLAGS,
     program: None,
+    run,
 };
 
 const PLAN: &str = "reassignment-json-file";
@@ -115,7 +116,7 @@ const ACTIONS: [(&str, &[&str], &[&str]); 5] = [
 #[error("{0}")]
 struct Terse(String);
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
     let outcome = with_runtime(async {
         let client = client(parsed)?;
