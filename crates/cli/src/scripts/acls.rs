@@ -10,7 +10,7 @@ use model::acl::{
 
 use super::configs::connect;
 use super::java;
-use super::options::{COMMAND_CONFIG, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{Flag, Misuse, OF_EITHER, Parsed, Script, flag, option, optional};
 use crate::args::with_runtime;
 use crate::commands::acl::{of_a_consumer, of_a_producer};
 use crate::failure::Exit;
@@ -18,90 +18,81 @@ use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool helps to manage acls on kafka.",
-    flags: &[
-        COMMAND_CONFIG,
-        flag("add", "Add rules."),
-        option(
-            "allow-host",
-            "String: allow-host",
-            "From where --allow-principal may; without it, from everywhere.",
-        ),
-        option(
-            "allow-principal",
-            "String: allow-principal",
-            "Who may, as User:name; User:* is everybody.",
-        ),
-        option(
-            "bootstrap-controller",
-            "String: controller to connect to",
-            "Controllers to ask, host:port,..",
-        ),
-        option(
-            "bootstrap-server",
-            "String: server to connect to",
-            "Brokers to ask first, host:port,..",
-        ),
-        flag("cluster", "Rules of the cluster itself."),
-        flag("consumer", "Read and Describe on --topic, and Read on --group."),
-        option(
-            "delegation-token",
-            "String: delegation-token",
-            "A token; * for all.",
-        ),
-        option(
-            "deny-host",
-            "String: deny-host",
-            "From where --deny-principal may not; without it, from nowhere.",
-        ),
-        option(
-            "deny-principal",
-            "String: deny-principal",
-            "Who may not, whatever other rules allow.",
-        ),
-        flag("force", "Remove without asking."),
-        option("group", "String: group", "A group; * for all."),
-        flag(
-            "idempotent",
-            "With --producer: IdempotentWrite on the cluster too.",
-        ),
-        flag("list", "List the rules of the resources that are named, or all."),
-        option(
-            "operation",
-            "String",
-            "Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, \
-             IdempotentWrite, CreateTokens, DescribeTokens, TwoPhaseCommit, or All, which is the default.",
-        ),
-        optional(
-            "principal",
-            "String: principal",
-            "With --list: only the rules that name this one.",
-        ),
-        flag(
-            "producer",
-            "Write, Describe and Create on --topic; Write and Describe on --transactional-id.",
-        ),
-        flag("remove", "Remove rules."),
-        option(
-            "resource-pattern-type",
-            "ANY|MATCH|LITERAL|PREFIXED",
-            "How names are meant; LITERAL is the default. To list and remove: ANY is either kind with that very name, \
-             MATCH every rule that holds for it.",
-        ),
-        option("topic", "String: topic", "A topic; * for all."),
-        option(
-            "transactional-id",
-            "String: transactional-id",
-            "A transactional id; * for all.",
-        ),
-        option(
-            "user-principal",
-            "String: user-principal",
-            "A user, for CreateTokens and DescribeTokens.",
-        ),
-    ],
+    flags: &[OF_EITHER, FLAGS],
     program: None,
     run,
 };
+
+const FLAGS: &[Flag] = &[
+    flag("add", "Add rules."),
+    option(
+        "allow-host",
+        "String: allow-host",
+        "From where --allow-principal may; without it, from everywhere.",
+    ),
+    option(
+        "allow-principal",
+        "String: allow-principal",
+        "Who may, as User:name; User:* is everybody.",
+    ),
+    flag("cluster", "Rules of the cluster itself."),
+    flag("consumer", "Read and Describe on --topic, and Read on --group."),
+    option(
+        "delegation-token",
+        "String: delegation-token",
+        "A token; * for all.",
+    ),
+    option(
+        "deny-host",
+        "String: deny-host",
+        "From where --deny-principal may not; without it, from nowhere.",
+    ),
+    option(
+        "deny-principal",
+        "String: deny-principal",
+        "Who may not, whatever other rules allow.",
+    ),
+    flag("force", "Remove without asking."),
+    option("group", "String: group", "A group; * for all."),
+    flag(
+        "idempotent",
+        "With --producer: IdempotentWrite on the cluster too.",
+    ),
+    flag("list", "List the rules of the resources that are named, or all."),
+    option(
+        "operation",
+        "String",
+        "Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, \
+         IdempotentWrite, CreateTokens, DescribeTokens, TwoPhaseCommit, or All, which is the default.",
+    ),
+    optional(
+        "principal",
+        "String: principal",
+        "With --list: only the rules that name this one.",
+    ),
+    flag(
+        "producer",
+        "Write, Describe and Create on --topic; Write and Describe on --transactional-id.",
+    ),
+    flag("remove", "Remove rules."),
+    option(
+        "resource-pattern-type",
+        "ANY|MATCH|LITERAL|PREFIXED",
+        "How names are meant; LITERAL is the default. To list and remove: ANY is either kind with that very name, \
+         MATCH every rule that holds for it.",
+    ),
+    option("topic", "String: topic", "A topic; * for all."),
+    option(
+        "transactional-id",
+        "String: transactional-id",
+        "A transactional id; * for all.",
+    ),
+    option(
+        "user-principal",
+        "String: user-principal",
+        "A user, for CreateTokens and DescribeTokens.",
+    ),
+];
 
 const RESOURCES: [(&str, ResourceType); 5] = [
     ("topic", ResourceType::Topic),

@@ -6,14 +6,14 @@ use client::{Client, Versions};
 use wire::api::{ApiKey, Listeners};
 
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Parsed, Script};
+use super::options::{OF_BROKERS, Parsed, Script};
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script shows which versions of which APIs each broker serves.",
-    flags: &[BOOTSTRAP_SERVER, COMMAND_CONFIG],
+    flags: &[OF_BROKERS],
     program: None,
     run,
 };

@@ -3,7 +3,7 @@
 use client::{Client, ClientError, ConfigChange, ConfigDetail, ConfigResource, CreateMode};
 
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::failure::Exit;
@@ -11,37 +11,37 @@ use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script shows and changes subscriptions to the metrics of clients.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        flag(
-            "alter",
-            "Make or change a subscription; an empty value takes a setting back.",
-        ),
-        flag("delete", "Delete a subscription."),
-        flag("describe", "Show the settings of one subscription, or of all."),
-        flag("generate-name", "With --alter: choose a random name."),
-        option(
-            "interval",
-            "String: push interval",
-            "Milliseconds between pushes.",
-        ),
-        flag("list", "List subscriptions."),
-        option(
-            "match",
-            "String: k1=v1,k2=v2",
-            "Which clients, as in client_id=REGEX.",
-        ),
-        option(
-            "metrics",
-            "String: m1,m2",
-            "Prefixes of the names of metrics; * for all.",
-        ),
-        option("name", "String: name", "The subscription."),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
     run,
 };
+
+const FLAGS: &[Flag] = &[
+    flag(
+        "alter",
+        "Make or change a subscription; an empty value takes a setting back.",
+    ),
+    flag("delete", "Delete a subscription."),
+    flag("describe", "Show the settings of one subscription, or of all."),
+    flag("generate-name", "With --alter: choose a random name."),
+    option(
+        "interval",
+        "String: push interval",
+        "Milliseconds between pushes.",
+    ),
+    flag("list", "List subscriptions."),
+    option(
+        "match",
+        "String: k1=v1,k2=v2",
+        "Which clients, as in client_id=REGEX.",
+    ),
+    option(
+        "metrics",
+        "String: m1,m2",
+        "Prefixes of the names of metrics; * for all.",
+    ),
+    option("name", "String: name", "The subscription."),
+];
 
 /// Flags, and the keys that they set.
 const SETTINGS: [(&str, &str); 3] = [

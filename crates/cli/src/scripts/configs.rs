@@ -13,7 +13,7 @@ use client::{
 use model::validate_topic_name;
 
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option};
+use super::options::{Flag, Misuse, OF_EITHER, Parsed, Script, flag, option};
 use crate::args::with_runtime;
 use crate::commands::settings::is_own;
 use crate::failure::Exit;
@@ -22,12 +22,12 @@ use crate::output;
 pub(super) const SCRIPT: Script = Script {
     about: "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics \
             or group",
-    flags: &FLAGS,
+    flags: &[OF_EITHER, FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 26] = [
+const FLAGS: &[Flag] = &[
     option(
         "add-config",
         "String: k1=v1,k2=[v2,v3]",
@@ -40,16 +40,6 @@ const FLAGS: [Flag; 26] = [
     ),
     flag("all", "With --describe: also what is not set here."),
     flag("alter", "Change the settings of an entity."),
-    option(
-        "bootstrap-controller",
-        "String: controller to connect to",
-        "Controllers to ask, host:port,..",
-    ),
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "Brokers to ask first, host:port,..",
-    ),
     option("broker", "String: id", "A broker."),
     flag("broker-defaults", "What holds for all brokers."),
     option("broker-logger", "String: id", "What a broker logs."),
@@ -59,11 +49,6 @@ const FLAGS: [Flag; 26] = [
         "client-metrics",
         "String: name",
         "A subscription to client metrics.",
-    ),
-    option(
-        "command-config",
-        "String: file",
-        "A file with settings of the client.",
     ),
     option("delete-config", "String: k1,k2", "Settings to take back."),
     flag("describe", "Show the settings of an entity, or of all of a type."),

@@ -7,7 +7,7 @@ use client::{Client, ClientConfig, Consumer, ConsumerConfig, OffsetReset};
 use model::TopicPartition;
 
 use super::formatter::Formatter;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option};
+use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
 use crate::commands::consume::{Ended, Limits, Tally, close, read};
 use crate::failure::Exit;
@@ -15,17 +15,14 @@ use crate::signals::StopSignals;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script reads records of topics and prints them.",
-    flags: &FLAGS,
+    flags: &[OF_CONSOLES, FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 24] = [
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
+/// Flags that `kafka-console-share-consumer` has too.
+pub(super) const OF_CONSOLES: &[Flag] = &[
+    BOOTSTRAP_SERVER,
     option(
         "command-config",
         "String: file",
@@ -41,11 +38,6 @@ const FLAGS: [Flag; 24] = [
         "String: key=value",
         "(DEPRECATED) The old name of --command-property.",
     ),
-    option(
-        "consumer.config",
-        "String: file",
-        "(DEPRECATED) The old name of --command-config.",
-    ),
     flag(
         "enable-systest-events",
         "Also print that the consumer was closed.",
@@ -59,6 +51,27 @@ const FLAGS: [Flag; 24] = [
         "formatter-config",
         "String: file",
         "A file with settings of the formatter.",
+    ),
+    option("key-deserializer", "String: class", "How keys are read."),
+    option(
+        "max-messages",
+        "Integer: num_messages",
+        "End after this many records.",
+    ),
+    option(
+        "property",
+        "String: key=value",
+        "(DEPRECATED) The old name of --formatter-property.",
+    ),
+    option("topic", "String: topic", "The topic to read."),
+    option("value-deserializer", "String: class", "How values are read."),
+];
+
+const FLAGS: &[Flag] = &[
+    option(
+        "consumer.config",
+        "String: file",
+        "(DEPRECATED) The old name of --command-config.",
     ),
     option(
         "formatter-property",
@@ -85,23 +98,12 @@ const FLAGS: [Flag; 24] = [
         "String",
         "read_committed leaves out what is not committed (default: read_uncommitted).",
     ),
-    option("key-deserializer", "String: class", "How keys are read."),
-    option(
-        "max-messages",
-        "Integer: num_messages",
-        "End after this many records.",
-    ),
     option(
         "offset",
         "String: consume offset",
         "With --partition: an offset, earliest, or latest (default: latest).",
     ),
     option("partition", "Integer: partition", "Read this partition only."),
-    option(
-        "property",
-        "String: key=value",
-        "(DEPRECATED) The old name of --formatter-property.",
-    ),
     flag(
         "skip-message-on-error",
         "Go on after a record that cannot be printed.",
@@ -111,8 +113,6 @@ const FLAGS: [Flag; 24] = [
         "Long: timeout_ms",
         "End when no record came for so long.",
     ),
-    option("topic", "String: topic", "The topic to read."),
-    option("value-deserializer", "String: class", "How values are read."),
     option(
         "whitelist",
         "String",

@@ -7,7 +7,7 @@ use client::{ClientConfig, ClientError, Producer, ProducerConfig, ProducerRecord
 use wire::records::RecordHeader;
 
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option, optional};
 use crate::args::with_runtime;
 use crate::commands::produce::lines_of;
 use crate::commands::record_input::find;
@@ -16,22 +16,18 @@ use crate::signals::{GRACE, StopSignals};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script writes the lines of its input to a topic.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 25] = [
+const FLAGS: &[Flag] = &[
     option(
         "batch-size",
         "Integer: bytes",
         "A batch is sent when it has this many bytes (default: 16384).",
     ),
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
+    BOOTSTRAP_SERVER,
     option(
         "command-config",
         "String: file",

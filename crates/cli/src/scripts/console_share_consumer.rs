@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use client::{Acknowledge, Client, ClientConfig, ShareConsumerConfig, ShareRecord};
 
-use super::console_consumer::{ending, formatter, say_total};
+use super::console_consumer::{OF_CONSOLES, ending, formatter, say_total};
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
 use crate::commands::consume::Limits;
@@ -13,7 +13,7 @@ use crate::commands::consume_shared::{Repeats, Sharing, read};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script reads records of a topic in a share group and prints them.",
-    flags: &FLAGS,
+    flags: &[OF_CONSOLES, FLAGS],
     program: None,
     run,
 };
@@ -21,45 +21,11 @@ pub(super) const SCRIPT: Script = Script {
 /// The name of the client, and of its group where none is given.
 const NAME: &str = "console-share-consumer";
 
-const FLAGS: [Flag; 19] = [
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
-    option(
-        "command-config",
-        "String: file",
-        "A file with settings of the consumer.",
-    ),
-    option(
-        "command-property",
-        "String: key=value",
-        "A setting of the consumer. Several times for several.",
-    ),
+const FLAGS: &[Flag] = &[
     option(
         "consumer-config",
         "String: file",
         "(DEPRECATED) The old name of --command-config.",
-    ),
-    option(
-        "consumer-property",
-        "String: key=value",
-        "(DEPRECATED) The old name of --command-property.",
-    ),
-    flag(
-        "enable-systest-events",
-        "Also print that the consumer was closed.",
-    ),
-    option(
-        "formatter",
-        "String: class",
-        "How records are printed: one of Kafka's formatters.",
-    ),
-    option(
-        "formatter-config",
-        "String: file",
-        "A file with settings of the formatter.",
     ),
     option(
         "formatter-property",
@@ -70,17 +36,6 @@ const FLAGS: [Flag; 19] = [
         "group",
         "String: share group id",
         "The share group (default: console-share-consumer).",
-    ),
-    option("key-deserializer", "String: class", "How keys are read."),
-    option(
-        "max-messages",
-        "Integer: num_messages",
-        "End after this many records.",
-    ),
-    option(
-        "property",
-        "String: key=value",
-        "(DEPRECATED) The old name of --formatter-property.",
     ),
     flag("reject", "Reject records once they are printed."),
     flag(
@@ -93,8 +48,6 @@ const FLAGS: [Flag; 19] = [
         "Integer: timeout_ms",
         "End when no record came for so long.",
     ),
-    option("topic", "String: topic", "The topic to read."),
-    option("value-deserializer", "String: class", "How values are read."),
 ];
 
 /// Old names and their new ones.

@@ -7,7 +7,7 @@ use model::{ErrorCode, TopicPartition};
 
 use super::columns::{Align, Column, table};
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::commands::group::{PartitionState, existing, partition_states};
@@ -17,67 +17,26 @@ use crate::times;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script lists and describes consumer groups, deletes them and their offsets, and moves them.",
-    flags: &FLAGS,
+    flags: &[OF_BROKERS, OF_GROUPS, OF_READERS, FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 30] = [
-    flag("all-groups", "All groups."),
-    flag(
-        "all-topics",
-        "With --reset-offsets: all topics the group has offsets of.",
-    ),
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
-    option("by-duration", "String: PnDTnHnMnS", "Move to so long ago."),
-    option(
-        "command-config",
-        "String: file",
-        "A file with settings of the client.",
-    ),
+/// Flags of the scripts of all kinds of groups.
+pub(super) const OF_GROUPS: &[Flag] = &[
     flag("delete", "Delete groups."),
-    flag("delete-offsets", "Delete a group's offsets of topics."),
-    flag("describe", "Show how far groups are, or their members or state."),
     flag("dry-run", "With --reset-offsets: only show what would be set."),
     flag("execute", "With --reset-offsets: set it."),
     flag(
         "export",
         "With --reset-offsets: print lines of topic,partition,offset.",
     ),
-    option(
-        "from-file",
-        "String: path to CSV file",
-        "Move to the offsets in a file that --export printed.",
-    ),
-    option(
-        "group",
-        "String: consumer group",
-        "The group. Several times for several.",
-    ),
-    flag("list", "List groups."),
-    flag("members", "With --describe: the members."),
-    flag("offsets", "With --describe: the offsets; also without this."),
     flag("reset-offsets", "Move a group that has no members."),
-    option(
-        "shift-by",
-        "Long: number-of-offsets",
-        "Move so many records on, or back.",
-    ),
     optional(
         "state",
         "String",
         "With --describe: the state. With --list: the states too, or only groups in them.",
     ),
-    option(
-        "timeout",
-        "Long: timeout (ms)",
-        "How long a request may take (default: 30000).",
-    ),
-    flag("to-current", "Move to where the group is."),
     option(
         "to-datetime",
         "String: YYYY-MM-DDThh:mm:ss.sss",
@@ -86,6 +45,46 @@ const FLAGS: [Flag; 30] = [
     flag("to-earliest", "Move to the first records."),
     flag("to-latest", "Move to the end."),
     option("to-offset", "Long: offset", "Move to an offset."),
+    flag("verbose", "With --describe: more columns."),
+];
+
+/// Those that `kafka-share-groups` has too.
+pub(super) const OF_READERS: &[Flag] = &[
+    flag(
+        "all-topics",
+        "With --reset-offsets: all topics the group has offsets of.",
+    ),
+    flag("describe", "Show how far groups are, or their members or state."),
+    option(
+        "from-file",
+        "String: path to CSV file",
+        "Move to the offsets in a file that --export printed.",
+    ),
+    flag("members", "With --describe: the members."),
+    flag("offsets", "With --describe: the offsets; also without this."),
+    option(
+        "timeout",
+        "Long: timeout (ms)",
+        "How long a request may take (default: 30000).",
+    ),
+];
+
+const FLAGS: &[Flag] = &[
+    flag("all-groups", "All groups."),
+    option("by-duration", "String: PnDTnHnMnS", "Move to so long ago."),
+    flag("delete-offsets", "Delete a group's offsets of topics."),
+    option(
+        "group",
+        "String: consumer group",
+        "The group. Several times for several.",
+    ),
+    flag("list", "List groups."),
+    option(
+        "shift-by",
+        "Long: number-of-offsets",
+        "Move so many records on, or back.",
+    ),
+    flag("to-current", "Move to where the group is."),
     option(
         "topic",
         "String: topic",
@@ -101,7 +100,6 @@ const FLAGS: [Flag; 30] = [
         "String: regex",
         "Say whether a regular expression for topics is valid.",
     ),
-    flag("verbose", "With --describe: more columns."),
     option(
         "zookeeper",
         "String",

@@ -5,24 +5,20 @@ use std::time::{Duration, SystemTime};
 
 use client::{Client, ClientConfig, Consumer, ConsumerConfig};
 
-use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option, optional};
 use super::perf_output::{self, DatePattern, average};
 use crate::args::{PATIENCE, with_runtime};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool is used to verify the consumer performance.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 18] = [
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
+const FLAGS: &[Flag] = &[
+    BOOTSTRAP_SERVER,
     option(
         "command-config",
         "String: config file",

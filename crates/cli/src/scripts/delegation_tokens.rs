@@ -6,7 +6,7 @@ use client::{Client, ClientError, DelegationToken, NewToken, TokenHmac};
 
 use super::acls::principals;
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::commands::token::password;
@@ -22,38 +22,38 @@ const RENEWER: &str = "renewer-principal";
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool helps to create, renew, expire, or describe delegation tokens.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        flag("create", "Make a token."),
-        flag(
-            "describe",
-            "Show the tokens of --owner-principal, or all that you may see.",
-        ),
-        flag("expire", "End a token."),
-        option(
-            EXPIRY_PERIOD,
-            "Long",
-            "Milliseconds until it ends; -1 is at once.",
-        ),
-        option("hmac", "String", "The token's secret, in Base64."),
-        option(
-            LIFETIME,
-            "Long",
-            "Milliseconds that it can be renewed; -1 leaves that to the cluster.",
-        ),
-        optional(OWNER, "String", "Its owner, as User:name."),
-        flag("renew", "Have a token last longer."),
-        option(
-            RENEW_PERIOD,
-            "Long",
-            "Milliseconds that it lasts from now; -1 leaves that to the cluster.",
-        ),
-        optional(RENEWER, "String", "Who else may renew it, as User:name."),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
     run,
 };
+
+const FLAGS: &[Flag] = &[
+    flag("create", "Make a token."),
+    flag(
+        "describe",
+        "Show the tokens of --owner-principal, or all that you may see.",
+    ),
+    flag("expire", "End a token."),
+    option(
+        EXPIRY_PERIOD,
+        "Long",
+        "Milliseconds until it ends; -1 is at once.",
+    ),
+    option("hmac", "String", "The token's secret, in Base64."),
+    option(
+        LIFETIME,
+        "Long",
+        "Milliseconds that it can be renewed; -1 leaves that to the cluster.",
+    ),
+    optional(OWNER, "String", "Its owner, as User:name."),
+    flag("renew", "Have a token last longer."),
+    option(
+        RENEW_PERIOD,
+        "Long",
+        "Milliseconds that it lasts from now; -1 leaves that to the cluster.",
+    ),
+    optional(RENEWER, "String", "Who else may renew it, as User:name."),
+];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;

@@ -15,12 +15,12 @@ use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool helps to delete records of the given partitions down to the specified offset.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 3] = [
+const FLAGS: &[Flag] = &[
     option(
         "bootstrap-server",
         "String: server(s) to use for bootstrapping",

@@ -8,12 +8,12 @@ use crate::log_dump::{Decoder, Indexes, Options, Records, Text, Texts};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script prints the files of a data directory.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 15] = [
+const FLAGS: &[Flag] = &[
     flag(
         "cluster-metadata-decoder",
         "Read contents as records of the cluster's metadata.",

@@ -17,12 +17,12 @@ use crate::perf::payload::{Payload, Random};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 10] = [
+const FLAGS: &[Flag] = &[
     option(
         "bootstrap-server",
         "String: bootstrap-server",

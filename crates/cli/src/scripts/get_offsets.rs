@@ -9,47 +9,47 @@ use model::TopicPartition;
 use regex::Regex;
 
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use super::topics::{connect_to, topic_pattern};
 use crate::args::with_runtime;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script prints offsets of partitions, as topic:partition:offset.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        option(
-            "broker-list",
-            "String: servers",
-            "The older name of --bootstrap-server.",
-        ),
-        flag("exclude-internal-topics", "Leave out the brokers' own topics."),
-        option(
-            "partitions",
-            "String: partition ids",
-            "Only these partitions, as 0,1,2.",
-        ),
-        option(
-            "time",
-            "String: time",
-            "Milliseconds since 1970, or -1 to -6 by number or name: latest (the default), earliest, max-timestamp, \
-             earliest-local, latest-tiered, earliest-pending-upload.",
-        ),
-        option(
-            "topic",
-            "String: topic",
-            "Only topics that match this regular expression.",
-        ),
-        option(
-            "topic-partitions",
-            "String: patterns",
-            "Topics with partitions, as a,b:1,c:0-3,d:5-,:-3; the end of a range is left out.",
-        ),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
     run,
 };
+
+const FLAGS: &[Flag] = &[
+    option(
+        "broker-list",
+        "String: servers",
+        "The older name of --bootstrap-server.",
+    ),
+    flag("exclude-internal-topics", "Leave out the brokers' own topics."),
+    option(
+        "partitions",
+        "String: partition ids",
+        "Only these partitions, as 0,1,2.",
+    ),
+    option(
+        "time",
+        "String: time",
+        "Milliseconds since 1970, or -1 to -6 by number or name: latest (the default), earliest, max-timestamp, \
+         earliest-local, latest-tiered, earliest-pending-upload.",
+    ),
+    option(
+        "topic",
+        "String: topic",
+        "Only topics that match this regular expression.",
+    ),
+    option(
+        "topic-partitions",
+        "String: patterns",
+        "Topics with partitions, as a,b:1,c:0-3,d:5-,:-3; the end of a range is left out.",
+    ),
+];
 
 /// The times that have names, from -1 down.
 const TIMES: [(&str, OffsetSpec); 6] = [

@@ -4,34 +4,34 @@ use client::ListedGroup;
 
 use super::columns::{Align, Column, table};
 use super::consumer_groups::capitalized;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script lists groups of all types.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        flag("consumer", "Only groups of consumers, of either protocol."),
-        option(
-            "group-type",
-            "String: type",
-            "Only groups of this type: classic, consumer, share or streams.",
-        ),
-        flag("list", "List groups."),
-        option(
-            "protocol",
-            "String: protocol",
-            "Only groups of this type of protocol.",
-        ),
-        flag("share", "Only share groups."),
-        flag("streams", "Only streams groups."),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
     run,
 };
+
+const FLAGS: &[Flag] = &[
+    flag("consumer", "Only groups of consumers, of either protocol."),
+    option(
+        "group-type",
+        "String: type",
+        "Only groups of this type: classic, consumer, share or streams.",
+    ),
+    flag("list", "List groups."),
+    option(
+        "protocol",
+        "String: protocol",
+        "Only groups of this type of protocol.",
+    ),
+    flag("share", "Only share groups."),
+    flag("streams", "Only streams groups."),
+];
 
 const TYPES: [&str; 4] = ["classic", "consumer", "share", "streams"];
 

@@ -15,12 +15,12 @@ use crate::output;
 pub(super) const SCRIPT: Script = Script {
     about: "This tool attempts to elect a new leader for a set of topic partitions. The type of elections supported are \
             preferred replicas and unclean replicas.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 8] = [
+const FLAGS: &[Flag] = &[
     option(
         "admin.config",
         "String: config file",

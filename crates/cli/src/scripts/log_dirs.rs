@@ -6,27 +6,27 @@ use client::{LogDirDescription, ReplicaOnDisk};
 use serde_json::json;
 
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script shows what partitions take in the log directories of brokers.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        option(
-            "broker-list",
-            "String: Broker list",
-            "Only these brokers, as 1,2,3.",
-        ),
-        flag("describe", "REQUIRED: show the directories."),
-        option("topic-list", "String: Topic list", "Only these topics, as a,b,c."),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
     run,
 };
+
+const FLAGS: &[Flag] = &[
+    option(
+        "broker-list",
+        "String: Broker list",
+        "Only these brokers, as 1,2,3.",
+    ),
+    flag("describe", "REQUIRED: show the directories."),
+    option("topic-list", "String: Topic list", "Only these topics, as a,b,c."),
+];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     parsed.require("bootstrap-server")?;

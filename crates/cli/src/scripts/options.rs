@@ -24,11 +24,30 @@ pub(crate) const COMMAND_CONFIG: Flag = option(
     "A file with settings of the client.",
 );
 
+/// Those of scripts that ask brokers.
+pub(crate) const OF_BROKERS: &[Flag] = &[BOOTSTRAP_SERVER, COMMAND_CONFIG];
+
+/// Those of scripts that ask brokers or controllers.
+pub(crate) const OF_EITHER: &[Flag] = &[
+    COMMAND_CONFIG,
+    option(
+        "bootstrap-controller",
+        "String: controller to connect to",
+        "Controllers to ask, host:port,..",
+    ),
+    option(
+        "bootstrap-server",
+        "String: server to connect to",
+        "Brokers to ask first, host:port,..",
+    ),
+];
+
 /// A script: its flags, and what it is for.
 #[derive(Debug)]
 pub(crate) struct Script {
     pub(crate) about: &'static str,
-    pub(crate) flags: &'static [Flag],
+    /// Lists that it shares with others, and its own.
+    pub(crate) flags: &'static [&'static [Flag]],
     /// The name before mistakes in the words of argparse4j; those of jopt-simple without one.
     pub(crate) program: Option<&'static str>,
     pub(crate) run: fn(&Parsed) -> anyhow::Result<()>,
@@ -136,7 +155,7 @@ impl Script {
                 Some((name, value)) => (name, Some(value.to_owned())),
                 None => (given, None),
             };
-            let Some(flag) = self.flags.iter().chain(&COMMON).find(|flag| flag.name == name) else {
+            let Some(flag) = self.all_flags().find(|flag| flag.name == name) else {
                 return Err(self.mistake(
                     &format!("{name} is not a recognized option"),
                     &format!("unrecognized arguments: '--{name}'"),
@@ -176,6 +195,10 @@ impl Script {
         Ok(parsed)
     }
 
+    fn all_flags(&self) -> impl Iterator<Item = &Flag> {
+        self.flags.iter().copied().flatten().chain(&COMMON)
+    }
+
     /// A mistake in the words of the script's parser.
     fn mistake(&self, jopt_simple: &str, argparse4j: &str) -> Misuse {
         Misuse::with_usage(match self.program {
@@ -197,7 +220,7 @@ impl Script {
     fn usage(&self) -> String {
         const LEFT: usize = 41;
         const RIGHT: usize = 60;
-        let mut flags: Vec<&Flag> = self.flags.iter().chain(&COMMON).collect();
+        let mut flags: Vec<&Flag> = self.all_flags().collect();
         flags.sort_by_key(|flag| flag.name);
         let mut usage = format!("{:LEFT$}Description\n{:LEFT$}-----------\n", "Option", "------");
         for flag in flags {
@@ -333,7 +356,7 @@ mod tests {
 
     const SCRIPT: Script = Script {
         about: "For a test.",
-        flags: &[
+        flags: &[&[
             flag("list", "List."),
             option(
                 "topic",
@@ -341,7 +364,7 @@ mod tests {
                 "The topic, of which there is much to say, so that this line is broken.",
             ),
             optional("state", "String", "The state."),
-        ],
+        ]],
         program: None,
         run: |_| Ok(()),
     };

@@ -19,12 +19,12 @@ const PROGRAM: &str = "kafka-producer-perf-test";
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool is used to verify the producer performance.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: Some(PROGRAM),
     run,
 };
 
-const FLAGS: [Flag; 17] = [
+const FLAGS: &[Flag] = &[
     option(
         "bootstrap-server",
         "BOOTSTRAP-SERVER",

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use client::{Client, OffsetSpec};
 use model::TopicPartition;
 
-use super::options::{COMMAND_CONFIG, Misuse, Parsed, Script, option};
+use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, option};
 use super::topics::{connect_to, topic_pattern};
 use crate::args::with_runtime;
 use crate::commands::dev::now_ms;
@@ -19,42 +19,44 @@ use crate::times::Moment;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script sees to it that all replicas of some topics have the same records.",
-    flags: &[
-        option(
-            "broker-list",
-            "String: hostname:port,...,hostname:port",
-            "REQUIRED: brokers to ask first.",
-        ),
-        COMMAND_CONFIG,
-        option(
-            "fetch-size",
-            "Integer: bytes",
-            "How much is read of a partition at once. (default: 1048576)",
-        ),
-        option(
-            "max-wait-ms",
-            "Integer: ms",
-            "The pause when nothing is new. (default: 1000)",
-        ),
-        option(
-            "report-interval-ms",
-            "Long: ms",
-            "How often the lag is told. (default: 30000)",
-        ),
-        option(
-            "time",
-            "Long: timestamp/-1(latest)/-2(earliest)",
-            "Where to begin. (default: -1)",
-        ),
-        option(
-            "topics-include",
-            "String: Java regex (String)",
-            "The topics. (default: .*)",
-        ),
-    ],
+    flags: &[FLAGS],
     program: None,
     run,
 };
+
+const FLAGS: &[Flag] = &[
+    option(
+        "broker-list",
+        "String: hostname:port,...,hostname:port",
+        "REQUIRED: brokers to ask first.",
+    ),
+    COMMAND_CONFIG,
+    option(
+        "fetch-size",
+        "Integer: bytes",
+        "How much is read of a partition at once. (default: 1048576)",
+    ),
+    option(
+        "max-wait-ms",
+        "Integer: ms",
+        "The pause when nothing is new. (default: 1000)",
+    ),
+    option(
+        "report-interval-ms",
+        "Long: ms",
+        "How often the lag is told. (default: 30000)",
+    ),
+    option(
+        "time",
+        "Long: timestamp/-1(latest)/-2(earliest)",
+        "Where to begin. (default: -1)",
+    ),
+    option(
+        "topics-include",
+        "String: Java regex (String)",
+        "The topics. (default: .*)",
+    ),
+];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let servers = parsed.require("broker-list")?;

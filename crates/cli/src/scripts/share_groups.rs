@@ -7,10 +7,10 @@ use model::{ErrorCode, TopicPartition};
 
 use super::columns::{Align, Column, table};
 use super::consumer_groups::{
-    assignment_text, check_describe, dash, read_csv, say_deleted, say_moved, target,
+    OF_GROUPS, OF_READERS, assignment_text, check_describe, dash, read_csv, say_deleted, say_moved, target,
 };
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::commands::reset::{self, Target};
@@ -19,66 +19,27 @@ use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script lists and describes share groups, deletes them and their offsets, and moves them.",
-    flags: &[
-        flag("all-groups", "All share groups."),
-        flag(
-            "all-topics",
-            "With --reset-offsets: all topics the group has offsets of.",
-        ),
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        flag("delete", "Delete groups."),
-        flag("delete-offsets", "Delete a group's offsets of whole topics."),
-        flag("describe", "Show how far groups are, or their members or state."),
-        flag("dry-run", "With --reset-offsets: only show what would be set."),
-        flag("execute", "With --reset-offsets: set it."),
-        flag(
-            "export",
-            "With --reset-offsets: print lines of topic,partition,offset.",
-        ),
-        option(
-            "from-file",
-            "String: path to CSV file",
-            "Move to the offsets in a file that --export printed.",
-        ),
-        option(
-            "group",
-            "String: share group",
-            "The group. Several times for several.",
-        ),
-        flag("list", "List share groups."),
-        flag("members", "With --describe: the members."),
-        flag("offsets", "With --describe: the offsets; also without this."),
-        flag("reset-offsets", "Move a group that has no members."),
-        optional(
-            "state",
-            "String",
-            "With --describe: the state. With --list: the states too, or only groups in them.",
-        ),
-        option(
-            "timeout",
-            "Long: timeout (ms)",
-            "How long a request may take (default: 30000).",
-        ),
-        flag("to-current", "Move to where the group starts."),
-        option(
-            "to-datetime",
-            "String: YYYY-MM-DDThh:mm:ss.sss",
-            "Move to a time.",
-        ),
-        flag("to-earliest", "Move to the first records."),
-        flag("to-latest", "Move to the end."),
-        option("to-offset", "Long: offset", "Move to an offset."),
-        option(
-            "topic",
-            "String: topic",
-            "The topic; to be moved, some of its partitions as topic:0,1. Several times for several.",
-        ),
-        flag("verbose", "With --describe: more columns."),
-    ],
+    flags: &[OF_BROKERS, OF_GROUPS, OF_READERS, FLAGS],
     program: None,
     run,
 };
+
+const FLAGS: &[Flag] = &[
+    flag("all-groups", "All share groups."),
+    flag("delete-offsets", "Delete a group's offsets of whole topics."),
+    option(
+        "group",
+        "String: share group",
+        "The group. Several times for several.",
+    ),
+    flag("list", "List share groups."),
+    flag("to-current", "Move to where the group starts."),
+    option(
+        "topic",
+        "String: topic",
+        "The topic; to be moved, some of its partitions as topic:0,1. Several times for several.",
+    ),
+];
 
 const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];

@@ -9,9 +9,11 @@ use client::{Client, ClientError, ListedGroup, StreamsGroupDescription};
 use model::ErrorCode;
 
 use super::columns::{Align, Column, table};
-use super::consumer_groups::{active_state, delete_offsets, exported, reset_group, say_deleted, target};
+use super::consumer_groups::{
+    OF_GROUPS, active_state, delete_offsets, exported, reset_group, say_deleted, target,
+};
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
 use super::topics::connect;
 use crate::args::with_runtime;
 use crate::commands::streams_group;
@@ -19,12 +21,12 @@ use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script lists and describes streams groups, deletes them, their offsets and their internal topics, and moves them.",
-    flags: &FLAGS,
+    flags: &[OF_GROUPS, FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 30] = [
+const FLAGS: &[Flag] = &[
     flag("all-groups", "All streams groups."),
     flag(
         "all-input-topics",
@@ -36,12 +38,7 @@ const FLAGS: [Flag; 30] = [
         "REQUIRED: brokers to ask first, host:port,..",
     ),
     option("by-duration", "String: PnDTnHnMnS", "Move to so long ago."),
-    option(
-        "command-config",
-        "String: file",
-        "A file with settings of the client.",
-    ),
-    flag("delete", "Delete groups."),
+    COMMAND_CONFIG,
     flag(
         "delete-all-internal-topics",
         "With --delete or --reset-offsets: delete changelogs and repartition topics.",
@@ -55,12 +52,6 @@ const FLAGS: [Flag; 30] = [
     flag(
         "describe",
         "Show how far groups are, or their members, state or topology.",
-    ),
-    flag("dry-run", "With --reset-offsets: only show what would be set."),
-    flag("execute", "With --reset-offsets: set it."),
-    flag(
-        "export",
-        "With --reset-offsets: print lines of topic,partition,offset.",
     ),
     option(
         "from-file",
@@ -80,32 +71,17 @@ const FLAGS: [Flag; 30] = [
     flag("list", "List streams groups."),
     flag("members", "With --describe: the members and their tasks."),
     flag("offsets", "With --describe: the lag; also without this."),
-    flag("reset-offsets", "Move a group that has no members."),
     option("shift-by", "Long: records", "Move so many records on, or back."),
-    optional(
-        "state",
-        "String",
-        "With --describe: the state. With --list: the states too, or only groups in them.",
-    ),
     option(
         "timeout",
         "Long: ms",
         "How long a request may take (default: 30000).",
     ),
     flag("to-current", "Move to where the group is."),
-    option(
-        "to-datetime",
-        "String: YYYY-MM-DDThh:mm:ss.sss",
-        "Move to a time.",
-    ),
-    flag("to-earliest", "Move to the first records."),
-    flag("to-latest", "Move to the end."),
-    option("to-offset", "Long: offset", "Move to an offset."),
     flag(
         "topology",
         "With --describe: the processors, where the broker keeps them.",
     ),
-    flag("verbose", "With --describe: more columns."),
 ];
 
 const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];

@@ -11,7 +11,7 @@ use model::{ErrorCode, TopicPartition};
 use regex::Regex;
 
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use crate::args::with_runtime;
 use crate::commands::moves::places::{Reassignments, copies, reassignments_if_told};
 use crate::commands::topic::{self, PAGE, ids};
@@ -20,26 +20,16 @@ use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script creates, lists, describes, alters and deletes topics.",
-    flags: &FLAGS,
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
     run,
 };
 
-const FLAGS: [Flag; 24] = [
+const FLAGS: &[Flag] = &[
     flag("alter", "Give topics more partitions."),
     flag(
         "at-min-isr-partitions",
         "Describe only partitions with as few in-sync copies as they may have.",
-    ),
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
-    option(
-        "command-config",
-        "String: file",
-        "A file with settings of the client.",
     ),
     option(
         "config",

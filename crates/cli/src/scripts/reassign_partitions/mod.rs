@@ -23,7 +23,7 @@ use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script moves partitions between brokers and between their log directories.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
     run,
 };
@@ -35,7 +35,7 @@ const DIRS_THROTTLE: &str = "replica-alter-log-dirs-throttle";
 const SAME_FACTOR: &str = "disallow-replication-factor-change";
 const PRESERVE: &str = "preserve-throttles";
 
-const FLAGS: [Flag; 18] = [
+const FLAGS: &[Flag] = &[
     flag(
         "additional",
         "Execute although other partitions move; also changes the throttle of those.",
