@@ -114,7 +114,8 @@ pub(super) fn change(text: &str) -> Result<(String, ConfigChange), String> {
     })
 }
 
-async fn entries(
+/// All settings of one resource.
+pub(crate) async fn entries(
     client: &Client,
     resource: &ConfigResource,
     detail: ConfigDetail,

@@ -8,10 +8,9 @@ use model::acl::{
     CLUSTER_NAME, Filter, Operation, PatternFilter, PatternType, Permission, ResourceType, Rule, WILDCARD,
 };
 
-use super::configs::connect;
+use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, OF_EITHER, Parsed, Script, flag, option, optional};
-use crate::args::with_runtime;
 use crate::commands::acl::{of_a_consumer, of_a_producer};
 use crate::failure::Exit;
 use crate::output;
@@ -123,13 +122,10 @@ type Plan = Vec<(Pattern, BTreeSet<Entry>)>;
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "add" => add(&client, parsed).await,
-            "remove" => remove(&client, parsed).await,
-            _ => list(&client, parsed).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "add" => add(client, parsed).await,
+        "remove" => remove(client, parsed).await,
+        _ => list(client, parsed).await,
     });
     outcome.or_else(|error| {
         let reason = java::exception_of(&error.downcast::<ClientError>()?);
@@ -149,9 +145,7 @@ fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
         let text = format!("{one} of --bootstrap-server or --bootstrap-controller must be specified");
         return Err(Misuse::with_usage(text));
     }
-    let action = parsed.exactly_one(&["add", "remove", "list"]).map_err(|_| {
-        Misuse::with_usage("Command must include exactly one action: --list, --add, --remove. ")
-    })?;
+    let action = parsed.action(&["add", "remove", "list"], "--list, --add, --remove. ")?;
     parsed.forbid_with(
         "list",
         &[

@@ -1,9 +1,11 @@
-//! What the scripts with subcommands have in common: which servers they ask, and how they say what went wrong.
+//! What scripts have in common: which servers they ask, and how they say what went wrong.
 
+use broker::config::Given;
 use clap::Args;
-use client::{Client, ClientConfig, ClientError, apply_settings};
+use client::{Client, ClientConfig, ClientError, SettingTarget, apply_settings};
 
 use super::java;
+use super::options::Parsed;
 use crate::args::with_runtime;
 use crate::failure::{Exit, Usage};
 
@@ -31,23 +33,74 @@ impl Servers {
     }
 
     fn client(&self) -> anyhow::Result<Client> {
-        let mut config = ClientConfig::default();
-        if let Some(file) = &self.command_config {
-            let given = broker::config::Given::in_file(file)?;
-            let pairs = given.properties().into_iter().collect::<Vec<_>>();
-            let pairs = pairs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-            apply_settings(&mut [&mut config], pairs)?;
+        let given = self.command_config.as_deref().map(Given::in_file).transpose()?;
+        let settings = Vec::from_iter(given.iter().flat_map(Given::properties));
+        let (brokers, controllers) = (&self.bootstrap_server, &self.bootstrap_controller);
+        if brokers.is_none() && controllers.is_none() {
+            let text = "one of the arguments --bootstrap-server --bootstrap-controller is required";
+            return Err(Usage(text.to_owned()).into());
         }
-        match (&self.bootstrap_server, &self.bootstrap_controller) {
-            (Some(servers), _) => config.set("bootstrap.servers", servers)?,
-            (None, Some(controllers)) => config.set("bootstrap.controllers", controllers)?,
-            (None, None) => {
-                let text = "one of the arguments --bootstrap-server --bootstrap-controller is required";
-                return Err(Usage(text.to_owned()).into());
-            }
-        }
-        Ok(Client::new(config)?)
+        client_of(&settings, brokers.as_deref(), controllers.as_deref())
     }
+}
+
+/// Hands each setting to the first of the targets that knows it.
+pub(super) fn apply(
+    targets: &mut [&mut dyn SettingTarget],
+    settings: &[(String, String)],
+) -> anyhow::Result<()> {
+    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+    apply_settings(targets, pairs)?;
+    Ok(())
+}
+
+/// What settings make of a client of some name, and of its producer or consumer.
+pub(super) fn configured<T: SettingTarget>(
+    client_id: &str,
+    mut own: T,
+    settings: &[(String, String)],
+) -> anyhow::Result<(ClientConfig, T)> {
+    let mut client = ClientConfig {
+        client_id: client_id.to_owned(),
+        ..ClientConfig::default()
+    };
+    apply(&mut [&mut own, &mut client], settings)?;
+    Ok((client, own))
+}
+
+/// Servers that a flag names come before those of the settings.
+fn client_of(
+    settings: &[(String, String)],
+    brokers: Option<&str>,
+    controllers: Option<&str>,
+) -> anyhow::Result<Client> {
+    let mut config = ClientConfig::default();
+    apply(&mut [&mut config], settings)?;
+    if let Some(controllers) = controllers {
+        config.bootstrap_servers.clear();
+        config.set("bootstrap.controllers", controllers)?;
+    }
+    if let Some(brokers) = brokers {
+        config.set("bootstrap.servers", brokers)?;
+    }
+    Ok(Client::new(config)?)
+}
+
+/// The client that the flags describe, of brokers that the caller has found among them.
+pub(super) fn connect_to(parsed: &Parsed, brokers: Option<&str>) -> anyhow::Result<Client> {
+    let settings = parsed.settings(&["admin.config", "command-config"], &[])?;
+    client_of(&settings, brokers, parsed.get("bootstrap-controller"))
+}
+
+/// Asks the cluster that `--bootstrap-server` or `--bootstrap-controller` names.
+pub(super) fn ask<T>(
+    parsed: &Parsed,
+    work: impl AsyncFnOnce(&Client) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    with_runtime(async {
+        let client = connect_to(parsed, parsed.get("bootstrap-server"))?;
+        work(&client).await
+    })
 }
 
 /// Asks a cluster. What it refuses is said as Java says it, with exit code 1.
@@ -64,4 +117,17 @@ pub(super) fn run(
         }
         None => error,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn controllers_that_a_flag_names_are_asked_whatever_brokers_a_file_has() {
+        let settings = [("bootstrap.servers".to_owned(), "broker:1".to_owned())];
+        let client = client_of(&settings, None, Some("controller:2")).unwrap();
+        assert!(client.config().bootstrap_servers.is_empty());
+        assert_eq!(client.config().bootstrap_controllers, ["controller:2"]);
+    }
 }

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use client::{Client, Versions};
 use wire::api::{ApiKey, Listeners};
 
+use super::admin::ask;
 use super::java;
 use super::options::{OF_BROKERS, Parsed, Script};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -20,7 +19,7 @@ pub(super) const SCRIPT: Script = Script {
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     parsed.require("bootstrap-server")?;
-    with_runtime(async { print(&connect(parsed)?).await })
+    ask(parsed, async |client| print(client).await)
 }
 
 /// A node that does not answer has a line that says so, and the others are shown all the same.

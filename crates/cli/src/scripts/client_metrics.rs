@@ -2,10 +2,9 @@
 
 use client::{Client, ClientError, ConfigChange, ConfigDetail, ConfigResource, CreateMode};
 
+use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::failure::Exit;
 use crate::output;
 
@@ -52,13 +51,10 @@ const SETTINGS: [(&str, &str); 3] = [
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "list" => output::line(&names(&client).await?.join("\n")),
-            "describe" => describe(&client, parsed.get("name")).await,
-            _ => change(&client, parsed).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "list" => output::line(&names(client).await?.join("\n")),
+        "describe" => describe(client, parsed.get("name")).await,
+        _ => change(client, parsed).await,
     });
     outcome.or_else(|error| {
         let reason = match error.downcast::<ClientError>()? {
@@ -73,13 +69,10 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
 }
 
 fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
-    let action = parsed
-        .exactly_one(&["alter", "delete", "describe", "list"])
-        .map_err(|_| {
-            Misuse::with_usage(
-                "Command must include exactly one action: --alter, --delete, --describe or --list.",
-            )
-        })?;
+    let action = parsed.action(
+        &["alter", "delete", "describe", "list"],
+        "--alter, --delete, --describe or --list.",
+    )?;
     parsed.forbid_with("list", &["name"])?;
     if action != "alter" {
         parsed.forbid_with(action, &["generate-name", "interval", "match", "metrics"])?;

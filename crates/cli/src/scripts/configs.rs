@@ -12,10 +12,10 @@ use client::{
 };
 use model::validate_topic_name;
 
+use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, OF_EITHER, Parsed, Script, flag, option};
-use crate::args::with_runtime;
-use crate::commands::settings::is_own;
+use crate::commands::settings::{self, is_own};
 use crate::failure::Exit;
 use crate::output;
 
@@ -139,19 +139,16 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
         true => credentials::among(&entity, &changes)?,
         false => Vec::new(),
     };
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match (has_quotas, parsed.has("alter")) {
-            (false, true) => alter(&client, &entity, &changes).await,
-            (false, false) => describe(&client, &entity, parsed.has("all")).await,
-            (true, true) if !logins.is_empty() => credentials::alter(&client, &entity, &logins).await,
-            (true, false) if is_of_users => {
-                quotas::describe(&client, &entity).await?;
-                credentials::describe(&client, &entity).await
-            }
-            (true, true) => quotas::alter(&client, &entity, &changes).await,
-            (true, false) => quotas::describe(&client, &entity).await,
+    let outcome = ask(parsed, async |client| match (has_quotas, parsed.has("alter")) {
+        (false, true) => alter(client, &entity, &changes).await,
+        (false, false) => describe(client, &entity, parsed.has("all")).await,
+        (true, true) if !logins.is_empty() => credentials::alter(client, &entity, &logins).await,
+        (true, false) if is_of_users => {
+            quotas::describe(client, &entity).await?;
+            credentials::describe(client, &entity).await
         }
+        (true, true) => quotas::alter(client, &entity, &changes).await,
+        (true, false) => quotas::describe(client, &entity).await,
     });
     outcome.map_err(|error| match error.downcast_ref::<ClientError>() {
         Some(refusal) => {
@@ -166,31 +163,10 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     })
 }
 
-/// The client of the brokers or the controllers that are named.
-pub(super) fn connect(parsed: &Parsed) -> anyhow::Result<Client> {
-    let mut config = client::ClientConfig::default();
-    let settings = parsed.settings(&["command-config"], &[])?;
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut config], pairs)?;
-    for (flag, setting) in [
-        ("bootstrap-server", "bootstrap.servers"),
-        ("bootstrap-controller", "bootstrap.controllers"),
-    ] {
-        if let Some(servers) = parsed.get(flag) {
-            config.set(setting, servers)?;
-        }
-    }
-    Ok(Client::new(config)?)
-}
-
 /// The entity, once the flags make sense together.
 fn check(parsed: &Parsed) -> Result<Entity, Misuse> {
     let plain = |text: &str| Err(Misuse::plain(text));
-    if parsed.exactly_one(&["alter", "describe"]).is_err() {
-        return Err(Misuse::with_usage(
-            "Command must include exactly one action: --describe, --alter",
-        ));
-    }
+    parsed.action(&["alter", "describe"], "--describe, --alter")?;
     for changes in ["add-config", "delete-config"] {
         parsed.forbid_with("describe", &[changes])?;
     }
@@ -308,10 +284,7 @@ fn entity(parsed: &Parsed) -> Result<Entity, Misuse> {
 
 /// What `--add-config`, `--add-config-file` and `--delete-config` say.
 fn changes(parsed: &Parsed) -> anyhow::Result<Vec<(String, ConfigChange)>> {
-    let mut added: BTreeMap<String, String> = match parsed.get("add-config-file") {
-        Some(_) => parsed.settings(&["add-config-file"], &[])?.into_iter().collect(),
-        None => BTreeMap::new(),
-    };
+    let mut added = BTreeMap::from_iter(parsed.settings(&["add-config-file"], &[])?);
     for text in parsed.all("add-config") {
         added.extend(added_configs(&text)?);
     }
@@ -403,16 +376,7 @@ fn completed(entity: &Entity) -> anyhow::Result<()> {
 }
 
 async fn described(client: &Client, resource: &ConfigResource) -> anyhow::Result<Vec<ConfigEntry>> {
-    let described = client
-        .describe_configs(std::slice::from_ref(resource), ConfigDetail::Synonyms)
-        .await?;
-    let mut entries = Vec::new();
-    for (_, outcome) in described {
-        entries.extend(outcome.map_err(|error| ClientError::Broker {
-            what: resource.to_string().into(),
-            error,
-        })?);
-    }
+    let mut entries = settings::entries(client, resource, ConfigDetail::Synonyms).await?;
     entries.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(entries)
 }

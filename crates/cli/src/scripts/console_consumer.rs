@@ -6,6 +6,7 @@ use std::time::Duration;
 use client::{Client, ClientConfig, Consumer, ConsumerConfig, OffsetReset};
 use model::TopicPartition;
 
+use super::admin::configured;
 use super::formatter::Formatter;
 use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
@@ -136,29 +137,21 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     check(parsed)?;
     crate::output::text(&parsed.renamed(&RENAMED, "Option")?)?;
     let formatter = formatter(parsed)?;
-    let (client_config, consumer_config) = configs(parsed)?;
+    let configs = configs(parsed)?;
     let limits = Limits {
         max: parsed.number("max-messages")?,
         idle: parsed.number("timeout-ms")?.map(Duration::from_millis),
         ends: None,
     };
-    with_runtime(consume(
-        parsed,
-        client_config,
-        consumer_config,
-        &formatter,
-        &limits,
-    ))
+    with_runtime(consume(parsed, configs, &formatter, &limits))
 }
 
 pub(super) fn formatter(parsed: &Parsed) -> anyhow::Result<Formatter> {
     let mut settings = parsed.settings(&["formatter-config"], &["property", "formatter-property"])?;
-    for (flag, key) in [
+    settings.extend(parsed.as_settings(&[
         ("key-deserializer", "key.deserializer"),
         ("value-deserializer", "value.deserializer"),
-    ] {
-        settings.extend(parsed.get(flag).map(|class| (key.to_owned(), class.to_owned())));
-    }
+    ]));
     Ok(Formatter::new(parsed.get("formatter"), &settings)?)
 }
 
@@ -170,17 +163,12 @@ fn check(parsed: &Parsed) -> Result<(), Misuse> {
     }
     parsed.require("bootstrap-server")?;
     parsed.renamed(&RENAMED, "Option")?;
-    let together = |a: &str, b: &str| {
-        let conflict = parsed.has(a) && parsed.has(b);
-        let message = format!("Options {a} and {b} cannot be specified together.");
-        if conflict {
-            Err(Misuse::with_usage(message))
-        } else {
-            Ok(())
+    for (a, b) in [("group", "partition"), ("from-beginning", "offset")] {
+        if parsed.has(a) && parsed.has(b) {
+            let message = format!("Options {a} and {b} cannot be specified together.");
+            return Err(Misuse::with_usage(message));
         }
-    };
-    together("group", "partition")?;
-    together("from-beginning", "offset")?;
+    }
     if parsed.has("partition") && !parsed.has("topic") {
         return Err(Misuse::with_usage(
             "The topic is required when partition is specified.",
@@ -212,26 +200,18 @@ fn start(parsed: &Parsed) -> Result<Result<i64, OffsetReset>, Misuse> {
 }
 
 fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ConsumerConfig)> {
-    let mut client = ClientConfig {
-        client_id: "console-consumer".to_owned(),
-        ..ClientConfig::default()
-    };
-    let mut consumer = ConsumerConfig::default();
     let mut settings = parsed.settings(
         &["consumer.config", "command-config"],
         &["consumer-property", "command-property"],
     )?;
     let given = |settings: &[(String, String)], key: &str| settings.iter().any(|(known, _)| known == key);
-    let mut put = |key: &str, value: &str| settings.push((key.to_owned(), value.to_owned()));
-    put("bootstrap.servers", parsed.require("bootstrap-server")?);
-    if let Some(level) = parsed.get("isolation-level") {
-        put("isolation.level", level);
-    }
-    if let Some(group) = parsed.get("group") {
-        put("group.id", group);
-    }
+    settings.extend(parsed.as_settings(&[
+        ("bootstrap-server", "bootstrap.servers"),
+        ("isolation-level", "isolation.level"),
+        ("group", "group.id"),
+    ]));
     if parsed.has("from-beginning") {
-        put("auto.offset.reset", "earliest");
+        settings.push(("auto.offset.reset".to_owned(), "earliest".to_owned()));
     }
     if !parsed.has("partition") && !given(&settings, "group.id") {
         // A group that is used once: its offsets would be of no use to anybody.
@@ -241,15 +221,12 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ConsumerConfig)> {
             settings.push(("enable.auto.commit".to_owned(), "false".to_owned()));
         }
     }
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut consumer, &mut client], pairs)?;
-    Ok((client, consumer))
+    configured("console-consumer", ConsumerConfig::default(), &settings)
 }
 
 async fn consume(
     parsed: &Parsed,
-    client_config: ClientConfig,
-    consumer_config: ConsumerConfig,
+    (client_config, consumer_config): (ClientConfig, ConsumerConfig),
     formatter: &Formatter,
     limits: &Limits,
 ) -> anyhow::Result<()> {

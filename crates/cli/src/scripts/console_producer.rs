@@ -6,6 +6,7 @@ use bytes::Bytes;
 use client::{ClientConfig, ClientError, Producer, ProducerConfig, ProducerRecord, Sent};
 use wire::records::RecordHeader;
 
+use super::admin::configured;
 use super::java;
 use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option, optional};
 use crate::args::with_runtime;
@@ -178,11 +179,6 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
 
 /// The settings: the script's defaults and flags, then the file's, then those given one by one.
 fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
-    let mut client = ClientConfig {
-        client_id: "console-producer".to_owned(),
-        ..ClientConfig::default()
-    };
-    let mut producer = ProducerConfig::default();
     let mut settings: Vec<(String, String)> = Vec::new();
     for (flag, key, default) in FLAG_SETTINGS {
         let value = parsed.get(flag).or(default);
@@ -200,11 +196,8 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
         &["producer.config", "command-config"],
         &["producer-property", "command-property"],
     )?);
-    let servers = parsed.require("bootstrap-server")?;
-    settings.push(("bootstrap.servers".to_owned(), servers.to_owned()));
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut producer, &mut client], pairs)?;
-    Ok((client, producer))
+    settings.extend(parsed.as_settings(&[("bootstrap-server", "bootstrap.servers")]));
+    configured("console-producer", ProducerConfig::default(), &settings)
 }
 
 /// Sends a record for each line. What cannot be delivered is reported and left out, as the script does; a line that

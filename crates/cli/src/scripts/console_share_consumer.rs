@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use client::{Acknowledge, Client, ClientConfig, ShareConsumerConfig, ShareRecord};
 
+use super::admin::configured;
 use super::console_consumer::{OF_CONSOLES, ending, formatter, say_total};
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
@@ -105,15 +106,8 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ShareConsumerConfig
         &["consumer-config", "command-config"],
         &["consumer-property", "command-property"],
     )?;
-    settings.push((
-        "bootstrap.servers".to_owned(),
-        parsed.require("bootstrap-server")?.to_owned(),
-    ));
-    settings.extend(
-        parsed
-            .get("group")
-            .map(|group| ("group.id".to_owned(), group.to_owned())),
-    );
+    parsed.require("bootstrap-server")?;
+    settings.extend(parsed.as_settings(&[("bootstrap-server", "bootstrap.servers"), ("group", "group.id")]));
     let named = settings.iter().filter(|(key, _)| key == "group.id");
     let groups: BTreeSet<String> = named.map(|(_, group)| format!("'{group}'")).collect();
     if groups.len() > 1 {
@@ -122,17 +116,11 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ShareConsumerConfig
             format!("The group ids provided in different places do not match. Detected group ids: {groups}");
         return Err(Misuse::with_usage(message).into());
     }
-    let mut client = ClientConfig {
-        client_id: NAME.to_owned(),
-        ..ClientConfig::default()
-    };
-    let mut consumer = ShareConsumerConfig {
+    let consumer = ShareConsumerConfig {
         group_id: Some(NAME.to_owned()),
         ..ShareConsumerConfig::default()
     };
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut consumer, &mut client], pairs)?;
-    Ok((client, consumer))
+    configured(NAME, consumer, &settings)
 }
 
 #[cfg(test)]

@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use client::{Client, ClientError, GroupDescription, ListedGroup, MemberAssignment};
 use model::{ErrorCode, TopicPartition};
 
+use super::admin::ask;
 use super::columns::{Align, Column, table};
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::commands::group::{PartitionState, existing, partition_states};
 use crate::commands::reset::{self, Target};
 use crate::output;
@@ -117,12 +116,10 @@ const ACTIONS: [&str; 6] = [
 ];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
-    let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
-        Misuse::with_usage(
-            "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, --delete-offsets, \
-             --validate-regex",
-        )
-    })?;
+    let action = parsed.action(
+        &ACTIONS,
+        "--list, --describe, --delete, --reset-offsets, --delete-offsets, --validate-regex",
+    )?;
     if let Some(pattern) = parsed.get("validate-regex") {
         return output::line(&format!(
             "The regular expression `{pattern}` is {}.",
@@ -130,15 +127,12 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
         ));
     }
     check(parsed, action)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "list" => list(&client, parsed).await,
-            "describe" => describe(&client, parsed).await,
-            "delete" => delete(&client, parsed).await,
-            "reset-offsets" => reset_offsets(&client, parsed).await,
-            _ => delete_offsets(&client, parsed, parsed.all("topic")).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "list" => list(client, parsed).await,
+        "describe" => describe(client, parsed).await,
+        "delete" => delete(client, parsed).await,
+        "reset-offsets" => reset_offsets(client, parsed).await,
+        _ => delete_offsets(client, parsed, parsed.all("topic")).await,
     });
     // The script says what went wrong, and still ends with 0.
     outcome.or_else(|error| match error.downcast::<ClientError>() {

@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use client::{Client, ClientConfig, Consumer, ConsumerConfig};
 
+use super::admin::configured;
 use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option, optional};
 use super::perf_output::{self, DatePattern, average};
 use crate::args::{PATIENCE, with_runtime};
@@ -157,11 +158,6 @@ impl Task {
 
 /// The settings: the file's, then those given one by one, then the flags' and the script's own.
 fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ConsumerConfig)> {
-    let mut client = ClientConfig {
-        client_id: "perf-consumer-client".to_owned(),
-        ..ClientConfig::default()
-    };
-    let mut consumer = ConsumerConfig::default();
     let mut settings = parsed.settings(&["consumer.config", "command-config"], &["command-property"])?;
     let group = match parsed.get("group") {
         Some(group) => group.to_owned(),
@@ -184,9 +180,7 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ConsumerConfig)> {
     ] {
         settings.push((key.to_owned(), value.to_owned()));
     }
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut consumer, &mut client], pairs)?;
-    Ok((client, consumer))
+    configured("perf-consumer-client", ConsumerConfig::default(), &settings)
 }
 
 /// How far the reading has come.

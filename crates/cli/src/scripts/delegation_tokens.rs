@@ -5,10 +5,9 @@ use base64::engine::general_purpose::STANDARD;
 use client::{Client, ClientError, DelegationToken, NewToken, TokenHmac};
 
 use super::acls::principals;
+use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::commands::token::password;
 use crate::failure::Exit;
 use crate::output;
@@ -57,13 +56,10 @@ const FLAGS: &[Flag] = &[
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "create" => create(&client, parsed).await,
-            "describe" => describe(&client, parsed).await,
-            _ => change(&client, parsed, action).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "create" => create(client, parsed).await,
+        "describe" => describe(client, parsed).await,
+        _ => change(client, parsed, action).await,
     });
     outcome.or_else(|error| {
         eprintln!("{}", java::exception_of(&error.downcast::<ClientError>()?));
@@ -72,13 +68,10 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
 }
 
 fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
-    let action = parsed
-        .exactly_one(&["create", "renew", "expire", "describe"])
-        .map_err(|_| {
-            Misuse::with_usage(
-                "Command must include exactly one action: --create, --renew, --expire or --describe",
-            )
-        })?;
+    let action = parsed.action(
+        &["create", "renew", "expire", "describe"],
+        "--create, --renew, --expire or --describe",
+    )?;
     let (needed, forbidden): (&[&str], &[&str]) = match action {
         "create" => (&[LIFETIME], &["hmac", RENEW_PERIOD, EXPIRY_PERIOD]),
         "renew" => (

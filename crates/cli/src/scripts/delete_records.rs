@@ -7,10 +7,9 @@ use client::{DeletedRecords, RecordsToDelete};
 use model::TopicPartition;
 use serde_json::Value;
 
+use super::admin::ask;
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, option};
-use super::topics::connect;
-use crate::args::with_runtime;
+use super::options::{Flag, Parsed, Script, option};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -40,18 +39,10 @@ const FLAGS: &[Flag] = &[
 ];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
-    let mut required = ["bootstrap-server", "offset-json-file"].into_iter();
-    if let Some(missing) = required.find(|name| !parsed.has(name)) {
-        return Err(Misuse::with_usage(format!("Missing required argument \"[{missing}]\"")).into());
-    }
-    let path = parsed.require("offset-json-file")?;
-    let text = std::fs::read(path).with_context(|| format!("Unable to read file {path}"))?;
-    let wanted = in_json(&text)?;
+    parsed.require("bootstrap-server")?;
+    let wanted = in_json(&parsed.file("offset-json-file")?)?;
     output::line("Executing records delete operation")?;
-    let deleted = with_runtime(async {
-        let client = connect(parsed)?;
-        Ok(client.delete_records(&wanted).await?)
-    })?;
+    let deleted = ask(parsed, async |client| Ok(client.delete_records(&wanted).await?))?;
     output::text(&report(&deleted))
 }
 

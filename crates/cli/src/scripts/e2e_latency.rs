@@ -9,6 +9,7 @@ use client::{
 };
 use wire::records::RecordHeader;
 
+use super::admin::apply;
 use super::options::{Flag, Misuse, Parsed, Script, option, optional};
 use crate::args::{PATIENCE, with_runtime};
 use crate::output;
@@ -170,8 +171,7 @@ impl Task {
             ConsumerConfig::default(),
         );
         let settings = parsed.settings(&["command-config"], &[])?;
-        let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        client::apply_settings(&mut [&mut client, &mut producer, &mut consumer], pairs)?;
+        apply(&mut [&mut client, &mut producer, &mut consumer], &settings)?;
         client.set("bootstrap.servers", parsed.require("bootstrap-server")?)?;
         producer.set("acks", acks)?;
         producer.linger = Duration::ZERO;

@@ -8,9 +8,10 @@ use client::{IsolationLevel, OffsetSpec};
 use model::TopicPartition;
 use regex::Regex;
 
+use super::admin::connect_to;
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use super::topics::{connect_to, topic_pattern};
+use super::topics::topic_pattern;
 use crate::args::with_runtime;
 use crate::output;
 
@@ -76,7 +77,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
 
 async fn lines(parsed: &Parsed, servers: &str) -> anyhow::Result<String> {
     let (rules, time) = (rules(parsed)?, time(parsed.get("time").unwrap_or("latest"))?);
-    let client = connect_to(parsed, servers)?;
+    let client = connect_to(parsed, Some(servers))?;
     let metadata = client.refresh_all().await?;
     let mut wanted = BTreeMap::new();
     for topic in metadata

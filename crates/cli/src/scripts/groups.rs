@@ -2,11 +2,10 @@
 
 use client::ListedGroup;
 
+use super::admin::ask;
 use super::columns::{Align, Column, table};
 use super::consumer_groups::capitalized;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -37,17 +36,13 @@ const TYPES: [&str; 4] = ["classic", "consumer", "share", "streams"];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     check(parsed)?;
-    let listed = with_runtime(async { anyhow::Ok(connect(parsed)?.list_groups(&[], &[]).await?) })?;
+    let listed = ask(parsed, async |client| Ok(client.list_groups(&[], &[]).await?))?;
     output::text(&list(&listed, parsed))
 }
 
 fn check(parsed: &Parsed) -> Result<(), Misuse> {
     parsed.require("bootstrap-server")?;
-    if !parsed.has("list") {
-        return Err(Misuse::with_usage(
-            "Command must include exactly one action: --list.",
-        ));
-    }
+    parsed.action(&["list"], "--list.")?;
     parsed.forbid_with("consumer", &["group-type", "protocol", "share", "streams"])?;
     parsed.forbid_with("share", &["group-type", "protocol", "streams"])?;
     parsed.forbid_with("streams", &["group-type", "protocol"])?;

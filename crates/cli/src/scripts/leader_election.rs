@@ -1,14 +1,12 @@
 //! `kafka-leader-election`: its flags and its lines.
 
-use anyhow::Context as _;
 use client::{ElectionKind, ElectionOutcomes};
 use model::{ErrorCode, TopicPartition};
 use serde_json::Value;
 
+use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::failure::Exit;
 use crate::output;
 
@@ -55,8 +53,7 @@ const TARGETS: [&str; 3] = ["topic", "all-topic-partitions", "path-to-json-file"
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let (kind, partitions) = check(parsed)?;
-    let outcomes = with_runtime(async {
-        let client = connect(parsed)?;
+    let outcomes = ask(parsed, async |client| {
         Ok(client.elect_leaders(kind, partitions.as_deref()).await?)
     })?;
     let (text, failed) = report(&outcomes, kind);
@@ -97,11 +94,7 @@ fn check(parsed: &Parsed) -> anyhow::Result<(ElectionKind, Option<Vec<TopicParti
                 partition.ok_or_else(|| Misuse::plain("Missing required option(s): partition"))?;
             Some(vec![TopicPartition::new(parsed.require("topic")?, partition)])
         }
-        "path-to-json-file" => {
-            let path = parsed.require("path-to-json-file")?;
-            let text = std::fs::read(path).with_context(|| format!("Unable to read file {path}"))?;
-            Some(in_json(&text)?)
-        }
+        "path-to-json-file" => Some(in_json(&parsed.file(target)?)?),
         _ => None,
     };
     if partitions.is_none() && parsed.has("partition") {
@@ -128,9 +121,8 @@ fn in_json(text: &[u8]) -> Result<Vec<TopicPartition>, Misuse> {
             )));
         };
         if partitions.contains(&partition) {
-            let name = name(&partition);
             return Err(Misuse::plain(format!(
-                "Replica election data contains duplicate partitions: [{name}]"
+                "Replica election data contains duplicate partitions: [{partition}]"
             )));
         }
         partitions.push(partition);
@@ -139,10 +131,6 @@ fn in_json(text: &[u8]) -> Result<Vec<TopicPartition>, Misuse> {
         true => Err(Misuse::plain("Replica election data is empty")),
         false => Ok(partitions),
     }
-}
-
-fn name(partition: &TopicPartition) -> String {
-    format!("{}-{}", partition.topic, partition.partition)
 }
 
 /// What the script says, and how many elections failed.
@@ -154,11 +142,12 @@ fn report(outcomes: &ElectionOutcomes, kind: ElectionKind) -> (String, usize) {
     let (mut elected, mut not_needed, mut failed) = (Vec::new(), Vec::new(), Vec::new());
     for (partition, outcome) in outcomes {
         match outcome {
-            Ok(()) => elected.push(name(partition)),
-            Err(error) if error.code == ErrorCode::ElectionNotNeeded => not_needed.push(name(partition)),
+            Ok(()) => elected.push(partition.to_string()),
+            Err(error) if error.code == ErrorCode::ElectionNotNeeded => {
+                not_needed.push(partition.to_string())
+            }
             Err(error) => failed.push(format!(
-                "Error completing leader election ({kind}) for partition: {}: {}\n",
-                name(partition),
+                "Error completing leader election ({kind}) for partition: {partition}: {}\n",
                 java::exception(error)
             )),
         }

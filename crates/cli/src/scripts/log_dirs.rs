@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::{LogDirDescription, ReplicaOnDisk};
 use serde_json::json;
 
+use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -43,8 +42,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let topics: BTreeSet<&str> = items("topic-list").collect();
     let named: Result<BTreeSet<i32>, _> = items("broker-list").map(str::parse).collect();
     let named = named.map_err(|_| Misuse::plain("--broker-list takes ids of brokers, as 1,2,3"))?;
-    with_runtime(async {
-        let client = connect(parsed)?;
+    ask(parsed, async |client| {
         let nodes = client.describe_cluster().await?.nodes;
         let all: BTreeSet<i32> = nodes
             .iter()

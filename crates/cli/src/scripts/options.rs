@@ -6,6 +6,8 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::str::FromStr;
 
+use anyhow::Context as _;
+
 /// Flags that every script has.
 const COMMON: [Flag; 2] = [
     flag("help", "Show what this script takes."),
@@ -304,6 +306,24 @@ impl Parsed {
             [one] => Ok(one),
             several => Err(several.len()),
         }
+    }
+
+    /// The one action that was given; `listed` is how the script names them all.
+    pub(crate) fn action<'a>(&self, names: &[&'a str], listed: &str) -> Result<&'a str, Misuse> {
+        let misuse = |_| Misuse::with_usage(format!("Command must include exactly one action: {listed}"));
+        self.exactly_one(names).map_err(misuse)
+    }
+
+    /// The values of those flags that were given, each under the key that stands beside it.
+    pub(crate) fn as_settings(&self, keys: &[(&str, &str)]) -> Vec<(String, String)> {
+        let given = |(flag, key): &(&str, &str)| Some(((*key).to_owned(), self.get(flag)?.to_owned()));
+        keys.iter().filter_map(given).collect()
+    }
+
+    /// What is in the file that a flag names.
+    pub(crate) fn file(&self, name: &str) -> anyhow::Result<Vec<u8>> {
+        let path = self.require(name)?;
+        std::fs::read(path).with_context(|| format!("Unable to read file {path}"))
     }
 
     /// Refuses a flag beside others that it makes no sense with.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use client::{Client, ClientConfig, ClientError, Producer, ProducerConfig};
 use regex::Regex;
 
+use super::admin::configured;
 use super::java;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option, several};
 use super::perf_output::{self, average};
@@ -96,6 +97,12 @@ const FLAGS: &[Flag] = &[
     flag("payload-monotonic", "Payloads are numbers that rise."),
 ];
 
+/// Old names and their new ones.
+const RENAMED: [(&str, &str); 2] = [
+    ("producer-props", "command-property"),
+    ("producer.config", "command-config"),
+];
+
 /// What the flags ask for.
 #[derive(Debug)]
 struct Task {
@@ -108,10 +115,7 @@ struct Task {
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let mut task = Task::read(parsed)?;
-    for (old, new) in [
-        ("producer-props", "command-property"),
-        ("producer.config", "command-config"),
-    ] {
+    for (old, new) in RENAMED {
         if parsed.has(old) {
             output::line(&format!(
                 "Option --{old} has been deprecated and will be removed in a future version. Use --{new} instead."
@@ -245,10 +249,7 @@ fn payload(parsed: &Parsed) -> Result<Payload, Misuse> {
 
 /// The settings: the file's, then those given one by one, then the flags'.
 fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
-    for (old, new) in [
-        ("producer-props", "command-property"),
-        ("producer.config", "command-config"),
-    ] {
+    for (old, new) in RENAMED {
         if parsed.has(old) && parsed.has(new) {
             return Err(misuse(format!("--{new} and --{old} cannot be specified together.")).into());
         }
@@ -278,8 +279,7 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
             _ => return Err(Misuse::plain(format!("Invalid property: {text}")).into()),
         }
     }
-    let servers = parsed.get("bootstrap-server");
-    settings.extend(servers.map(|servers| ("bootstrap.servers".to_owned(), servers.to_owned())));
+    settings.extend(parsed.as_settings(&[("bootstrap-server", "bootstrap.servers")]));
     let is_transactional = ["transactional-id", "transaction-duration-ms"]
         .iter()
         .any(|flag| parsed.has(flag))
@@ -291,14 +291,8 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
         )
         .into());
     }
-    let mut client = ClientConfig {
-        client_id: "perf-producer-client".to_owned(),
-        ..ClientConfig::default()
-    };
-    let mut producer = ProducerConfig::default();
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut producer, &mut client], pairs)?;
-    Ok((client, producer))
+
+    configured("perf-producer-client", ProducerConfig::default(), &settings)
 }
 
 /// The payloads of a file, between what `delimiter`, a regular expression, matches.

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 use client::{Client, OffsetSpec};
 use model::TopicPartition;
 
+use super::admin::connect_to;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, option};
-use super::topics::{connect_to, topic_pattern};
+use super::topics::topic_pattern;
 use crate::args::with_runtime;
 use crate::commands::dev::now_ms;
 use crate::commands::moves::places::topics_of;
@@ -64,7 +65,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let pause = Duration::from_millis(parsed.number("max-wait-ms")?.unwrap_or(1000));
     let interval = Duration::from_millis(parsed.number("report-interval-ms")?.unwrap_or(30_000));
     with_runtime(async {
-        let client = connect_to(parsed, servers)?;
+        let client = connect_to(parsed, Some(servers))?;
         let mut cursors = cursors(&client, parsed).await?;
         say("verification process is started")?;
         let mut reported = Instant::now();

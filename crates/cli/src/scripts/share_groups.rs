@@ -5,14 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::{BrokerError, Client, ClientError, GroupDescription, GroupMember, ListedGroup, ShareOffset};
 use model::{ErrorCode, TopicPartition};
 
+use super::admin::ask;
 use super::columns::{Align, Column, table};
 use super::consumer_groups::{
     OF_GROUPS, OF_READERS, assignment_text, check_describe, dash, read_csv, say_deleted, say_moved, target,
 };
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::commands::reset::{self, Target};
 use crate::commands::share_group::{Keeping, note_repeats};
 use crate::output;
@@ -45,22 +44,14 @@ const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "dele
 const STATES: [&str; 3] = ["Stable", "Dead", "Empty"];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
-    let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
-        Misuse::with_usage(format!(
-            "Command must include exactly one action: --{}.",
-            ACTIONS.join(", --")
-        ))
-    })?;
+    let action = parsed.action(&ACTIONS, &format!("--{}.", ACTIONS.join(", --")))?;
     check(parsed, action)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "list" => list(&client, parsed).await,
-            "describe" => describe(&client, parsed).await,
-            "delete" => delete(&client, parsed).await,
-            "reset-offsets" => reset_offsets(&client, parsed).await,
-            _ => delete_offsets(&client, parsed).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "list" => list(client, parsed).await,
+        "describe" => describe(client, parsed).await,
+        "delete" => delete(client, parsed).await,
+        "reset-offsets" => reset_offsets(client, parsed).await,
+        _ => delete_offsets(client, parsed).await,
     });
     // The script says what went wrong, and still ends with 0.
     outcome.or_else(|error| {

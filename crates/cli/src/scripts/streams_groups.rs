@@ -8,14 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::{Client, ClientError, ListedGroup, StreamsGroupDescription};
 use model::ErrorCode;
 
+use super::admin::ask;
 use super::columns::{Align, Column, table};
 use super::consumer_groups::{
     OF_GROUPS, active_state, delete_offsets, exported, reset_group, say_deleted, target,
 };
 use super::java;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::commands::streams_group;
 use crate::output;
 
@@ -88,23 +87,19 @@ const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "dele
 const STATES: [&str; 6] = ["NotReady", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
-    let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
-        Misuse::with_usage(
-            "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or --delete-offsets.",
-        )
-    })?;
+    let action = parsed.action(
+        &ACTIONS,
+        "--list, --describe, --delete, --reset-offsets, or --delete-offsets.",
+    )?;
     check(parsed, action)?;
-    with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "list" => list(&client, parsed).await,
-            "describe" => describe(&client, parsed).await,
-            "delete" => delete(&client, parsed).await,
-            "reset-offsets" => reset_offsets(&client, parsed).await,
-            _ => {
-                let topics = input_topics(&client, parsed, parsed.require("group")?).await?;
-                delete_offsets(&client, parsed, topics).await
-            }
+    ask(parsed, async |client| match action {
+        "list" => list(client, parsed).await,
+        "describe" => describe(client, parsed).await,
+        "delete" => delete(client, parsed).await,
+        "reset-offsets" => reset_offsets(client, parsed).await,
+        _ => {
+            let topics = input_topics(client, parsed, parsed.require("group")?).await?;
+            delete_offsets(client, parsed, topics).await
         }
     })
 }

@@ -10,9 +10,9 @@ use client::{
 use model::{ErrorCode, TopicPartition};
 use regex::Regex;
 
+use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use crate::args::with_runtime;
 use crate::commands::moves::places::{Reassignments, copies, reassignments_if_told};
 use crate::commands::topic::{self, PAGE, ids};
 use crate::failure::Exit;
@@ -112,41 +112,19 @@ const PARTITION_FILTERS: [&str; 4] = [
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "list" => list(&client, parsed).await,
-            "describe" => describe(&client, parsed).await,
-            "create" => create(&client, parsed).await,
-            "alter" => alter(&client, parsed).await,
-            _ => delete(&client, parsed).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "list" => list(client, parsed).await,
+        "describe" => describe(client, parsed).await,
+        "create" => create(client, parsed).await,
+        "alter" => alter(client, parsed).await,
+        _ => delete(client, parsed).await,
     });
     outcome.or_else(report)
 }
 
-/// The client that `--bootstrap-server` and `--command-config` describe.
-pub(super) fn connect(parsed: &Parsed) -> anyhow::Result<Client> {
-    connect_to(parsed, parsed.get("bootstrap-server").unwrap_or_default())
-}
-
-/// The same where another flag may name the servers.
-pub(super) fn connect_to(parsed: &Parsed, servers: &str) -> anyhow::Result<Client> {
-    let mut config = client::ClientConfig::default();
-    let settings = parsed.settings(&["admin.config", "command-config"], &["command-property"])?;
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut config], pairs)?;
-    config.set("bootstrap.servers", servers)?;
-    Ok(Client::new(config)?)
-}
-
 /// The action, once the flags make sense together.
 fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
-    let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
-        Misuse::with_usage(
-            "Command must include exactly one action: --list, --describe, --create, --alter or --delete",
-        )
-    })?;
+    let action = parsed.action(&ACTIONS, "--list, --describe, --create, --alter or --delete")?;
     if !parsed.has("bootstrap-server") {
         return Err(Misuse::plain("--bootstrap-server must be specified"));
     }

@@ -6,14 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use client::{Client, ClientConfig, ClientError, FactorChange, PartitionOutcomes};
+use client::{Client, ClientError, FactorChange, PartitionOutcomes};
 use model::TopicPartition;
 
+use super::admin::ask;
 use super::java;
 use super::log_dirs::joined;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
 use crate::commands::moves::places::{Described, Disks, described, send_to_dirs, serving, topics_of};
 use crate::commands::moves::placing::{Placing, Racks};
 use crate::commands::moves::plan::{Dirs, Plan, items, repeated};
@@ -118,15 +117,12 @@ struct Terse(String);
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
-    let outcome = with_runtime(async {
-        let client = client(parsed)?;
-        match action {
-            "generate" => generate(&client, parsed).await,
-            "execute" => execute(&client, parsed).await,
-            "verify" => verify(&client, parsed).await,
-            "cancel" => cancel(&client, parsed).await,
-            _ => list(&client).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "generate" => generate(client, parsed).await,
+        "execute" => execute(client, parsed).await,
+        "verify" => verify(client, parsed).await,
+        "cancel" => cancel(client, parsed).await,
+        _ => list(client).await,
     });
     let Err(error) = outcome else { return Ok(()) };
     if error.is::<Misuse>() {
@@ -171,24 +167,6 @@ fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
     Ok(action)
 }
 
-fn client(parsed: &Parsed) -> anyhow::Result<Client> {
-    let Some(controllers) = parsed.get(CONTROLLER) else {
-        return connect(parsed);
-    };
-    let mut config = ClientConfig::default();
-    let settings = parsed.settings(&["command-config"], &[])?;
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut config], pairs)?;
-    config.bootstrap_servers.clear();
-    config.set("bootstrap.controllers", controllers)?;
-    Ok(Client::new(config)?)
-}
-
-fn file(parsed: &Parsed, name: &str) -> anyhow::Result<Vec<u8>> {
-    let path = parsed.require(name)?;
-    std::fs::read(path).with_context(|| format!("Unable to read file {path}"))
-}
-
 fn plural(count: usize) -> &'static str {
     if count == 1 { "" } else { "s" }
 }
@@ -224,7 +202,7 @@ async fn generate(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         twice.is_empty(),
         "Broker list contains duplicate entries: {twice:?}"
     );
-    let listed = items(&file(parsed, TOPICS)?, "topics")?;
+    let listed = items(&parsed.file(TOPICS)?, "topics")?;
     let topics: Option<Vec<&str>> = listed.iter().map(|it| it.get("topic")?.as_str()).collect();
     let topics = topics.context("each of `topics` must be like {\"topic\": \"foo\"}")?;
     let twice = repeated(&topics).join(", ");
@@ -277,7 +255,7 @@ async fn execute(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
             .map(|rate| rate.filter(|rate| *rate >= 0))
     };
     let (of_brokers, of_dirs, patience) = (rate("throttle")?, rate(DIRS_THROTTLE)?, patience(parsed)?);
-    let plan = Plan::parse(&file(parsed, PLAN)?)?;
+    let plan = Plan::parse(&parsed.file(PLAN)?)?;
     plan.check()?;
     let running = client.list_partition_reassignments(None).await?;
     if !running.is_empty() && !parsed.has("additional") {
@@ -383,7 +361,7 @@ async fn disks_of(client: &Client, plan: &Plan) -> Result<Disks, ClientError> {
 }
 
 async fn verify(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let plan = Plan::parse(&file(parsed, PLAN)?)?;
+    let plan = Plan::parse(&parsed.file(PLAN)?)?;
     let running = client.list_partition_reassignments(None).await?;
     let found = described(client, topics_of(&plan.partitions())).await?;
     output::line("Status of partition reassignment:")?;
@@ -450,7 +428,7 @@ fn dir_state(disks: &Disks, broker: i32, partition: &TopicPartition, target: &st
 }
 
 async fn cancel(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let (plan, patience) = (Plan::parse(&file(parsed, PLAN)?)?, patience(parsed)?);
+    let (plan, patience) = (Plan::parse(&parsed.file(PLAN)?)?, patience(parsed)?);
     let running = client
         .list_partition_reassignments(Some(&plan.partitions()))
         .await?;
