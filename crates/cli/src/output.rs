@@ -56,6 +56,17 @@ pub(crate) fn table(columns: &[&str], rows: Vec<Vec<String>>) -> String {
     lines.collect()
 }
 
+/// A value, or a dash.
+pub(crate) fn dash(value: Option<impl ToString>) -> String {
+    value.map_or("-".to_owned(), |value| value.to_string())
+}
+
+/// Things in one text, with something between them.
+pub(crate) fn joined(items: impl IntoIterator<Item: ToString>, between: &str) -> String {
+    let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    texts.join(between)
+}
+
 /// Any client may choose the name of a group or a member: it must not steer the terminal of whoever looks.
 pub(crate) fn harmless(text: &str) -> String {
     text.replace(char::is_control, "\u{fffd}")

@@ -519,10 +519,19 @@ pub(crate) struct PartitionState {
 }
 
 impl PartitionState {
+    /// The offset that is committed.
+    pub(crate) fn offset(&self) -> Option<i64> {
+        Some(self.committed.as_ref()?.offset)
+    }
+
+    /// The leader epoch that is committed with it.
+    pub(crate) fn leader_epoch(&self) -> Option<i32> {
+        Some(self.committed.as_ref()?.leader_epoch).filter(|epoch| *epoch >= 0)
+    }
+
     /// How many records are still to be read.
     pub(crate) fn lag(&self) -> Option<i64> {
-        let committed = self.committed.as_ref().map(|committed| committed.offset);
-        Some(self.end? - committed.or(self.start)?)
+        Some(self.end? - self.offset().or(self.start)?)
     }
 }
 

@@ -4,6 +4,7 @@ use clap::{Args, Parser, Subcommand};
 use client::ClusterDescription;
 
 use super::admin::{self, Servers};
+use super::columns::{Align, Table};
 use crate::output;
 
 /// Shows a cluster's id and addresses.
@@ -72,28 +73,17 @@ pub(super) fn run(script: Cluster) -> anyhow::Result<()> {
 
 /// The table of endpoints; controllers have no state.
 fn endpoints(cluster: &ClusterDescription, are_controllers: bool) -> String {
-    let hosts = cluster.nodes.iter().map(|node| node.broker.host.len());
-    let host_width = hosts.max().unwrap_or_default();
-    let line = |[id, host, port, rack, state, kind]: [&str; 6]| {
-        let state = match are_controllers {
-            true => String::new(),
-            false => format!("{state:<10} "),
-        };
-        format!("{id:<10} {host:<host_width$} {port:<10} {rack:<10} {state}{kind:<15}\n")
-    };
-    let mut text = line(["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"]);
-    for node in &cluster.nodes {
-        let broker = &node.broker;
-        text += &line([
-            &broker.id.to_string(),
-            &broker.host,
-            &broker.port.to_string(),
-            broker.rack.as_deref().unwrap_or("null"),
-            if node.is_fenced { "fenced" } else { "unfenced" },
-            if are_controllers { "controller" } else { "broker" },
-        ]);
-    }
-    text
+    let kind = if are_controllers { "controller" } else { "broker" };
+    let state = |is_fenced| if is_fenced { "fenced" } else { "unfenced" };
+    Table::of(&cluster.nodes)
+        .fixed("ID", 10, |it| it.broker.id)
+        .at_least("HOST", 0, |it| &it.broker.host)
+        .fixed("PORT", 10, |it| it.broker.port)
+        .fixed("RACK", 10, |it| it.broker.rack.as_deref().unwrap_or("null"))
+        .fixed("STATE", 10, |it| state(it.is_fenced))
+        .only_if(!are_controllers)
+        .fixed("ENDPOINT_TYPE", 15, |_| kind)
+        .text(Align::Padded)
 }
 
 #[cfg(test)]

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use client::{Client, ClientError, GroupDescription, ListedGroup, MemberAssignment};
+use client::{Client, ClientError, GroupDescription, GroupMember, ListedGroup, MemberAssignment};
 use model::{ErrorCode, TopicPartition};
 
 use super::admin::ask;
-use super::columns::{Align, Column, table};
+use super::columns::{Align, Table};
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
 use crate::commands::group::{PartitionState, existing, partition_states};
 use crate::commands::reset::{self, Target};
-use crate::output;
+use crate::commands::share_group::{Keeping, note_repeats};
+use crate::output::{self, dash, joined};
 use crate::times;
 
 pub(super) const SCRIPT: Script = Script {
@@ -135,17 +136,14 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
         _ => delete_offsets(client, parsed, parsed.all("topic")).await,
     });
     // The script says what went wrong, and still ends with 0.
-    outcome.or_else(|error| match error.downcast::<ClientError>() {
-        Ok(error) => {
-            let reason = match &error {
-                ClientError::Broker { error, .. } if action == "reset-offsets" => java::message(error),
-                error => java::exception_of(error),
-            };
-            output::line(&format!(
-                "\nError: Executing consumer group command failed due to {reason}"
-            ))
-        }
-        Err(error) => Err(error),
+    outcome.or_else(|error| {
+        let reason = match &error.downcast::<ClientError>()? {
+            ClientError::Broker { error, .. } if action == "reset-offsets" => java::message(error),
+            error => java::exception_of(error),
+        };
+        output::line(&format!(
+            "\nError: Executing consumer group command failed due to {reason}"
+        ))
     })
 }
 
@@ -161,58 +159,32 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
     parsed.require("bootstrap-server")?;
     parsed.forbid_with("group", &["all-groups", "list"])?;
     let has_group = parsed.has("group") || parsed.has("all-groups");
-    match action {
-        "describe" => check_describe(parsed)?,
-        "delete" if !has_group => {
-            return Err(Misuse::with_usage(
-                "Option [delete] takes one of these options: [group], [all-groups]",
-            ));
-        }
+    let mistake = match action {
+        "describe" => return check_describe(parsed),
         "delete-offsets" if !(parsed.has("group") && parsed.has("topic")) => {
-            return Err(Misuse::with_usage(
-                "Option [delete-offsets] takes the following options: [topic], [group]",
-            ));
+            "takes the following options: [topic], [group]"
         }
-        "reset-offsets" => {
-            if parsed.has("execute") && parsed.has("dry-run") {
-                return Err(Misuse::with_usage(
-                    "Option [reset-offsets] only accepts one of [execute] and [dry-run]",
-                ));
-            }
-            if !has_group {
-                return Err(Misuse::with_usage(
-                    "Option [reset-offsets] takes one of these options: [group], [all-groups]",
-                ));
-            }
-            target(parsed)?;
+        "reset-offsets" if parsed.has("execute") && parsed.has("dry-run") => {
+            "only accepts one of [execute] and [dry-run]"
         }
-        _ => {}
-    }
-    Ok(())
+        "delete" | "reset-offsets" if !has_group => "takes one of these options: [group], [all-groups]",
+        "reset-offsets" => return target(parsed).map(drop),
+        _ => return Ok(()),
+    };
+    Err(Misuse::with_usage(format!("Option [{action}] {mistake}")))
 }
 
 pub(super) fn check_describe(parsed: &Parsed) -> Result<(), Misuse> {
-    if !parsed.has("group") && !parsed.has("all-groups") {
-        return Err(Misuse::with_usage(
-            "Option [describe] takes one of these options: [group], [all-groups]",
-        ));
-    }
-    if ["members", "offsets", "state"]
-        .iter()
-        .filter(|name| parsed.has(name))
-        .count()
-        > 1
-    {
-        return Err(Misuse::with_usage(
-            "Option [describe] takes at most one of these options: [members], [offsets], [state]",
-        ));
-    }
-    if parsed.get("state").is_some() {
-        return Err(Misuse::with_usage(
-            "Option [describe] does not take a value for [state]",
-        ));
-    }
-    Ok(())
+    let mistake = if !parsed.has("group") && !parsed.has("all-groups") {
+        "takes one of these options: [group], [all-groups]"
+    } else if matches!(parsed.exactly_one(&["members", "offsets", "state"]), Err(2..)) {
+        "takes at most one of these options: [members], [offsets], [state]"
+    } else if parsed.get("state").is_some() {
+        "does not take a value for [state]"
+    } else {
+        return Ok(());
+    };
+    Err(Misuse::with_usage(format!("Option [describe] {mistake}")))
 }
 
 /// The groups that `--group` or `--all-groups` names.
@@ -232,16 +204,52 @@ fn consumers(listed: Vec<ListedGroup>) -> impl Iterator<Item = ListedGroup> {
         .filter(move |group| is_consumers(group) && !matches!(group.group_type.as_str(), "share" | "streams"))
 }
 
+/// What stands between the commas of a flag's value.
+pub(super) fn words(parsed: &Parsed, flag: &str) -> Vec<String> {
+    let words = parsed.get(flag).unwrap_or_default().split(',').map(str::trim);
+    words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
+}
+
+/// The groups of another type, `share` or `streams`, that `--group` or `--all-groups` names.
+pub(super) async fn groups_of(
+    kind: &str,
+    client: &Client,
+    parsed: &Parsed,
+) -> Result<Vec<String>, ClientError> {
+    if !parsed.has("all-groups") {
+        return Ok(parsed.all("group"));
+    }
+    let listed = client.list_groups(&[], &[kind.to_owned()]).await?;
+    Ok(listed.into_iter().map(|group| group.id).collect())
+}
+
+/// `--list` for such groups, in some of the states that they can be in.
+pub(super) async fn list_of(
+    kind: &str,
+    client: &Client,
+    parsed: &Parsed,
+    states: &[String],
+    valid: &[&str],
+) -> anyhow::Result<()> {
+    let is_valid = |state: &String| valid.iter().any(|it| it.eq_ignore_ascii_case(state));
+    if !states.iter().all(is_valid) {
+        let (asked, valid) = (parsed.get("state").unwrap_or_default(), valid.join(", "));
+        let text = format!("Invalid state list '{asked}'. Valid states are: {valid}");
+        return Err(Misuse::with_usage(text).into());
+    }
+    let groups = client.list_groups(states, &[kind.to_owned()]).await?;
+    if !parsed.has("state") {
+        return output::text(&group_list(&groups, false, false));
+    }
+    let table = Table::of(&groups)
+        .at_least("GROUP", 15, |it| &it.id)
+        .fixed("STATE", 0, |it| &it.state);
+    output::text(&table.text(Align::Ragged))
+}
+
 async fn list(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let words = |name: &str| -> Vec<String> {
-        let text = parsed.get(name).unwrap_or_default();
-        text.split(',')
-            .map(|word| word.trim().to_owned())
-            .filter(|word| !word.is_empty())
-            .collect()
-    };
-    let listed: Vec<ListedGroup> =
-        consumers(client.list_groups(&words("state"), &words("type")).await?).collect();
+    let (states, types) = (words(parsed, "state"), words(parsed, "type"));
+    let listed: Vec<ListedGroup> = consumers(client.list_groups(&states, &types).await?).collect();
     output::text(&group_list(&listed, parsed.has("type"), parsed.has("state")))
 }
 
@@ -250,24 +258,13 @@ fn group_list(listed: &[ListedGroup], with_type: bool, with_state: bool) -> Stri
         return listed.iter().map(|group| format!("{}\n", group.id)).collect();
     }
     let width = listed.iter().map(|group| group.id.len()).fold(15, usize::max) + 10;
-    let mut columns = vec![Column::new("GROUP", width)];
-    if with_type {
-        columns.push(Column::new("TYPE", 20));
-    }
-    if with_state {
-        columns.push(Column::new("STATE", 20));
-    }
-    let row = |group: &ListedGroup| {
-        let mut row = vec![group.id.clone()];
-        row.extend(with_type.then(|| capitalized(&group.group_type)));
-        row.extend(with_state.then(|| group.state.clone()));
-        row
-    };
-    table(
-        &columns,
-        &listed.iter().map(row).collect::<Vec<_>>(),
-        Align::Padded,
-    )
+    Table::of(listed)
+        .fixed("GROUP", width, |it| &it.id)
+        .fixed("TYPE", 20, |it| capitalized(&it.group_type))
+        .only_if(with_type)
+        .fixed("STATE", 20, |it| &it.state)
+        .only_if(with_state)
+        .text(Align::Padded)
 }
 
 pub(super) fn capitalized(word: &str) -> String {
@@ -323,161 +320,92 @@ fn say_state(group: &GroupDescription) {
     }
 }
 
-pub(super) fn dash<T: ToString>(value: Option<T>) -> String {
-    value.map_or("-".to_owned(), |value| value.to_string())
-}
-
 fn offsets_table(group: &str, states: &[PartitionState], is_verbose: bool) -> String {
     if states.is_empty() {
         return String::new();
     }
-    let mut columns = vec![
-        Column::at_least("GROUP", 15),
-        Column::at_least("TOPIC", 15),
-        Column::new("PARTITION", 10),
-    ];
-    if is_verbose {
-        columns.push(Column::new("LEADER-EPOCH", 15));
-    }
-    columns.extend([
-        Column::new("CURRENT-OFFSET", 15),
-        Column::new("LOG-END-OFFSET", 15),
-        Column::new("LAG", 15),
-        Column::at_least("CONSUMER-ID", 15),
-        Column::at_least("HOST", 15),
-        Column::new("CLIENT-ID", 0),
-    ]);
-    let row = |state: &PartitionState| {
-        let committed = state.committed.as_ref();
-        let member = state.member.as_ref();
-        let mut row = vec![
-            group.to_owned(),
-            state.partition.topic.to_string(),
-            state.partition.partition.to_string(),
-        ];
-        if is_verbose {
-            row.push(dash(
-                committed
-                    .map(|committed| committed.leader_epoch)
-                    .filter(|epoch| *epoch >= 0),
-            ));
-        }
-        row.extend([
-            // A member that has not committed yet is shown where it begins.
-            dash(committed.map(|committed| committed.offset)),
-            dash(state.end),
-            dash(state.lag()),
-            dash(member.map(|member| &member.id)),
-            dash(member.map(|member| &member.host)),
-            dash(member.map(|member| &member.client_id)),
-        ]);
-        row
-    };
-    format!(
-        "\n{}",
-        table(
-            &columns,
-            &states.iter().map(row).collect::<Vec<_>>(),
-            Align::Ragged
-        )
-    )
+    let member =
+        |state: &PartitionState, part: fn(&GroupMember) -> &String| dash(state.member.as_ref().map(part));
+    Table::of(states)
+        .at_least("GROUP", 15, |_| group)
+        .at_least("TOPIC", 15, |it| &it.partition.topic)
+        .fixed("PARTITION", 10, |it| it.partition.partition)
+        .fixed("LEADER-EPOCH", 15, |it| dash(it.leader_epoch()))
+        .only_if(is_verbose)
+        .fixed("CURRENT-OFFSET", 15, |it| dash(it.offset()))
+        .fixed("LOG-END-OFFSET", 15, |it| dash(it.end))
+        .fixed("LAG", 15, |it| dash(it.lag()))
+        .at_least("CONSUMER-ID", 15, |it| member(it, |who| &who.id))
+        .at_least("HOST", 15, |it| member(it, |who| &who.host))
+        .fixed("CLIENT-ID", 0, |it| member(it, |who| &who.client_id))
+        .page(Align::Ragged)
 }
 
 fn members_table(group: &GroupDescription, is_verbose: bool) -> String {
     let has_static = group.members.iter().any(|member| member.instance_id.is_some());
-    let mut columns = vec![Column::at_least("GROUP", 15), Column::at_least("CONSUMER-ID", 15)];
-    if has_static {
-        columns.push(Column::at_least("GROUP-INSTANCE-ID", 17));
-    }
-    columns.extend([
-        Column::at_least("HOST", 15),
-        Column::at_least("CLIENT-ID", 15),
-        Column::new("#PARTITIONS", 15),
-    ]);
-    if is_verbose {
-        columns.extend([
-            Column::new("CURRENT-EPOCH", 15),
-            Column::new("CURRENT-ASSIGNMENT", 20),
-            Column::new("TARGET-EPOCH", 15),
-            Column::new("TARGET-ASSIGNMENT", 20),
-        ]);
-    }
     let mut members: Vec<_> = group.members.iter().collect();
     members.sort_by_key(|member| std::cmp::Reverse(member.assignment.partitions.len()));
-    let row = |member: &&client::GroupMember| {
-        let mut row = vec![group.id.clone(), member.id.clone()];
-        row.extend(has_static.then(|| member.instance_id.clone().unwrap_or_default()));
-        row.extend([
-            member.host.clone(),
-            member.client_id.clone(),
-            member.assignment.partitions.len().to_string(),
-        ]);
-        if is_verbose {
-            let target = member.target.as_ref();
-            row.extend([
-                dash(member.assignment.epoch),
-                assignment_text(Some(&member.assignment)),
-                dash(target.and_then(|target| target.epoch)),
-                assignment_text(target),
-            ]);
-        }
-        row
-    };
-    let rows: Vec<_> = members.iter().map(row).collect();
-    let align = if is_verbose { Align::Padded } else { Align::Spaced };
-    format!("\n{}", table(&columns, &rows, align))
+    let table = Table::of(members)
+        .at_least("GROUP", 15, |_| &group.id)
+        .at_least("CONSUMER-ID", 15, |it| &it.id)
+        .at_least("GROUP-INSTANCE-ID", 17, |it| {
+            it.instance_id.as_deref().unwrap_or_default()
+        })
+        .only_if(has_static)
+        .at_least("HOST", 15, |it| &it.host)
+        .at_least("CLIENT-ID", 15, |it| &it.client_id)
+        .fixed("#PARTITIONS", 15, |it| it.assignment.partitions.len());
+    if !is_verbose {
+        return table.page(Align::Spaced);
+    }
+    table
+        .fixed("CURRENT-EPOCH", 15, |it| dash(it.assignment.epoch))
+        .fixed("CURRENT-ASSIGNMENT", 20, |it| {
+            assignment_text(Some(&it.assignment))
+        })
+        .fixed("TARGET-EPOCH", 15, |it| {
+            dash(it.target.as_ref().and_then(|target| target.epoch))
+        })
+        .fixed("TARGET-ASSIGNMENT", 20, |it| assignment_text(it.target.as_ref()))
+        .page(Align::Padded)
 }
 
 /// `topic:0,1;other:2`, or a dash.
 pub(super) fn assignment_text(assignment: Option<&MemberAssignment>) -> String {
-    let mut topics: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for partition in assignment
-        .into_iter()
-        .flat_map(|assignment| &assignment.partitions)
-    {
-        topics
-            .entry(&partition.topic)
-            .or_default()
-            .push(partition.partition.to_string());
+    let topics = as_scope(assignment.into_iter().flat_map(|it| &it.partitions));
+    dash((!topics.is_empty()).then(|| topics.join(";")))
+}
+
+/// Partitions as `--topic` takes them: `topic:0,1` for each topic.
+pub(super) fn as_scope<'a>(partitions: impl Iterator<Item = &'a TopicPartition>) -> Vec<String> {
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for it in partitions {
+        topics.entry(&it.topic).or_default().push(it.partition);
     }
-    if topics.is_empty() {
-        return "-".to_owned();
-    }
-    let topics: Vec<String> = topics
-        .iter()
-        .map(|(topic, indexes)| format!("{topic}:{}", indexes.join(",")))
-        .collect();
-    topics.join(";")
+    let topics = topics.into_iter();
+    topics
+        .map(|(topic, indexes)| format!("{topic}:{}", joined(indexes, ",")))
+        .collect()
+}
+
+pub(super) fn coordinator(group: &GroupDescription) -> String {
+    format!("{}  ({})", group.coordinator.address(), group.coordinator.id)
 }
 
 fn state_table(group: &GroupDescription, is_verbose: bool) -> String {
-    let mut columns = vec![
-        Column::at_least("GROUP", 15),
-        Column::at_least("COORDINATOR (ID)", 25),
-        Column::new("ASSIGNMENT-STRATEGY", 20),
-        Column::new("STATE", 20),
-    ];
-    if is_verbose {
-        columns.extend([
-            Column::new("GROUP-EPOCH", 15),
-            Column::new("TARGET-ASSIGNMENT-EPOCH", 25),
-        ]);
-    }
-    columns.push(Column::new("#MEMBERS", 0));
-    let mut row = vec![
-        group.id.clone(),
-        format!("{}  ({})", group.coordinator.address(), group.coordinator.id),
-        dash(Some(&group.assignor).filter(|assignor| !assignor.is_empty())),
-        group.state.clone(),
-    ];
-    if is_verbose {
-        row.extend([
-            dash(group.epochs.map(|(group, _)| group)),
-            dash(group.epochs.map(|(_, target)| target)),
-        ]);
-    }
-    row.push(group.members.len().to_string());
-    format!("\n{}", table(&columns, &[row], Align::Ragged))
+    let assignor = Some(&group.assignor).filter(|assignor| !assignor.is_empty());
+    let (epoch, assigned) = group.epochs.unzip();
+    Table::of([group])
+        .at_least("GROUP", 15, |it| &it.id)
+        .at_least("COORDINATOR (ID)", 25, coordinator)
+        .fixed("ASSIGNMENT-STRATEGY", 20, |_| dash(assignor))
+        .fixed("STATE", 20, |it| &it.state)
+        .fixed("GROUP-EPOCH", 15, |_| dash(epoch))
+        .only_if(is_verbose)
+        .fixed("TARGET-ASSIGNMENT-EPOCH", 25, |_| dash(assigned))
+        .only_if(is_verbose)
+        .fixed("#MEMBERS", 0, |it| it.members.len())
+        .page(Align::Ragged)
 }
 
 async fn delete(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
@@ -522,22 +450,16 @@ pub(super) async fn delete_offsets(
     topics: Vec<String>,
 ) -> anyhow::Result<()> {
     let group = parsed.require("group")?;
-    let mut rows: Vec<Vec<String>> = Vec::new();
+    let mut rows: Vec<(String, Option<i32>, String)> = Vec::new();
     let mut has_failed = false;
     for topic in topics {
         let partitions = match reset::scope(client, std::slice::from_ref(&topic)).await {
             Ok(partitions) => partitions,
-            Err(error) => match error.downcast::<ClientError>() {
-                Ok(error) => {
-                    rows.push(vec![
-                        topic,
-                        "-".to_owned(),
-                        format!("Error: {}", java::exception_of(&error)),
-                    ]);
-                    continue;
-                }
-                Err(error) => return Err(error),
-            },
+            Err(error) => {
+                let reason = java::exception_of(&error.downcast::<ClientError>()?);
+                rows.push((topic, None, format!("Error: {reason}")));
+                continue;
+            }
         };
         for (partition, outcome) in client.delete_offsets(group, &partitions).await? {
             has_failed |= outcome.is_err();
@@ -545,11 +467,7 @@ pub(super) async fn delete_offsets(
                 |error| format!("Error: {}", java::exception(&error)),
                 |()| "Successful".to_owned(),
             );
-            rows.push(vec![
-                partition.topic.to_string(),
-                partition.partition.to_string(),
-                status,
-            ]);
+            rows.push((partition.topic.to_string(), Some(partition.partition), status));
         }
     }
     let sentence = if has_failed {
@@ -557,15 +475,11 @@ pub(super) async fn delete_offsets(
     } else {
         format!("Request succeeded for deleting offsets from group {group}.")
     };
-    let columns = [
-        Column::at_least("TOPIC", 15),
-        Column::new("PARTITION", 10),
-        Column::new("STATUS", 15),
-    ];
-    output::text(&format!(
-        "{sentence}\n\n{}",
-        table(&columns, &rows, Align::Padded)
-    ))
+    let table = Table::of(&rows)
+        .at_least("TOPIC", 15, |(topic, ..)| topic)
+        .fixed("PARTITION", 10, |(_, index, _)| dash(*index))
+        .fixed("STATUS", 15, |(.., status)| status);
+    output::text(&format!("{sentence}\n{}", table.page(Align::Padded)))
 }
 
 /// Where `--reset-offsets` moves to; `None` for a file, which is read later.
@@ -607,72 +521,78 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         );
     }
     let groups = groups(client, parsed).await?;
-    let mut rows = Vec::new();
+    let mut moved = Vec::new();
     for group in &groups {
-        if let Some(state) = active_state(client, group).await? {
-            output::line(&format!(
-                "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is \
-                 {state}."
-            ))?;
-            continue;
-        }
-        for (partition, offset) in reset_group(client, parsed, group, &parsed.all("topic")).await? {
-            let (topic, index) = (partition.topic.to_string(), partition.partition.to_string());
-            rows.push(vec![group.clone(), topic, index, offset.to_string()]);
+        if can_be_moved(client, group).await? {
+            let topics = parsed.all("topic");
+            moved.extend(reset_group(client, parsed, Keeping::Committed, group, &topics).await?);
         }
     }
-    say_moved(parsed, &rows, &groups)
+    say_moved(parsed, &moved, groups.len())
 }
 
-/// Prints rows of group, topic, partition and offset.
-pub(super) fn say_moved(parsed: &Parsed, rows: &[Vec<String>], groups: &[String]) -> anyhow::Result<()> {
+/// Where a group is moved to in a partition.
+pub(super) struct Moved {
+    pub(super) group: String,
+    pub(super) partition: TopicPartition,
+    pub(super) offset: i64,
+}
+
+/// Prints where so many groups are moved to.
+pub(super) fn say_moved(parsed: &Parsed, moved: &[Moved], groups: usize) -> anyhow::Result<()> {
     if parsed.has("export") {
-        return output::line(&exported(rows, groups));
+        return output::line(&exported(moved, groups));
     }
-    let columns = [
-        Column::at_least("GROUP", 15),
-        Column::at_least("TOPIC", 15),
-        Column::new("PARTITION", 10),
-        Column::new("NEW-OFFSET", 0),
-    ];
-    output::text(&format!("\n{}", table(&columns, rows, Align::Ragged)))
+    let table = Table::of(moved)
+        .at_least("GROUP", 15, |it| &it.group)
+        .at_least("TOPIC", 15, |it| &it.partition.topic)
+        .fixed("PARTITION", 10, |it| it.partition.partition)
+        .fixed("NEW-OFFSET", 0, |it| it.offset);
+    output::text(&table.page(Align::Ragged))
 }
 
-/// Rows of group, topic, partition and offset as `--from-file` reads them.
-pub(super) fn exported(rows: &[Vec<String>], groups: &[String]) -> String {
-    let first = usize::from(groups.len() == 1);
-    let lines = rows
-        .iter()
-        .map(|row| row.get(first..).unwrap_or_default().join(",") + "\n");
-    lines.collect()
-}
-
-/// The state of a group that cannot be moved because it has members.
-pub(super) async fn active_state(client: &Client, group: &str) -> anyhow::Result<Option<String>> {
-    match client.describe_group(group).await {
-        Ok(described) => {
-            Ok(Some(described.state).filter(|state| !matches!(state.as_str(), "Empty" | "Dead")))
+/// The same as `--from-file` reads it.
+pub(super) fn exported(moved: &[Moved], groups: usize) -> String {
+    let line = |it: &Moved| {
+        let rest = format!(
+            "{},{},{}\n",
+            it.partition.topic, it.partition.partition, it.offset
+        );
+        match groups {
+            1 => rest,
+            _ => format!("{},{rest}", it.group),
         }
+    };
+    moved.iter().map(line).collect()
+}
+
+/// Of a group that has members it says why not.
+pub(super) async fn can_be_moved(client: &Client, group: &str) -> anyhow::Result<bool> {
+    let state = match client.describe_group(group).await {
+        Ok(described) if !matches!(&*described.state, "Empty" | "Dead") => described.state,
         // A group that does not exist is made by its first offset.
-        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(None),
-        Err(error) => Err(error.into()),
-    }
+        Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => return Err(error.into()),
+        _ => return Ok(true),
+    };
+    output::line(&format!(
+        "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
+    ))?;
+    Ok(false)
 }
 
 pub(super) async fn reset_group(
     client: &Client,
     parsed: &Parsed,
+    keeping: Keeping,
     group: &str,
     topics: &[String],
-) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
-    let committed = client.committed_offsets(group).await?;
+) -> anyhow::Result<Vec<Moved>> {
+    let (known, committed) = keeping.offsets(client, group).await?;
     let (partitions, target) = match target(parsed)? {
-        Some(target) if parsed.has("all-topics") => (committed.keys().cloned().collect(), target),
+        Some(target) if parsed.has("all-topics") => (known, target),
         Some(_) if topics.is_empty() => {
-            return Err(Misuse::with_usage(
-                "One of the reset scopes should be defined: --all-topics, --topic.",
-            )
-            .into());
+            let text = "One of the reset scopes should be defined: --all-topics, --topic.";
+            return Err(Misuse::with_usage(text).into());
         }
         Some(target) => (reset::scope(client, topics).await?, target),
         None => {
@@ -680,18 +600,26 @@ pub(super) async fn reset_group(
             (offsets.keys().cloned().collect(), Target::Each(offsets))
         }
     };
-    let plan = reset::plan(client, &partitions, &committed, &target).await?;
+    let mut plan = reset::plan(client, &partitions, &committed, &target).await?;
+    if keeping == Keeping::Shared {
+        note_repeats(client, group, &mut plan).await?;
+    }
     for note in &plan.notes {
         eprintln!("WARN {note}");
     }
     if parsed.has("execute") {
-        reset::execute(client, group, &plan.offsets).await?;
+        keeping.set(client, group, &plan.offsets).await?;
     }
-    Ok(plan.offsets)
+    let moved = |(partition, offset)| Moved {
+        group: group.to_owned(),
+        partition,
+        offset,
+    };
+    Ok(plan.offsets.into_iter().map(moved).collect())
 }
 
 /// The offsets of a group in a file: lines of `topic,partition,offset`, or of `group,topic,partition,offset`.
-pub(super) fn read_csv(path: &str, group: &str) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
+fn read_csv(path: &str, group: &str) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
     let text = std::fs::read_to_string(path).map_err(|error| Misuse::plain(format!("{path}: {error}")))?;
     parse_csv(&text, group)
         .map_err(|line| Misuse::plain(format!("{path}: `{line}` is not topic,partition,offset")).into())

@@ -6,11 +6,12 @@ use client::{Client, ClientError, DelegationToken, NewToken, TokenHmac};
 
 use super::acls::principals;
 use super::admin::ask;
+use super::columns::{Align, Table};
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
 use crate::commands::token::password;
 use crate::failure::Exit;
-use crate::output;
+use crate::output::{self, joined};
 use crate::times::Moment;
 
 const LIFETIME: &str = "max-life-time-period";
@@ -155,35 +156,17 @@ fn date(milliseconds: i64) -> String {
     minute.replace(' ', "T")
 }
 
+/// Each line has an empty one before it.
 fn table(tokens: &[DelegationToken]) -> String {
-    let row = |cells: [String; 8]| {
-        let [id, hmac, owner, requester, renewers, issued, expires, max] = cells;
-        format!(
-            "\n{id:15} {hmac:30} {owner:15} {requester:15} {renewers:25} {issued:15} {expires:15} {max:15}\n"
-        )
-    };
-    let head = [
-        "TOKENID",
-        "HMAC",
-        "OWNER",
-        "REQUESTER",
-        "RENEWERS",
-        "ISSUEDATE",
-        "EXPIRYDATE",
-        "MAXDATE",
-    ];
-    let mut text = row(head.map(str::to_owned));
-    for token in tokens {
-        text += &row([
-            token.id.clone(),
-            password(token),
-            token.owner.clone(),
-            token.requester.clone(),
-            list(&token.renewers),
-            date(token.issued_ms),
-            date(token.expires_ms),
-            date(token.max_ms),
-        ]);
-    }
-    text
+    let table = Table::of(tokens)
+        .fixed("TOKENID", 15, |it| &it.id)
+        .fixed("HMAC", 30, password)
+        .fixed("OWNER", 15, |it| &it.owner)
+        .fixed("REQUESTER", 15, |it| &it.requester)
+        .fixed("RENEWERS", 25, |it| list(&it.renewers))
+        .fixed("ISSUEDATE", 15, |it| date(it.issued_ms))
+        .fixed("EXPIRYDATE", 15, |it| date(it.expires_ms))
+        .fixed("MAXDATE", 15, |it| date(it.max_ms));
+    let text = table.text(Align::Padded);
+    format!("\n{}\n", joined(text.lines(), "\n\n"))
 }

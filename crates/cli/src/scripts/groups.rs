@@ -3,7 +3,7 @@
 use client::ListedGroup;
 
 use super::admin::ask;
-use super::columns::{Align, Column, table};
+use super::columns::{Align, Table};
 use super::consumer_groups::capitalized;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use crate::output;
@@ -67,20 +67,16 @@ fn list(listed: &[ListedGroup], parsed: &Parsed) -> String {
                 .is_none_or(|name| name == group.protocol_type)
             && (!parsed.has("consumer") || matches!(&*group.protocol_type, "" | "consumer"))
     };
-    let row = |group: &ListedGroup| {
-        vec![
-            group.id.clone(),
-            capitalized(&group.group_type),
-            group.protocol_type.clone(),
-        ]
-    };
-    let rows: Vec<_> = listed.iter().filter(is_asked).map(row).collect();
-    let width = rows.iter().flatten().map(String::len).fold(20, usize::max);
-    table(
-        &["GROUP", "TYPE", "PROTOCOL"].map(|name| Column::new(name, width)),
-        &rows,
-        Align::Padded,
-    )
+    let groups: Vec<_> = listed.iter().filter(is_asked).collect();
+    let cells = groups
+        .iter()
+        .flat_map(|it| [&it.id, &it.group_type, &it.protocol_type]);
+    let width = cells.map(String::len).fold(20, usize::max);
+    Table::of(groups)
+        .fixed("GROUP", width, |it| &it.id)
+        .fixed("TYPE", width, |it| capitalized(&it.group_type))
+        .fixed("PROTOCOL", width, |it| &it.protocol_type)
+        .text(Align::Padded)
 }
 
 #[cfg(test)]

@@ -100,6 +100,5 @@ fn dir_json(dir: &LogDirDescription, topics: &BTreeSet<&str>) -> String {
 }
 
 pub(super) fn joined(items: impl IntoIterator<Item: ToString>) -> String {
-    let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    texts.join(",")
+    output::joined(items, ",")
 }

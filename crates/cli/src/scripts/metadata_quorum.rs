@@ -7,9 +7,10 @@ use client::{QuorumDescription, QuorumReplica};
 use model::Uuid;
 
 use super::admin::{self, Servers};
+use super::columns::{Align, Table};
 use crate::commands::dev::now_ms;
 use crate::failure::Usage;
-use crate::output;
+use crate::output::{self, joined};
 
 /// Shows and changes the quorum of controllers.
 #[derive(Debug, Parser)]
@@ -112,26 +113,12 @@ fn nodes(replicas: &[QuorumReplica]) -> String {
         }
         if !replica.endpoints.is_empty() {
             let quoted = replica.endpoints.iter().map(|endpoint| format!("\"{endpoint}\""));
-            fields.push(format!(
-                "\"endpoints\": [{}]",
-                quoted.collect::<Vec<_>>().join(", ")
-            ));
+            fields.push(format!("\"endpoints\": [{}]", joined(quoted, ", ")));
         }
         format!("{{{}}}", fields.join(", "))
     };
-    let nodes: Vec<_> = replicas.iter().map(node).collect();
-    format!("[{}]", nodes.join(", "))
+    format!("[{}]", joined(replicas.iter().map(node), ", "))
 }
-
-const COLUMNS: [&str; 7] = [
-    "NodeId",
-    "DirectoryId",
-    "LogEndOffset",
-    "Lag",
-    "LastFetchTimestamp",
-    "LastCaughtUpTimestamp",
-    "Status",
-];
 
 /// The table of `--replication`: each column as wide as its longest cell, a tab behind each. Times are distances from
 /// `now_ms` where it is given.
@@ -140,39 +127,19 @@ fn replication(quorum: &QuorumDescription, now_ms: Option<i64>) -> String {
         (Some(time), Some(now)) => format!("{} ms ago", now - time),
         (time, _) => time.unwrap_or(-1).to_string(),
     };
-    let row = |status: &str, replica: &QuorumReplica| {
-        [
-            replica.id.to_string(),
-            replica.directory_id.to_string(),
-            replica.log_end_offset.to_string(),
-            quorum.lag_of(replica).to_string(),
-            time(replica.last_fetch_ms),
-            time(replica.last_caught_up_ms),
-            status.to_owned(),
-        ]
-    };
     let followers = quorum.voters.iter().filter(|voter| voter.id != quorum.leader);
-    let mut rows = vec![COLUMNS.map(str::to_owned)];
-    rows.extend(quorum.leader_replica().map(|leader| row("Leader", leader)));
-    rows.extend(followers.map(|follower| row("Follower", follower)));
-    rows.extend(quorum.observers.iter().map(|observer| row("Observer", observer)));
-    let widths: Vec<usize> = (0..COLUMNS.len())
-        .map(|place| {
-            rows.iter()
-                .filter_map(|row| row.get(place))
-                .map(String::len)
-                .max()
-                .unwrap_or(0)
-        })
-        .collect();
-    let line = |row: &[String; 7]| {
-        let cells = row
-            .iter()
-            .zip(&widths)
-            .map(|(cell, width)| format!("{cell:<width$}\t"));
-        cells.collect::<String>() + "\n"
-    };
-    rows.iter().map(line).collect()
+    let mut nodes = Vec::from_iter(quorum.leader_replica().map(|it| ("Leader", it)));
+    nodes.extend(followers.map(|it| ("Follower", it)));
+    nodes.extend(quorum.observers.iter().map(|it| ("Observer", it)));
+    Table::of(nodes)
+        .fitted("NodeId", |(_, it)| it.id)
+        .fitted("DirectoryId", |(_, it)| it.directory_id)
+        .fitted("LogEndOffset", |(_, it)| it.log_end_offset)
+        .fitted("Lag", |(_, it)| quorum.lag_of(it))
+        .fitted("LastFetchTimestamp", |(_, it)| time(it.last_fetch_ms))
+        .fitted("LastCaughtUpTimestamp", |(_, it)| time(it.last_caught_up_ms))
+        .fitted("Status", |(status, _)| status)
+        .text(Align::Tabbed)
 }
 
 #[cfg(test)]

@@ -2,19 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{BrokerError, Client, ClientError, GroupDescription, GroupMember, ListedGroup, ShareOffset};
+use client::{Client, ClientError, GroupDescription, ShareOffset};
 use model::{ErrorCode, TopicPartition};
 
 use super::admin::ask;
-use super::columns::{Align, Column, table};
+use super::columns::{Align, Table};
 use super::consumer_groups::{
-    OF_GROUPS, OF_READERS, assignment_text, check_describe, dash, read_csv, say_deleted, say_moved, target,
+    OF_GROUPS, OF_READERS, assignment_text, check_describe, coordinator, groups_of, list_of, reset_group,
+    say_deleted, say_moved, target,
 };
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use crate::commands::reset::{self, Target};
-use crate::commands::share_group::{Keeping, note_repeats};
-use crate::output;
+use crate::commands::share_group::Keeping;
+use crate::output::{self, dash};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script lists and describes share groups, deletes them and their offsets, and moves them.",
@@ -86,47 +86,15 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
     }
 }
 
-async fn listed(client: &Client, states: &[String]) -> Result<Vec<ListedGroup>, ClientError> {
-    client.list_groups(states, &["share".to_owned()]).await
-}
-
 /// The groups that `--group` or `--all-groups` names.
 async fn groups(client: &Client, parsed: &Parsed) -> Result<BTreeSet<String>, ClientError> {
-    Ok(match parsed.has("all-groups") {
-        true => listed(client, &[])
-            .await?
-            .into_iter()
-            .map(|group| group.id)
-            .collect(),
-        false => parsed.all("group").into_iter().collect(),
-    })
+    groups_of("share", client, parsed).await.map(BTreeSet::from_iter)
 }
 
 async fn list(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let text = parsed.get("state").unwrap_or_default();
-    let states: Vec<String> = text
-        .split_terminator(',')
-        .map(|state| state.trim().to_owned())
-        .collect();
-    if !states
-        .iter()
-        .all(|state| STATES.iter().any(|known| known.eq_ignore_ascii_case(state)))
-    {
-        let valid = STATES.join(", ");
-        return Err(
-            Misuse::with_usage(format!("Invalid state list '{text}'. Valid states are: {valid}")).into(),
-        );
-    }
-    let groups = listed(client, &states).await?.into_iter();
-    if !parsed.has("state") {
-        return output::text(&groups.map(|group| group.id + "\n").collect::<String>());
-    }
-    let rows: Vec<_> = groups.map(|group| vec![group.id, group.state]).collect();
-    output::text(&table(
-        &[Column::at_least("GROUP", 15), Column::new("STATE", 0)],
-        &rows,
-        Align::Ragged,
-    ))
+    let states = parsed.get("state").unwrap_or_default().split_terminator(',');
+    let states: Vec<String> = states.map(|state| state.trim().to_owned()).collect();
+    list_of("share", client, parsed, &states, &STATES).await
 }
 
 async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
@@ -144,95 +112,55 @@ async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A table after an empty line, with the columns at these places only where `--verbose` asks for them.
-fn page(
-    mut columns: Vec<Column>,
-    mut rows: Vec<Vec<String>>,
-    verbose: std::ops::Range<usize>,
-    parsed: &Parsed,
-) -> String {
-    if !parsed.has("verbose") {
-        columns.drain(verbose.clone());
-        for row in &mut rows {
-            row.drain(verbose.clone());
-        }
-    }
-    format!("\n{}", table(&columns, &rows, Align::Ragged))
-}
-
 fn offsets_table(group: &str, offsets: &BTreeMap<TopicPartition, ShareOffset>, parsed: &Parsed) -> String {
     if offsets.is_empty() {
         return format!("\nShare group '{group}' has no offset information.\n");
     }
-    let columns = vec![
-        Column::at_least("GROUP", 15),
-        Column::at_least("TOPIC", 15),
-        Column::new("PARTITION", 10),
-        Column::new("LEADER-EPOCH", 13),
-        Column::new("START-OFFSET", 13),
-        Column::new("LAG", 0),
-    ];
-    let row = |(partition, offset): (&TopicPartition, &ShareOffset)| {
-        vec![
-            group.to_owned(),
-            partition.topic.to_string(),
-            partition.partition.to_string(),
-            dash(offset.start_offset.and(offset.leader_epoch)),
-            dash(offset.start_offset),
-            dash(offset.lag),
-        ]
-    };
-    page(columns, offsets.iter().map(row).collect(), 3..4, parsed)
+    let epoch = |offset: &ShareOffset| dash(offset.start_offset.and(offset.leader_epoch));
+    Table::of(offsets)
+        .at_least("GROUP", 15, |_| group)
+        .at_least("TOPIC", 15, |(it, _)| &it.topic)
+        .fixed("PARTITION", 10, |(it, _)| it.partition)
+        .fixed("LEADER-EPOCH", 13, |(_, it)| epoch(it))
+        .only_if(parsed.has("verbose"))
+        .fixed("START-OFFSET", 13, |(_, it)| dash(it.start_offset))
+        .fixed("LAG", 0, |(_, it)| dash(it.lag))
+        .page(Align::Ragged)
 }
 
 fn members_table(group: &GroupDescription, parsed: &Parsed) -> String {
     if group.members.is_empty() {
         return String::new();
     }
-    let mut columns =
-        Vec::from(["GROUP", "CONSUMER-ID", "HOST", "CLIENT-ID"].map(|name| Column::at_least(name, 15)));
-    columns.extend([
-        Column::new("#PARTITIONS", 12),
-        Column::new("MEMBER-EPOCH", 13),
-        Column::new("ASSIGNMENT", 0),
-    ]);
-    let row = |member: &GroupMember| {
-        vec![
-            group.id.clone(),
-            member.id.clone(),
-            member.host.clone(),
-            member.client_id.clone(),
-            member.assignment.partitions.len().to_string(),
-            dash(member.assignment.epoch),
-            assignment_text(Some(&member.assignment)),
-        ]
-    };
-    page(columns, group.members.iter().map(row).collect(), 5..6, parsed)
+    Table::of(&group.members)
+        .at_least("GROUP", 15, |_| &group.id)
+        .at_least("CONSUMER-ID", 15, |it| &it.id)
+        .at_least("HOST", 15, |it| &it.host)
+        .at_least("CLIENT-ID", 15, |it| &it.client_id)
+        .fixed("#PARTITIONS", 12, |it| it.assignment.partitions.len())
+        .fixed("MEMBER-EPOCH", 13, |it| dash(it.assignment.epoch))
+        .only_if(parsed.has("verbose"))
+        .fixed("ASSIGNMENT", 0, |it| assignment_text(Some(&it.assignment)))
+        .page(Align::Ragged)
 }
 
 fn state_table(group: &GroupDescription, parsed: &Parsed) -> String {
-    let columns = vec![
-        Column::at_least("GROUP", 15),
-        Column::at_least("COORDINATOR (ID)", 25),
-        Column::new("STATE", 15),
-        Column::new("GROUP-EPOCH", 12),
-        Column::new("ASSIGNMENT-EPOCH", 17),
-        Column::new("#MEMBERS", 0),
-    ];
-    let row = vec![
-        group.id.clone(),
-        format!("{}  ({})", group.coordinator.address(), group.coordinator.id),
-        group.state.clone(),
-        dash(group.epochs.map(|(group, _)| group)),
-        dash(group.epochs.map(|(_, target)| target)),
-        group.members.len().to_string(),
-    ];
-    page(columns, vec![row], 3..5, parsed)
+    let (epoch, assigned) = group.epochs.unzip();
+    Table::of([group])
+        .at_least("GROUP", 15, |it| &it.id)
+        .at_least("COORDINATOR (ID)", 25, coordinator)
+        .fixed("STATE", 15, |it| &it.state)
+        .fixed("GROUP-EPOCH", 12, |_| dash(epoch))
+        .only_if(parsed.has("verbose"))
+        .fixed("ASSIGNMENT-EPOCH", 17, |_| dash(assigned))
+        .only_if(parsed.has("verbose"))
+        .fixed("#MEMBERS", 0, |it| it.members.len())
+        .page(Align::Ragged)
 }
 
 /// DeleteGroups takes groups of any kind, so the others are sorted out here.
 async fn delete(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let known = listed(client, &[]).await?;
+    let known = client.list_groups(&[], &["share".to_owned()]).await?;
     let mut outcomes = Vec::new();
     for group in groups(client, parsed).await? {
         let outcome = match known.iter().any(|it| it.id == group) {
@@ -250,32 +178,22 @@ async fn delete(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
 }
 
 async fn delete_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let mut outcomes = match client
-        .delete_share_offsets(parsed.require("group")?, &parsed.all("topic"))
-        .await
-    {
+    let (group, topics) = (parsed.require("group")?, parsed.all("topic"));
+    let mut outcomes = match client.delete_share_offsets(group, &topics).await {
         Err(ClientError::Broker { error, .. }) => {
             output::line(&format!("\nError: {}", java::message(&error)))?;
-            parsed
-                .all("topic")
-                .into_iter()
-                .map(|topic| (topic, Err(error.clone())))
-                .collect()
+            topics.iter().map(|it| (it.clone(), Err(error.clone()))).collect()
         }
         outcomes => outcomes?,
     };
     outcomes.sort_by(|a, b| a.0.cmp(&b.0));
-    let row = |(topic, outcome): (String, Result<(), BrokerError>)| match outcome {
-        Ok(()) => vec![topic, "Successful".to_owned()],
-        Err(error) => vec![topic, format!("Error: {}", java::message(&error))],
-    };
-    let columns = vec![Column::at_least("TOPIC", 15), Column::new("STATUS", 0)];
-    output::text(&page(
-        columns,
-        outcomes.into_iter().map(row).collect(),
-        0..0,
-        parsed,
-    ))
+    let table = Table::of(&outcomes)
+        .at_least("TOPIC", 15, |(topic, _)| topic)
+        .fixed("STATUS", 0, |(_, outcome)| match outcome {
+            Ok(()) => "Successful".to_owned(),
+            Err(error) => format!("Error: {}", java::message(error)),
+        });
+    output::text(&table.page(Align::Ragged))
 }
 
 async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
@@ -288,34 +206,6 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => return Err(error.into()),
         _ => {}
     }
-    let (known, begun) = Keeping::Shared.offsets(client, group).await?;
-    let (partitions, target) = match target(parsed)? {
-        Some(target) if parsed.has("all-topics") => (known, target),
-        Some(target) => (reset::scope(client, &parsed.all("topic")).await?, target),
-        None => {
-            let offsets = read_csv(parsed.get("from-file").unwrap_or_default(), group)?;
-            (offsets.keys().cloned().collect(), Target::Each(offsets))
-        }
-    };
-    let mut plan = reset::plan(client, &partitions, &begun, &target).await?;
-    note_repeats(client, group, &mut plan).await?;
-    for note in &plan.notes {
-        eprintln!("WARN {note}");
-    }
-    if parsed.has("execute") {
-        Keeping::Shared.set(client, group, &plan.offsets).await?;
-    }
-    let row = |(partition, offset): (&TopicPartition, &i64)| {
-        vec![
-            group.to_owned(),
-            partition.topic.to_string(),
-            partition.partition.to_string(),
-            offset.to_string(),
-        ]
-    };
-    say_moved(
-        parsed,
-        &plan.offsets.iter().map(row).collect::<Vec<_>>(),
-        &[group.to_owned()],
-    )
+    let moved = reset_group(client, parsed, Keeping::Shared, group, &parsed.all("topic")).await?;
+    say_moved(parsed, &moved, 1)
 }

@@ -3,18 +3,20 @@
 
 mod tables;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use client::{Client, ClientError, ListedGroup, StreamsGroupDescription};
+use client::{Client, StreamsGroupDescription};
 use model::ErrorCode;
 
 use super::admin::ask;
-use super::columns::{Align, Column, table};
+use super::columns::{Align, Table};
 use super::consumer_groups::{
-    OF_GROUPS, active_state, delete_offsets, exported, reset_group, say_deleted, target,
+    OF_GROUPS, as_scope, can_be_moved, delete_offsets, exported, groups_of, list_of, reset_group,
+    say_deleted, target, words,
 };
 use super::java;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
+use crate::commands::share_group::Keeping;
 use crate::commands::streams_group;
 use crate::output;
 
@@ -83,6 +85,7 @@ const FLAGS: &[Flag] = &[
     ),
 ];
 
+const KIND: &str = "streams";
 const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];
 const STATES: [&str; 6] = ["NotReady", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
 
@@ -93,7 +96,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     )?;
     check(parsed, action)?;
     ask(parsed, async |client| match action {
-        "list" => list(client, parsed).await,
+        "list" => list_of(KIND, client, parsed, &words(parsed, "state"), &STATES).await,
         "describe" => describe(client, parsed).await,
         "delete" => delete(client, parsed).await,
         "reset-offsets" => reset_offsets(client, parsed).await,
@@ -160,46 +163,8 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
     Ok(())
 }
 
-async fn listed(client: &Client, states: &[String]) -> Result<Vec<ListedGroup>, ClientError> {
-    client.list_groups(states, &["streams".to_owned()]).await
-}
-
-/// The groups that `--group` or `--all-groups` names.
-async fn groups(client: &Client, parsed: &Parsed) -> Result<Vec<String>, ClientError> {
-    if !parsed.has("all-groups") {
-        return Ok(parsed.all("group"));
-    }
-    Ok(listed(client, &[])
-        .await?
-        .into_iter()
-        .map(|group| group.id)
-        .collect())
-}
-
-async fn list(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let asked = parsed.get("state").unwrap_or_default();
-    let states = asked.split(',').map(str::trim).filter(|word| !word.is_empty());
-    let states: Vec<String> = states.map(str::to_owned).collect();
-    if states
-        .iter()
-        .any(|state| !STATES.iter().any(|known| known.eq_ignore_ascii_case(state)))
-    {
-        let known = STATES.join(", ");
-        return Err(
-            Misuse::with_usage(format!("Invalid state list '{asked}'. Valid states are: {known}")).into(),
-        );
-    }
-    let groups = listed(client, &states).await?.into_iter();
-    if !parsed.has("state") {
-        return output::text(&groups.map(|group| group.id + "\n").collect::<String>());
-    }
-    let rows: Vec<_> = groups.map(|group| vec![group.id, group.state]).collect();
-    let columns = [Column::at_least("GROUP", 15), Column::new("STATE", 0)];
-    output::text(&table(&columns, &rows, Align::Ragged))
-}
-
 async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    for id in groups(client, parsed).await? {
+    for id in groups_of(KIND, client, parsed).await? {
         let streams = client.describe_streams_group(&id).await?;
         if parsed.has("topology") {
             let missing = || anyhow::anyhow!("No topology description is stored for streams group '{id}'.");
@@ -252,7 +217,7 @@ async fn delete_topics(client: &Client, names: &[String]) -> anyhow::Result<()> 
 
 async fn delete(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     let (mut outcomes, mut owners, mut topics) = (Vec::new(), Vec::new(), Vec::new());
-    for id in groups(client, parsed).await? {
+    for id in groups_of(KIND, client, parsed).await? {
         // Described first: a group of another kind stays, and the topology goes with the group.
         let outcome = async {
             let streams = client.describe_streams_group(&id).await?;
@@ -284,40 +249,24 @@ async fn input_topics(client: &Client, parsed: &Parsed, group: &str) -> anyhow::
         return Ok(parsed.all("input-topic"));
     }
     let streams = client.describe_streams_group(group).await?;
-    let sources: BTreeSet<&String> = streams
-        .subtopologies
-        .values()
-        .flat_map(|it| &it.sources)
-        .collect();
-    let mut topics: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for partition in client.committed_offsets(group).await?.into_keys() {
-        let indexes = topics.entry(partition.topic.to_string()).or_default();
-        indexes.push(partition.partition.to_string());
-    }
-    topics.retain(|topic, _| sources.contains(topic));
-    Ok(topics
-        .iter()
-        .map(|(topic, indexes)| format!("{topic}:{}", indexes.join(",")))
-        .collect())
+    let sources = streams.subtopologies.values().flat_map(|it| &it.sources);
+    let sources: BTreeSet<&str> = sources.map(String::as_str).collect();
+    let committed = client.committed_offsets(group).await?;
+    Ok(as_scope(
+        committed.keys().filter(|it| sources.contains(&*it.topic)),
+    ))
 }
 
 async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let groups = groups(client, parsed).await?;
-    let mut rows = Vec::new();
+    let groups = groups_of(KIND, client, parsed).await?;
+    let mut moved = Vec::new();
     for group in &groups {
-        if let Some(state) = active_state(client, group).await? {
-            output::line(&format!(
-                "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is \
-                 {state}."
-            ))?;
+        if !can_be_moved(client, group).await? {
             continue;
         }
         let topics = input_topics(client, parsed, group).await?;
         if !topics.is_empty() || parsed.has("from-file") {
-            for (partition, offset) in reset_group(client, parsed, group, &topics).await? {
-                let (topic, index) = (partition.topic.to_string(), partition.partition.to_string());
-                rows.push(vec![group.clone(), topic, index, offset.to_string()]);
-            }
+            moved.extend(reset_group(client, parsed, Keeping::Committed, group, &topics).await?);
         }
         if parsed.has("execute") {
             let doomed = match parsed.has("delete-all-internal-topics") {
@@ -328,14 +277,12 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         }
     }
     if parsed.has("export") {
-        return output::line(&exported(&rows, &groups));
+        return output::line(&exported(&moved, groups.len()));
     }
-    let columns = [
-        ("GROUP", 30),
-        ("TOPIC", 30),
-        ("PARTITION", 10),
-        ("NEW-OFFSET", 15),
-    ];
-    let columns = columns.map(|(name, width)| Column::new(name, width));
-    output::text(&format!("\n{}", table(&columns, &rows, Align::Padded)))
+    let table = Table::of(&moved)
+        .fixed("GROUP", 30, |it| &it.group)
+        .fixed("TOPIC", 30, |it| &it.partition.topic)
+        .fixed("PARTITION", 10, |it| it.partition.partition)
+        .fixed("NEW-OFFSET", 15, |it| it.offset);
+    output::text(&table.page(Align::Padded))
 }

@@ -5,10 +5,11 @@ use client::{AbortMarker, Client, TransactionFilter};
 use model::TopicPartition;
 
 use super::admin::{self, Servers};
+use super::columns::{Align, Table};
 use crate::commands::dev::now_ms;
 use crate::commands::transaction::{IDLE_MINUTES, open_at, searched};
 use crate::failure::Usage;
-use crate::output;
+use crate::output::{self, joined};
 
 /// Shows transactions and producers, finds transactions that hang, and aborts them.
 #[derive(Debug, Parser)]
@@ -132,70 +133,41 @@ pub(super) fn run(script: Transactions) -> anyhow::Result<()> {
 }
 
 async fn list(client: &Client, filter: &TransactionFilter) -> anyhow::Result<()> {
-    let known = client.transactions_of(filter).await?.into_iter();
-    let rows = known.map(|it| {
-        [
-            it.id,
-            it.coordinator.to_string(),
-            it.producer_id.to_string(),
-            it.state,
-        ]
-    });
-    print(
-        ["TransactionalId", "Coordinator", "ProducerId", "TransactionState"],
-        rows,
-    )
+    let known = client.transactions_of(filter).await?;
+    let table = Table::of(&known)
+        .fitted("TransactionalId", |it| &it.id)
+        .fitted("Coordinator", |it| it.coordinator)
+        .fitted("ProducerId", |it| it.producer_id)
+        .fitted("TransactionState", |it| &it.state);
+    output::text(&table.text(Align::Tabbed))
 }
 
 async fn describe(client: &Client, id: &str) -> anyhow::Result<()> {
     let known = client.describe_transaction(id).await?;
-    let partitions: Vec<String> = known.partitions.iter().map(ToString::to_string).collect();
-    let heads = [
-        "CoordinatorId",
-        "TransactionalId",
-        "ProducerId",
-        "ProducerEpoch",
-        "TransactionState",
-        "TransactionTimeoutMs",
-        "CurrentTransactionStartTimeMs",
-        "TransactionDurationMs",
-        "TopicPartitions",
-    ];
-    let row = [
-        known.coordinator.to_string(),
-        known.id,
-        known.producer_id.to_string(),
-        known.producer_epoch.to_string(),
-        known.state,
-        known.timeout_ms.to_string(),
-        or_none(known.started_ms),
-        or_none(known.started_ms.map(|started_ms| now_ms() - started_ms)),
-        partitions.join(","),
-    ];
-    print(heads, [row])
+    let duration_ms = known.started_ms.map(|started_ms| now_ms() - started_ms);
+    let table = Table::of([&known])
+        .fitted("CoordinatorId", |it| it.coordinator)
+        .fitted("TransactionalId", |it| &it.id)
+        .fitted("ProducerId", |it| it.producer_id)
+        .fitted("ProducerEpoch", |it| it.producer_epoch)
+        .fitted("TransactionState", |it| &it.state)
+        .fitted("TransactionTimeoutMs", |it| it.timeout_ms)
+        .fitted("CurrentTransactionStartTimeMs", |it| or_none(it.started_ms))
+        .fitted("TransactionDurationMs", |_| or_none(duration_ms))
+        .fitted("TopicPartitions", |it| joined(&it.partitions, ","));
+    output::text(&table.text(Align::Tabbed))
 }
 
 async fn producers(client: &Client, partition: TopicPartition, broker: Option<i32>) -> anyhow::Result<()> {
     let producers = client.describe_producers(&[partition], broker).await?;
-    let heads = [
-        "ProducerId",
-        "ProducerEpoch",
-        "LatestCoordinatorEpoch",
-        "LastSequence",
-        "LastTimestamp",
-        "CurrentTransactionStartOffset",
-    ];
-    let rows = producers.iter().map(|it| {
-        [
-            it.producer_id.to_string(),
-            it.producer_epoch.to_string(),
-            it.coordinator_epoch.to_string(),
-            it.last_sequence.to_string(),
-            it.last_timestamp.to_string(),
-            or_none(it.open_from),
-        ]
-    });
-    print(heads, rows)
+    let table = Table::of(&producers)
+        .fitted("ProducerId", |it| it.producer_id)
+        .fitted("ProducerEpoch", |it| it.producer_epoch)
+        .fitted("LatestCoordinatorEpoch", |it| it.coordinator_epoch)
+        .fitted("LastSequence", |it| it.last_sequence)
+        .fitted("LastTimestamp", |it| it.last_timestamp)
+        .fitted("CurrentTransactionStartOffset", |it| or_none(it.open_from));
+    output::text(&table.text(Align::Tabbed))
 }
 
 async fn abort(client: &Client, flags: &Abort) -> anyhow::Result<()> {
@@ -233,52 +205,20 @@ async fn find_hanging(client: &Client, flags: &FindHanging) -> anyhow::Result<()
     let hanging = client
         .hanging_transactions(&partitions, flags.broker_id, before_ms)
         .await?;
-    let heads = [
-        "Topic",
-        "Partition",
-        "ProducerId",
-        "ProducerEpoch",
-        "CoordinatorEpoch",
-        "StartOffset",
-        "LastTimestamp",
-        "Duration(min)",
-    ];
-    let rows = hanging.iter().map(|it| {
-        [
-            it.partition.topic.to_string(),
-            it.partition.partition.to_string(),
-            it.producer_id.to_string(),
-            it.producer_epoch.to_string(),
-            it.coordinator_epoch.to_string(),
-            or_none(it.open_from),
-            it.last_timestamp.to_string(),
-            (now_ms.saturating_sub(it.last_timestamp) / 60_000).to_string(),
-        ]
-    });
-    print(heads, rows)
+    let table = Table::of(&hanging)
+        .fitted("Topic", |it| &it.partition.topic)
+        .fitted("Partition", |it| it.partition.partition)
+        .fitted("ProducerId", |it| it.producer_id)
+        .fitted("ProducerEpoch", |it| it.producer_epoch)
+        .fitted("CoordinatorEpoch", |it| it.coordinator_epoch)
+        .fitted("StartOffset", |it| or_none(it.open_from))
+        .fitted("LastTimestamp", |it| it.last_timestamp)
+        .fitted("Duration(min)", |it| {
+            now_ms.saturating_sub(it.last_timestamp) / 60_000
+        });
+    output::text(&table.text(Align::Tabbed))
 }
 
 fn or_none(number: Option<i64>) -> String {
     number.map_or_else(|| "None".to_owned(), |number| number.to_string())
-}
-
-/// Each cell is as wide as the widest of its column, and has a tab behind it.
-fn print<const N: usize>(
-    heads: [&str; N],
-    rows: impl IntoIterator<Item = [String; N]>,
-) -> anyhow::Result<()> {
-    let lines: Vec<[String; N]> = std::iter::once(heads.map(str::to_owned)).chain(rows).collect();
-    let mut widths = [0; N];
-    for line in &lines {
-        for (width, cell) in widths.iter_mut().zip(line) {
-            *width = cell.chars().count().max(*width);
-        }
-    }
-    lines.iter().try_for_each(|line| {
-        let cells = line
-            .iter()
-            .zip(widths)
-            .map(|(cell, width)| format!("{cell:width$}\t"));
-        output::line(&cells.collect::<Vec<_>>().concat())
-    })
 }

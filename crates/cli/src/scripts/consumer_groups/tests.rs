@@ -1,6 +1,6 @@
 //! The tables, compared with what Apache Kafka's script printed for the same groups.
 
-use client::{Broker, CommittedOffset, GroupMember};
+use client::{Broker, CommittedOffset};
 
 use super::*;
 

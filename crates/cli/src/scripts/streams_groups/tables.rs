@@ -4,86 +4,48 @@ use client::{Client, ClientError, OffsetSpec, StreamsGroupDescription, StreamsTa
 
 use crate::commands::group::partition_states;
 use crate::commands::partitions;
-use crate::scripts::columns::{Align, Column, table};
-use crate::scripts::consumer_groups::dash;
+use crate::output::{dash, joined};
+use crate::scripts::columns::{Align, Table};
 use crate::scripts::options::Parsed;
 
-/// A column, and whether it is shown always or only with `--verbose`.
-enum Shown {
-    Always(&'static str, usize),
-    Verbose(&'static str, usize),
-}
-
-use Shown::{Always, Verbose};
-
-fn shown<const N: usize>(columns: [Shown; N], rows: Vec<[String; N]>, parsed: &Parsed) -> String {
-    let columns = columns.map(|column| match column {
-        Always(name, width) => Some(Column::at_least(name, width)),
-        Verbose(name, width) => parsed.has("verbose").then(|| Column::at_least(name, width)),
-    });
-    let cells = |row: [String; N]| {
-        let cells = row.into_iter().zip(&columns);
-        cells.filter_map(|(cell, column)| column.map(|_| cell)).collect()
-    };
-    let rows: Vec<Vec<String>> = rows.into_iter().map(cells).collect();
-    table(
-        &Vec::from_iter(columns.into_iter().flatten()),
-        &rows,
-        Align::Ragged,
-    )
-}
-
 pub(super) fn state(streams: &StreamsGroupDescription, parsed: &Parsed) -> String {
-    let group = &streams.group;
-    let columns = [
-        Always("GROUP", 15),
-        Always("COORDINATOR (ID)", 25),
-        Always("ASSIGNOR", 15),
-        Always("STATE", 25),
-        Verbose("GROUP-EPOCH", 15),
-        Verbose("TARGET-ASSIGNMENT-EPOCH", 25),
-        Always("#MEMBERS", 0),
-    ];
-    let row = [
-        group.id.clone(),
-        format!("{} ({})", group.coordinator.address(), group.coordinator.id),
-        group.assignor.clone(),
-        group.state.clone(),
-        dash(group.epochs.map(|(group, _)| group)),
-        dash(group.epochs.map(|(_, target)| target)),
-        group.members.len().to_string(),
-    ];
-    shown(columns, vec![row], parsed)
+    let (group, is_verbose) = (&streams.group, parsed.has("verbose"));
+    let coordinator = format!("{} ({})", group.coordinator.address(), group.coordinator.id);
+    let (epoch, assigned) = group.epochs.unzip();
+    Table::of([group])
+        .at_least("GROUP", 15, |it| &it.id)
+        .at_least("COORDINATOR (ID)", 25, |_| &coordinator)
+        .at_least("ASSIGNOR", 15, |it| &it.assignor)
+        .at_least("STATE", 25, |it| &it.state)
+        .at_least("GROUP-EPOCH", 15, |_| dash(epoch))
+        .only_if(is_verbose)
+        .at_least("TARGET-ASSIGNMENT-EPOCH", 25, |_| dash(assigned))
+        .only_if(is_verbose)
+        .fixed("#MEMBERS", 0, |it| it.members.len())
+        .page(Align::Ragged)
 }
 
 pub(super) fn members(streams: &StreamsGroupDescription, parsed: &Parsed) -> String {
-    let group = &streams.group;
-    let columns = [
-        Always("GROUP", 15),
-        Verbose("TARGET-ASSIGNMENT-EPOCH", 25),
-        Verbose("TOPOLOGY-EPOCH", 14),
-        Always("MEMBER", 15),
-        Verbose("MEMBER-PROTOCOL", 15),
-        Verbose("MEMBER-EPOCH", 15),
-        Always("PROCESS", 15),
-        Always("CLIENT-ID", 15),
-        Always("ASSIGNMENTS", 0),
-    ];
-    let rows = group.members.iter().zip(&streams.members).map(|(member, it)| {
-        let target = parsed.has("verbose").then(|| tasks("TARGET-", &it.target));
-        [
-            group.id.clone(),
-            dash(group.epochs.map(|(_, target)| target)),
-            streams.topology_epoch.to_string(),
-            member.id.clone(),
-            "streams".to_owned(),
-            dash(member.assignment.epoch),
-            it.process.clone(),
-            member.client_id.clone(),
-            tasks("", &it.tasks) + &target.unwrap_or_default(),
-        ]
-    });
-    shown(columns, rows.collect(), parsed)
+    let (group, is_verbose) = (&streams.group, parsed.has("verbose"));
+    let assigned = group.epochs.map(|(_, target)| target);
+    Table::of(group.members.iter().zip(&streams.members))
+        .at_least("GROUP", 15, |_| &group.id)
+        .at_least("TARGET-ASSIGNMENT-EPOCH", 25, |_| dash(assigned))
+        .only_if(is_verbose)
+        .at_least("TOPOLOGY-EPOCH", 14, |_| streams.topology_epoch)
+        .only_if(is_verbose)
+        .at_least("MEMBER", 15, |(it, _)| &it.id)
+        .at_least("MEMBER-PROTOCOL", 15, |_| "streams")
+        .only_if(is_verbose)
+        .at_least("MEMBER-EPOCH", 15, |(it, _)| dash(it.assignment.epoch))
+        .only_if(is_verbose)
+        .at_least("PROCESS", 15, |(_, it)| &it.process)
+        .at_least("CLIENT-ID", 15, |(it, _)| &it.client_id)
+        .fixed("ASSIGNMENTS", 0, |(_, it)| {
+            let target = is_verbose.then(|| tasks("TARGET-", &it.target));
+            tasks("", &it.tasks) + &target.unwrap_or_default()
+        })
+        .page(Align::Ragged)
 }
 
 /// `ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; `
@@ -98,8 +60,7 @@ fn tasks(prefix: &str, tasks: &StreamsTasks) -> String {
             text += &format!("{prefix}{role}: ");
         }
         for (id, partitions) in ids {
-            let partitions: Vec<String> = partitions.iter().map(i32::to_string).collect();
-            text += &format!("{id}:[{}]; ", partitions.join(","));
+            text += &format!("{id}:[{}]; ", joined(partitions, ","));
         }
     }
     text
@@ -115,27 +76,20 @@ pub(super) async fn offsets(
     states.retain(|state| state.member.is_some());
     let read: Vec<_> = states.iter().map(|state| state.partition.clone()).collect();
     let starts = partitions::offsets(client, &read, OffsetSpec::Earliest).await?;
-    let columns = [
-        Always("GROUP", 15),
-        Always("TOPIC", 15),
-        Always("PARTITION", 10),
-        Verbose("CURRENT-OFFSET", 15),
-        Verbose("LEADER-EPOCH", 15),
-        Verbose("LOG-END-OFFSET", 15),
-        Always("OFFSET-LAG", 0),
-    ];
-    let rows = states.iter().map(|state| {
-        let committed = state.committed.as_ref();
-        let all = || Some(state.end? - partitions::offset(&starts, &state.partition)?);
-        [
-            streams.group.id.clone(),
-            state.partition.topic.to_string(),
-            state.partition.partition.to_string(),
-            dash(committed.map(|it| it.offset)),
-            dash(committed.map(|it| it.leader_epoch).filter(|epoch| *epoch >= 0)),
-            dash(state.end),
-            dash(state.lag().or_else(all)),
-        ]
-    });
-    Ok(shown(columns, rows.collect(), parsed))
+    for state in &mut states {
+        state.start = partitions::offset(&starts, &state.partition);
+    }
+    let is_verbose = parsed.has("verbose");
+    Ok(Table::of(&states)
+        .at_least("GROUP", 15, |_| &streams.group.id)
+        .at_least("TOPIC", 15, |it| &it.partition.topic)
+        .at_least("PARTITION", 10, |it| it.partition.partition)
+        .at_least("CURRENT-OFFSET", 15, |it| dash(it.offset()))
+        .only_if(is_verbose)
+        .at_least("LEADER-EPOCH", 15, |it| dash(it.leader_epoch()))
+        .only_if(is_verbose)
+        .at_least("LOG-END-OFFSET", 15, |it| dash(it.end))
+        .only_if(is_verbose)
+        .fixed("OFFSET-LAG", 0, |it| dash(it.lag()))
+        .page(Align::Ragged))
 }
