@@ -333,7 +333,7 @@ pub(crate) fn refusal<T>(outcomes: client::Outcomes<T>) -> Result<(), ClientErro
     first.map_or(Ok(()), |(name, error)| Err(refused(&name, error)))
 }
 
-fn refused(name: &str, error: BrokerError) -> ClientError {
+pub(crate) fn refused(name: &str, error: BrokerError) -> ClientError {
     ClientError::Broker {
         what: format!("topic {name}").into(),
         error,

@@ -17,8 +17,6 @@ pub(super) fn class(code: ErrorCode) -> String {
         ErrorCode::UnknownServerError => Some("UnknownServer"),
         ErrorCode::KafkaStorageError => Some("KafkaStorage"),
         ErrorCode::NetworkException => Some("Network"),
-        ErrorCode::CoordinatorLoadInProgress => Some("CoordinatorLoadInProgress"),
-        ErrorCode::GroupSubscribedToTopic => Some("GroupSubscribedToTopic"),
         ErrorCode::TopicAuthorizationFailed => Some("TopicAuthorization"),
         ErrorCode::GroupAuthorizationFailed => Some("GroupAuthorization"),
         ErrorCode::ClusterAuthorizationFailed => Some("ClusterAuthorization"),

@@ -3,6 +3,9 @@
 use std::fmt::Write as _;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
 use super::options::Misuse;
 
 /// A metric of a group by its name.
@@ -74,8 +77,9 @@ impl DatePattern {
 
     pub(super) fn format(&self, time: SystemTime) -> String {
         let since = time.duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
-        let seconds = since.as_secs();
-        let (year, month, day) = civil(seconds / 86_400);
+        let timestamp =
+            Timestamp::from_millisecond(since.as_millis() as i64).unwrap_or(Timestamp::UNIX_EPOCH);
+        let time = timestamp.to_zoned_datetime(TimeZone::UTC);
         let mut text = String::new();
         for piece in &self.0 {
             let (value, width) = match piece {
@@ -83,35 +87,19 @@ impl DatePattern {
                     text.push_str(literal);
                     continue;
                 }
-                Piece::Field('y', 2) => (year % 100, 2),
-                Piece::Field('y', width) => (year, *width),
-                Piece::Field('M', width) => (month, *width),
-                Piece::Field('d', width) => (day, *width),
-                Piece::Field('H', width) => (seconds / 3600 % 24, *width),
-                Piece::Field('m', width) => (seconds / 60 % 60, *width),
-                Piece::Field('s', width) => (seconds % 60, *width),
-                Piece::Field(_, width) => (u64::from(since.subsec_millis()), *width),
+                Piece::Field('y', 2) => (time.year() % 100, 2),
+                Piece::Field('y', width) => (time.year(), *width),
+                Piece::Field('M', width) => (i16::from(time.month()), *width),
+                Piece::Field('d', width) => (i16::from(time.day()), *width),
+                Piece::Field('H', width) => (i16::from(time.hour()), *width),
+                Piece::Field('m', width) => (i16::from(time.minute()), *width),
+                Piece::Field('s', width) => (i16::from(time.second()), *width),
+                Piece::Field(_, width) => (time.millisecond(), *width),
             };
             let _ = write!(text, "{value:0width$}");
         }
         text
     }
-}
-
-/// Year, month and day of a number of days since 1970, by the calendar of 400 years that begin in March.
-fn civil(days: u64) -> (u64, u64, u64) {
-    let days = days + 719_468;
-    let (era, day_of_era) = (days / 146_097, days % 146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let from_march = (5 * day_of_year + 2) / 153;
-    let month = if from_march < 10 {
-        from_march + 3
-    } else {
-        from_march - 9
-    };
-    let year = year_of_era + era * 400 + u64::from(month <= 2);
-    (year, month, day_of_year - (153 * from_march + 2) / 5 + 1)
 }
 
 #[cfg(test)]

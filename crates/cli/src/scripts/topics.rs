@@ -319,10 +319,7 @@ async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     let mut topics = Vec::new();
     if !names.is_empty() {
         for (name, outcome) in client.describe_topics(&names, page).await? {
-            topics.push(outcome.map_err(|error| ClientError::Broker {
-                what: name.into(),
-                error,
-            })?);
+            topics.push(outcome.map_err(|error| topic::refused(&name, error))?);
         }
     }
     topics.sort_by(|a, b| a.name.cmp(&b.name));
