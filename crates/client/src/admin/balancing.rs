@@ -2,11 +2,8 @@
 
 use model::config::BROKER_DRAIN;
 use wire::messages::describe_log_dirs::DescribeLogDirsRequest;
-use wire::messages::incremental_alter_configs::{
-    AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
-};
 
-use crate::admin::ConfigResource;
+use crate::admin::{ConfigChange, ConfigResource, CreateMode, checked};
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 
@@ -39,8 +36,7 @@ impl Client {
         };
         let connection = self.to_broker(broker, Use::Calls).await?;
         let response = connection.call(&request, self.config().request_timeout).await?;
-        BrokerError::check(response.error_code, None)
-            .map_err(|error| ClientError::broker("asking for the balancer", error))?;
+        checked("asking for the balancer", response.error_code)?;
         Ok(BalancingDescription {
             state: Some(response.balancer_state.to_string()).filter(|state| !state.is_empty()),
             sync_time_us: u64::try_from(response.sync_time_us).ok(),
@@ -50,28 +46,15 @@ impl Client {
 
     /// Sets or removes `broker.drain.enable` by way of any broker: the one that is meant may be dead.
     pub async fn drain_broker(&self, broker: i32, drain: Drain) -> Result<(), ClientError> {
-        let (resource_type, resource_name) = ConfigResource::Broker(broker).on_wire();
-        let request = IncrementalAlterConfigsRequest {
-            resources: vec![AlterConfigsResource {
-                resource_type,
-                resource_name: resource_name.into(),
-                configs: vec![AlterableConfig {
-                    name: BROKER_DRAIN.into(),
-                    // Set, or delete.
-                    config_operation: i8::from(drain == Drain::End),
-                    value: (drain == Drain::Begin).then(|| "true".into()),
-                }],
-            }],
-            validate_only: false,
+        let change = match drain {
+            Drain::Begin => ConfigChange::Set("true".to_owned()),
+            Drain::End => ConfigChange::Delete,
         };
-        let what = format!("draining broker {broker}");
-        self.retry(&what, || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
+        let changes = [(BROKER_DRAIN.to_owned(), change)];
+        let request = ConfigResource::Broker(broker).altering(&changes, CreateMode::Create);
+        self.administer(&format!("draining broker {broker}"), &request, |response| {
             let mut results = response.responses.iter();
-            let checked =
-                results.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()));
-            checked.map_err(|error| ClientError::broker(&what, error))
+            results.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()))
         })
         .await
     }

@@ -41,14 +41,8 @@ impl Client {
             include_fenced_brokers: !asks_controllers,
             ..DescribeClusterRequest::default()
         };
-        self.retry("describing the cluster", || async {
-            let connection = self.to_any().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
-            if let Some(error) =
-                BrokerError::from_code(response.error_code, response.error_message.as_deref())
-            {
-                return Err(ClientError::broker("describing the cluster", error));
-            }
+        self.ask_any("describing the cluster", &request, |response| {
+            BrokerError::check(response.error_code, response.error_message.as_deref())?;
             let mut nodes: Vec<ClusterNode> = response
                 .brokers
                 .into_iter()
@@ -92,13 +86,9 @@ impl Client {
 
     /// Has the cluster forget a broker that will not come back.
     pub async fn unregister_broker(&self, id: i32) -> Result<(), ClientError> {
-        let what = format!("unregistering broker {id}");
         let request = UnregisterBrokerRequest { broker_id: id };
-        self.retry(&what, || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
+        self.administer(&format!("unregistering broker {id}"), &request, |response| {
             BrokerError::check(response.error_code, response.error_message.as_deref())
-                .map_err(|error| ClientError::broker(&what, error))
         })
         .await
     }

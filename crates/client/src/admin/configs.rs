@@ -60,6 +60,31 @@ impl ConfigResource {
         }
     }
 
+    /// The request that changes its settings.
+    pub(super) fn altering(
+        &self,
+        changes: &[(String, ConfigChange)],
+        mode: CreateMode,
+    ) -> IncrementalAlterConfigsRequest {
+        let config = |(name, change): &(String, ConfigChange)| {
+            let (config_operation, value) = change.on_wire();
+            AlterableConfig {
+                name: name.as_str().into(),
+                config_operation,
+                value: value.map(Into::into),
+            }
+        };
+        let (resource_type, resource_name) = self.on_wire();
+        IncrementalAlterConfigsRequest {
+            resources: vec![AlterConfigsResource {
+                resource_type,
+                resource_name: resource_name.into(),
+                configs: changes.iter().map(config).collect(),
+            }],
+            validate_only: mode == CreateMode::ValidateOnly,
+        }
+    }
+
     /// The node that alone can answer for it.
     fn node(&self) -> Option<i32> {
         match self {
@@ -301,23 +326,7 @@ impl Client {
         changes: &[(String, ConfigChange)],
         mode: CreateMode,
     ) -> Result<(), ClientError> {
-        let config = |(name, change): &(String, ConfigChange)| {
-            let (config_operation, value) = change.on_wire();
-            AlterableConfig {
-                name: name.as_str().into(),
-                config_operation,
-                value: value.map(Into::into),
-            }
-        };
-        let (resource_type, resource_name) = resource.on_wire();
-        let request = IncrementalAlterConfigsRequest {
-            resources: vec![AlterConfigsResource {
-                resource_type,
-                resource_name: resource_name.into(),
-                configs: changes.iter().map(config).collect(),
-            }],
-            validate_only: mode == CreateMode::ValidateOnly,
-        };
+        let request = resource.altering(changes, mode);
         let what = format!("settings of {resource}");
         let outcome = self.retry(&what, || async {
             let connection = match node {
@@ -342,14 +351,9 @@ impl Client {
 
     /// The resources that settings can be asked of: all topics and brokers; groups and subscriptions that have some.
     pub async fn list_config_resources(&self) -> Result<Vec<ConfigResource>, ClientError> {
-        const WHAT: &str = "listing what has settings";
         let request = ListConfigResourcesRequest::default();
-        self.retry(WHAT, || async {
-            let connection = self.to_any().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
-            if let Some(error) = BrokerError::from_code(response.error_code, None) {
-                return Err(ClientError::broker(WHAT, error));
-            }
+        self.ask_any("listing what has settings", &request, |response| {
+            BrokerError::check(response.error_code, None)?;
             let resources = response.config_resources.into_iter();
             let known = |it: wire::messages::list_config_resources::ConfigResource| {
                 ConfigResource::of(it.resource_type, &it.resource_name)

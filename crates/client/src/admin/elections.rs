@@ -28,18 +28,13 @@ impl Client {
         kind: ElectionKind,
         partitions: Option<&[TopicPartition]>,
     ) -> Result<ElectionOutcomes, ClientError> {
-        const WHAT: &str = "electing leaders";
         let request = ElectLeadersRequest {
             election_type: kind as i8,
             topic_partitions: partitions.map(by_topic),
             timeout_ms: self.timeout_ms(),
         };
-        self.retry(WHAT, || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
-            if let Some(error) = BrokerError::from_code(response.error_code, None) {
-                return Err(ClientError::broker(WHAT, error));
-            }
+        self.administer("electing leaders", &request, |response| {
+            BrokerError::check(response.error_code, None)?;
             let mut outcomes = ElectionOutcomes::new();
             for topic in response.replica_election_results {
                 for partition in topic.partition_result {
@@ -48,7 +43,7 @@ impl Client {
                     if let Err(error) = &outcome
                         && error.code == ErrorCode::NotController
                     {
-                        return Err(ClientError::broker(WHAT, error.clone()));
+                        return Err(error.clone());
                     }
                     outcomes.insert(
                         TopicPartition::new(&*topic.topic, partition.partition_id),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wire::messages::api_versions::ApiVersionsRequest;
 use wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 
-use crate::admin::{CreateMode, Outcomes};
+use crate::admin::{CreateMode, Outcomes, checked};
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 
@@ -45,9 +45,7 @@ impl Client {
                 None => self.to_any().await?,
             };
             let response = connection.call(&request, self.config().request_timeout).await?;
-            if let Some(error) = BrokerError::from_code(response.error_code, None) {
-                return Err(ClientError::broker("describing features", error));
-            }
+            checked("describing features", response.error_code)?;
             let supported = response.supported_features.into_iter();
             let finalized = response.finalized_features.into_iter();
             Ok(FeaturesDescription {
@@ -75,7 +73,6 @@ impl Client {
         change: FeatureChange,
         mode: CreateMode,
     ) -> Result<Outcomes<()>, ClientError> {
-        const WHAT: &str = "updating features";
         let update = |(name, level): (&String, &i16)| FeatureUpdateKey {
             feature: name.as_str().into(),
             max_version_level: *level,
@@ -87,14 +84,12 @@ impl Client {
             feature_updates: levels.iter().map(update).collect(),
             validate_only: mode == CreateMode::ValidateOnly,
         };
-        self.retry(WHAT, || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
+        self.administer("updating features", &request, |response| {
             let whole = BrokerError::check(response.error_code, response.error_message.as_deref());
             if let Err(error) = &whole
-                && ClientError::broker(WHAT, error.clone()).is_retriable()
+                && error.code.is_retriable()
             {
-                return Err(ClientError::broker(WHAT, error.clone()));
+                return Err(error.clone());
             }
             // From version 2 on there is one outcome for all (KIP-1022).
             let outcome = |name: &String| {

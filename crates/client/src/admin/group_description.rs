@@ -3,8 +3,6 @@
 //! Groups of the protocol of KIP-848 are described by their own API, classic ones by the old one; which a group is, the
 //! first API's refusal tells.
 
-use std::sync::Arc;
-
 use model::{ErrorCode, TopicPartition};
 use wire::Message as _;
 use wire::Reader;
@@ -12,6 +10,7 @@ use wire::internal::consumer_protocol::ConsumerProtocolAssignment;
 use wire::messages::consumer_group_describe::{self, ConsumerGroupDescribeRequest};
 use wire::messages::describe_groups::{self, DescribeGroupsRequest};
 
+use super::in_order;
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 use crate::metadata::Broker;
@@ -93,15 +92,11 @@ impl Client {
             group_ids: vec![group.into()],
             ..ConsumerGroupDescribeRequest::default()
         };
-        let response = self
-            .call_coordinator(group, &request, |response| {
-                let refusal = response.groups.first().and_then(|group| {
-                    BrokerError::from_code(group.error_code, group.error_message.as_deref())
-                });
-                refusal.map_or(Ok(()), |error| Err(ClientError::broker(what, error)))
-            })
-            .await?;
-        let Some(described) = response.groups.into_iter().next() else {
+        let response = self.ask_coordinator_once(group, what, &request, |response| {
+            let mut groups = response.groups.iter();
+            groups.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()))
+        });
+        let Some(described) = response.await?.groups.into_iter().next() else {
             return Err(ClientError::broker(what, ErrorCode::GroupIdNotFound.into()));
         };
         let mut members: Vec<GroupMember> = described.members.into_iter().map(consumer_member).collect();
@@ -127,15 +122,11 @@ impl Client {
             groups: vec![group.into()],
             ..DescribeGroupsRequest::default()
         };
-        let response = self
-            .call_coordinator(group, &request, |response| {
-                let refusal = response.groups.first().and_then(|group| {
-                    BrokerError::from_code(group.error_code, group.error_message.as_deref())
-                });
-                refusal.map_or(Ok(()), |error| Err(ClientError::broker(what, error)))
-            })
-            .await?;
-        let Some(described) = response.groups.into_iter().next() else {
+        let response = self.ask_coordinator_once(group, what, &request, |response| {
+            let mut groups = response.groups.iter();
+            groups.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()))
+        });
+        let Some(described) = response.await?.groups.into_iter().next() else {
             return Err(ClientError::broker(what, ErrorCode::GroupIdNotFound.into()));
         };
         let mut members: Vec<GroupMember> = described.members.into_iter().map(classic_member).collect();
@@ -171,17 +162,7 @@ fn consumer_member(member: consumer_group_describe::Member) -> GroupMember {
 
 fn consumer_partitions(assignment: &consumer_group_describe::Assignment) -> Vec<TopicPartition> {
     let topics = assignment.topic_partitions.iter();
-    let mut partitions: Vec<TopicPartition> = topics
-        .flat_map(|topic| {
-            let name: Arc<str> = Arc::from(&*topic.topic_name);
-            topic
-                .partitions
-                .iter()
-                .map(move |index| TopicPartition::new(name.clone(), *index))
-        })
-        .collect();
-    partitions.sort();
-    partitions
+    in_order(topics.map(|it| (&it.topic_name, &it.partitions)))
 }
 
 fn classic_member(member: describe_groups::DescribedGroupMember) -> GroupMember {
@@ -205,18 +186,6 @@ fn classic_partitions(assignment: bytes::Bytes) -> Vec<TopicPartition> {
         let known = version.clamp(0, ConsumerProtocolAssignment::MAX_VERSION);
         ConsumerProtocolAssignment::decode(&mut reader, known)
     });
-    let mut partitions: Vec<TopicPartition> = decoded
-        .unwrap_or_default()
-        .assigned_partitions
-        .iter()
-        .flat_map(|topic| {
-            let name: Arc<str> = Arc::from(&*topic.topic);
-            topic
-                .partitions
-                .iter()
-                .map(move |index| TopicPartition::new(name.clone(), *index))
-        })
-        .collect();
-    partitions.sort();
-    partitions
+    let topics = decoded.unwrap_or_default().assigned_partitions;
+    in_order(topics.iter().map(|it| (&it.topic, &it.partitions)))
 }

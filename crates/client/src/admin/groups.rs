@@ -18,6 +18,7 @@ use wire::messages::offset_fetch::{
     OffsetFetchResponse,
 };
 
+use super::{PartitionOutcomes, checked};
 use crate::client::{Client, WhenMissing};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
@@ -102,15 +103,11 @@ impl Client {
             groups_names: vec![group.into()],
         };
         let what = format!("deleting group `{group}`");
-        self.retry(&what, || async {
-            self.call_coordinator(group, &request, |response| {
-                let code = response.results.first().map_or(0, |result| result.error_code);
-                checked(&what, code)
-            })
-            .await
-            .map(|_| ())
+        self.ask_coordinator(group, &what, &request, |response| {
+            BrokerError::check(response.results.first().map_or(0, |it| it.error_code), None)
         })
         .await
+        .map(drop)
     }
 
     /// The offsets a group committed. Those of transactions that are still open do not count.
@@ -213,7 +210,7 @@ impl Client {
         &self,
         group: &str,
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
-    ) -> Result<BTreeMap<TopicPartition, Result<(), BrokerError>>, ClientError> {
+    ) -> Result<PartitionOutcomes, ClientError> {
         self.retry("setting offsets", || async {
             self.commit_offsets(group, &Committer::outsider(), offsets).await
         })
@@ -226,7 +223,7 @@ impl Client {
         group: &str,
         committer: &Committer,
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
-    ) -> Result<BTreeMap<TopicPartition, Result<(), BrokerError>>, ClientError> {
+    ) -> Result<PartitionOutcomes, ClientError> {
         let mut topics: BTreeMap<Arc<str>, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
         for (partition, committed) in offsets {
             let entry = OffsetCommitRequestPartition {
@@ -271,7 +268,7 @@ impl Client {
         &self,
         group: &str,
         partitions: &[TopicPartition],
-    ) -> Result<BTreeMap<TopicPartition, Result<(), BrokerError>>, ClientError> {
+    ) -> Result<PartitionOutcomes, ClientError> {
         let topic = |(name, indexes): (Arc<str>, Vec<i32>)| OffsetDeleteRequestTopic {
             name: Str::from(&*name),
             partitions: indexes
@@ -284,23 +281,17 @@ impl Client {
             topics: by_topic(partitions).into_iter().map(topic).collect(),
         };
         let what = format!("deleting offsets of group `{group}`");
-        let response = self
-            .retry(&what, || async {
-                self.call_coordinator(group, &request, |response| checked(&what, response.error_code))
-                    .await
-            })
-            .await?;
-        let outcomes = response.topics.into_iter().flat_map(|topic| {
-            let name: Arc<str> = Arc::from(&*topic.name);
-            topic.partitions.into_iter().map(move |partition| {
-                let outcome = BrokerError::check(partition.error_code, None);
-                (
-                    TopicPartition::new(name.clone(), partition.partition_index),
-                    outcome,
-                )
-            })
+        let response = self.ask_coordinator(group, &what, &request, |it| {
+            BrokerError::check(it.error_code, None)
         });
-        Ok(outcomes.collect())
+        let mut outcomes = PartitionOutcomes::new();
+        for topic in response.await?.topics {
+            for it in topic.partitions {
+                let partition = TopicPartition::new(&*topic.name, it.partition_index);
+                outcomes.insert(partition, BrokerError::check(it.error_code, None));
+            }
+        }
+        Ok(outcomes)
     }
 
     /// The ids of topics; zero for those that do not exist or have none.
@@ -319,10 +310,6 @@ impl Client {
         };
         Ok(names.iter().map(id).collect())
     }
-}
-
-fn checked(what: &str, code: i16) -> Result<(), ClientError> {
-    BrokerError::check(code, None).map_err(|error| ClientError::broker(what, error))
 }
 
 /// The indexes of partitions, by topic.
@@ -394,10 +381,7 @@ fn read_offsets(
             let committed = CommittedOffset {
                 offset: partition.committed_offset,
                 leader_epoch: partition.committed_leader_epoch,
-                metadata: partition
-                    .metadata
-                    .map(|text| text.to_string())
-                    .unwrap_or_default(),
+                metadata: partition.metadata.as_deref().unwrap_or_default().to_owned(),
             };
             take(&name, partition.partition_index, partition.error_code, committed)?;
         }
@@ -412,10 +396,7 @@ fn read_offsets(
                 let committed = CommittedOffset {
                     offset: partition.committed_offset,
                     leader_epoch: partition.committed_leader_epoch,
-                    metadata: partition
-                        .metadata
-                        .map(|text| text.to_string())
-                        .unwrap_or_default(),
+                    metadata: partition.metadata.as_deref().unwrap_or_default().to_owned(),
                 };
                 take(&name, partition.partition_index, partition.error_code, committed)?;
             }
@@ -440,7 +421,7 @@ fn read_commit(
     group: &str,
     response: OffsetCommitResponse,
     ids: &BTreeMap<Arc<str>, Uuid>,
-) -> Result<BTreeMap<TopicPartition, Result<(), BrokerError>>, ClientError> {
+) -> Result<PartitionOutcomes, ClientError> {
     let mut outcomes = BTreeMap::new();
     for topic in response.topics {
         let Some(name) = name_of(&topic.name, topic.topic_id, ids) else {

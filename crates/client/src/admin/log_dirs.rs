@@ -11,7 +11,7 @@ use wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResult,
 };
 
-use crate::admin::{PartitionOutcomes, by_topic};
+use crate::admin::{PartitionOutcomes, by_topic, checked};
 use crate::client::{Client, Use};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
@@ -160,9 +160,7 @@ impl Client {
             ..DescribeLogDirsRequest::default()
         };
         let response = connection.call(&request, self.config().request_timeout).await?;
-        if let Some(error) = BrokerError::from_code(response.error_code, None) {
-            return Err(ClientError::broker("describing log directories", error));
-        }
+        checked("describing log directories", response.error_code)?;
         Ok(response.results.into_iter().map(Into::into).collect())
     }
 }

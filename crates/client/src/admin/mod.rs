@@ -53,17 +53,81 @@ pub use transactions::{TransactionDescription, TransactionFilter};
 pub use voters::VoterEndpoint;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use model::TopicPartition;
-use wire::Str;
+use wire::{Request, Str};
 
-use crate::error::BrokerError;
+use crate::client::Client;
+use crate::error::{BrokerError, ClientError};
 
 /// The outcome for each thing that a call named, in the order of the answer.
 pub type Outcomes<T> = Vec<(String, Result<T, BrokerError>)>;
 
 /// The outcome for each partition that a call named.
 pub type PartitionOutcomes = BTreeMap<TopicPartition, Result<(), BrokerError>>;
+
+impl Client {
+    /// As [`Client::administer`], for what any node can answer.
+    async fn ask_any<R: Request, T>(
+        &self,
+        what: &str,
+        request: &R,
+        read: impl Fn(R::Response) -> Result<T, BrokerError>,
+    ) -> Result<T, ClientError> {
+        self.retry(what, || async {
+            let connection = self.to_any().await?;
+            let response = connection.call(request, self.config().request_timeout).await?;
+            read(response).map_err(|error| ClientError::broker(what, error))
+        })
+        .await
+    }
+
+    /// Asks the coordinator of a group until it answers for good; `check` finds the error in an answer.
+    async fn ask_coordinator<R: Request>(
+        &self,
+        group: &str,
+        what: &str,
+        request: &R,
+        check: impl Fn(&R::Response) -> Result<(), BrokerError>,
+    ) -> Result<R::Response, ClientError> {
+        self.retry(what, || self.ask_coordinator_once(group, what, request, &check))
+            .await
+    }
+
+    async fn ask_coordinator_once<R: Request>(
+        &self,
+        group: &str,
+        what: &str,
+        request: &R,
+        check: impl Fn(&R::Response) -> Result<(), BrokerError>,
+    ) -> Result<R::Response, ClientError> {
+        self.call_coordinator(group, request, |response| {
+            check(response).map_err(|error| ClientError::broker(what, error))
+        })
+        .await
+    }
+}
+
+/// The error of a whole call, where an answer has one.
+fn checked(what: &str, code: i16) -> Result<(), ClientError> {
+    BrokerError::check(code, None).map_err(|error| ClientError::broker(what, error))
+}
+
+/// The partitions that an answer names by their topics, in order.
+fn in_order<'a>(topics: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>) -> Vec<TopicPartition> {
+    let mut partitions = Vec::new();
+    for (name, indexes) in topics {
+        let name: Arc<str> = Arc::from(&**name);
+        partitions.extend(
+            indexes
+                .iter()
+                .map(|index| TopicPartition::new(name.clone(), *index)),
+        );
+    }
+    partitions.sort();
+    partitions
+}
 
 /// What is said of partitions, gathered by their topics as requests have it.
 fn by_topic<'a, T>(

@@ -2,8 +2,8 @@
 
 use model::{CLUSTER_METADATA, Uuid};
 use wire::messages::describe_quorum::{
-    DescribeQuorumRequest, DescribeQuorumRequestPartitionData, DescribeQuorumRequestTopicData, Node,
-    ReplicaState,
+    DescribeQuorumRequest, DescribeQuorumRequestPartitionData, DescribeQuorumRequestTopicData,
+    DescribeQuorumResponse, Node, ReplicaState,
 };
 
 use crate::client::Client;
@@ -59,35 +59,43 @@ impl QuorumDescription {
 impl Client {
     /// Describes the quorum.
     pub async fn describe_quorum(&self) -> Result<QuorumDescription, ClientError> {
-        const WHAT: &str = "describing the quorum";
-        let request = DescribeQuorumRequest {
-            topics: vec![DescribeQuorumRequestTopicData {
-                topic_name: CLUSTER_METADATA.into(),
-                partitions: vec![DescribeQuorumRequestPartitionData { partition_index: 0 }],
-            }],
-            ..DescribeQuorumRequest::default()
+        let mut response = self.ask_leader("describing the quorum", &question()).await?;
+        let topic = response.topics.pop();
+        let Some(partition) = topic.and_then(|mut topic| topic.partitions.pop()) else {
+            return Err(ClientError::refused("the answer to DescribeQuorum has no quorum"));
         };
-        self.retry(WHAT, || async {
-            let connection = self.to_controller().await?;
-            let mut response = connection.call(&request, self.config().request_timeout).await?;
-            let check = |code, message: Option<&str>| {
-                BrokerError::check(code, message).map_err(|error| ClientError::broker(WHAT, error))
-            };
-            check(response.error_code, response.error_message.as_deref())?;
-            let topic = response.topics.pop();
-            let Some(partition) = topic.and_then(|mut topic| topic.partitions.pop()) else {
-                return Err(ClientError::refused("the answer to DescribeQuorum has no quorum"));
-            };
-            check(partition.error_code, partition.error_message.as_deref())?;
-            Ok(QuorumDescription {
-                leader: partition.leader_id,
-                leader_epoch: partition.leader_epoch,
-                high_watermark: partition.high_watermark,
-                voters: replicas(&partition.current_voters, &response.nodes),
-                observers: replicas(&partition.observers, &response.nodes),
-            })
+        Ok(QuorumDescription {
+            leader: partition.leader_id,
+            leader_epoch: partition.leader_epoch,
+            high_watermark: partition.high_watermark,
+            voters: replicas(&partition.current_voters, &response.nodes),
+            observers: replicas(&partition.observers, &response.nodes),
         })
-        .await
+    }
+
+    pub(super) async fn ask_leader(
+        &self,
+        what: &str,
+        request: &DescribeQuorumRequest,
+    ) -> Result<DescribeQuorumResponse, ClientError> {
+        let read = |response: DescribeQuorumResponse| -> Result<DescribeQuorumResponse, BrokerError> {
+            BrokerError::check(response.error_code, response.error_message.as_deref())?;
+            for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
+                BrokerError::check(partition.error_code, partition.error_message.as_deref())?;
+            }
+            Ok(response)
+        };
+        self.administer(what, request, read).await
+    }
+}
+
+pub(super) fn question() -> DescribeQuorumRequest {
+    DescribeQuorumRequest {
+        topics: vec![DescribeQuorumRequestTopicData {
+            topic_name: CLUSTER_METADATA.into(),
+            partitions: vec![DescribeQuorumRequestPartitionData { partition_index: 0 }],
+        }],
+        ..DescribeQuorumRequest::default()
     }
 }
 

@@ -41,7 +41,6 @@ impl Client {
         &self,
         filter: &[(String, QuotaMatch)],
     ) -> Result<Vec<(QuotaEntity, BTreeMap<String, f64>)>, ClientError> {
-        const WHAT: &str = "describing quotas";
         let component = |(kind, wanted): &(String, QuotaMatch)| {
             let (match_type, name) = wanted.on_wire();
             ComponentData {
@@ -54,11 +53,8 @@ impl Client {
             components: filter.iter().map(component).collect(),
             strict: true,
         };
-        self.retry(WHAT, || async {
-            let connection = self.to_any().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
-            let checked = BrokerError::check(response.error_code, response.error_message.as_deref());
-            checked.map_err(|error| ClientError::broker(WHAT, error))?;
+        self.ask_any("describing quotas", &request, |response| {
+            BrokerError::check(response.error_code, response.error_message.as_deref())?;
             let entries = response.entries.unwrap_or_default().into_iter();
             let described = entries.map(|entry| {
                 let parts = entry.entity.into_iter();
@@ -82,7 +78,6 @@ impl Client {
         entity: &QuotaEntity,
         changes: &[(String, Option<f64>)],
     ) -> Result<(), ClientError> {
-        const WHAT: &str = "changing quotas";
         let part = |(kind, name): (&String, &Option<String>)| EntityData {
             entity_type: kind.as_str().into(),
             entity_name: name.as_deref().map(Into::into),
@@ -99,14 +94,9 @@ impl Client {
             }],
             validate_only: false,
         };
-        self.retry(WHAT, || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
-            for entry in response.entries {
-                let checked = BrokerError::check(entry.error_code, entry.error_message.as_deref());
-                checked.map_err(|error| ClientError::broker(WHAT, error))?;
-            }
-            Ok(())
+        self.administer("changing quotas", &request, |response| {
+            let mut entries = response.entries.iter();
+            entries.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()))
         })
         .await
     }

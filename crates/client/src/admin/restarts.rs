@@ -3,15 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use model::CLUSTER_METADATA;
 use tokio::time::{Instant, sleep};
-use wire::messages::describe_quorum::{
-    DescribeQuorumRequest, DescribeQuorumRequestPartitionData, DescribeQuorumRequestTopicData,
-    DescribeQuorumResponse, FeatureLevels,
-};
+use wire::messages::describe_quorum::{DescribeQuorumRequest, FeatureLevels};
 
+use super::quorum::question;
 use crate::client::Client;
-use crate::error::{BrokerError, ClientError};
+use crate::error::ClientError;
 
 /// The pause between two questions.
 const AGAIN: Duration = Duration::from_millis(400);
@@ -111,30 +108,5 @@ impl Client {
             levels: levels.map(|it| (it.name.to_string(), it.max_level)).collect(),
         };
         Ok(Some(releases).filter(|releases| !releases.levels.is_empty()))
-    }
-
-    async fn ask_leader(
-        &self,
-        what: &str,
-        request: &DescribeQuorumRequest,
-    ) -> Result<DescribeQuorumResponse, ClientError> {
-        let read = |response: DescribeQuorumResponse| -> Result<DescribeQuorumResponse, BrokerError> {
-            BrokerError::check(response.error_code, response.error_message.as_deref())?;
-            for partition in response.topics.iter().flat_map(|topic| &topic.partitions) {
-                BrokerError::check(partition.error_code, partition.error_message.as_deref())?;
-            }
-            Ok(response)
-        };
-        self.administer(what, request, read).await
-    }
-}
-
-fn question() -> DescribeQuorumRequest {
-    DescribeQuorumRequest {
-        topics: vec![DescribeQuorumRequestTopicData {
-            topic_name: CLUSTER_METADATA.into(),
-            partitions: vec![DescribeQuorumRequestPartitionData { partition_index: 0 }],
-        }],
-        ..DescribeQuorumRequest::default()
     }
 }

@@ -16,7 +16,9 @@ use wire::messages::describe_share_group_offsets::{
 };
 use wire::messages::share_group_describe::{Member, ShareGroupDescribeRequest};
 
-use super::{GroupDescription, GroupMember, MemberAssignment, Outcomes};
+use super::{
+    GroupDescription, GroupMember, MemberAssignment, Outcomes, PartitionOutcomes, by_topic, in_order,
+};
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
@@ -39,17 +41,12 @@ impl Client {
             ..ShareGroupDescribeRequest::default()
         };
         let what = format!("describing share group `{group}`");
-        let response = self.retry(&what, || async {
-            self.call_coordinator(group, &request, |response| {
-                response
-                    .groups
-                    .iter()
-                    .try_for_each(|it| checked(&what, it.error_code, it.error_message.as_deref()))
-            })
-            .await
+        let response = self.ask_coordinator(group, &what, &request, |response| {
+            let mut groups = response.groups.iter();
+            groups.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()))
         });
         let Some(described) = response.await?.groups.into_iter().next() else {
-            return Err(ClientError::broker(what, ErrorCode::GroupIdNotFound.into()));
+            return Err(ClientError::broker(&what, ErrorCode::GroupIdNotFound.into()));
         };
         let mut members: Vec<GroupMember> = described.members.into_iter().map(member).collect();
         members.sort_by(|a, b| a.id.cmp(&b.id));
@@ -76,14 +73,9 @@ impl Client {
             }],
         };
         let what = format!("fetching the offsets of share group `{group}`");
-        let response = self.retry(&what, || async {
-            self.call_coordinator(group, &request, |response| {
-                response
-                    .groups
-                    .iter()
-                    .try_for_each(|it| checked(&what, it.error_code, it.error_message.as_deref()))
-            })
-            .await
+        let response = self.ask_coordinator(group, &what, &request, |response| {
+            let mut groups = response.groups.iter();
+            groups.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()))
         });
         let mut offsets = BTreeMap::new();
         for topic in response.await?.groups.into_iter().flat_map(|group| group.topics) {
@@ -107,29 +99,25 @@ impl Client {
         &self,
         group: &str,
         offsets: &BTreeMap<TopicPartition, i64>,
-    ) -> Result<BTreeMap<TopicPartition, Result<(), BrokerError>>, ClientError> {
-        let mut topics: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-        for (partition, &start_offset) in offsets {
+    ) -> Result<PartitionOutcomes, ClientError> {
+        let topics = by_topic(offsets.iter().map(|(partition, &start_offset)| {
             let asked = AlterShareGroupOffsetsRequestPartition {
                 partition_index: partition.partition,
                 start_offset,
             };
-            topics.entry(&partition.topic).or_default().push(asked);
-        }
-        let topic = |(name, partitions): (&str, _)| AlterShareGroupOffsetsRequestTopic {
-            topic_name: name.into(),
+            (partition, asked)
+        }));
+        let topic = |(topic_name, partitions)| AlterShareGroupOffsetsRequestTopic {
+            topic_name,
             partitions,
         };
         let request = AlterShareGroupOffsetsRequest {
             group_id: group.into(),
-            topics: topics.into_iter().map(topic).collect(),
+            topics: topics.map(topic).collect(),
         };
         let what = format!("setting offsets of share group `{group}`");
-        let response = self.retry(&what, || async {
-            self.call_coordinator(group, &request, |it| {
-                checked(&what, it.error_code, it.error_message.as_deref())
-            })
-            .await
+        let response = self.ask_coordinator(group, &what, &request, |it| {
+            BrokerError::check(it.error_code, it.error_message.as_deref())
         });
         let mut outcomes = BTreeMap::new();
         for topic in response.await?.responses {
@@ -158,11 +146,8 @@ impl Client {
             topics: topics.iter().map(topic).collect(),
         };
         let what = format!("deleting offsets of share group `{group}`");
-        let response = self.retry(&what, || async {
-            self.call_coordinator(group, &request, |it| {
-                checked(&what, it.error_code, it.error_message.as_deref())
-            })
-            .await
+        let response = self.ask_coordinator(group, &what, &request, |it| {
+            BrokerError::check(it.error_code, it.error_message.as_deref())
         });
         let topics = response.await?.responses.into_iter();
         let outcomes = topics.map(|it| {
@@ -175,22 +160,9 @@ impl Client {
     }
 }
 
-fn checked(what: &str, code: i16, message: Option<&str>) -> Result<(), ClientError> {
-    BrokerError::check(code, message).map_err(|error| ClientError::broker(what, error))
-}
-
 fn member(member: Member) -> GroupMember {
-    let mut partitions = Vec::new();
-    for topic in member.assignment.topic_partitions {
-        let name: Arc<str> = Arc::from(&*topic.topic_name);
-        partitions.extend(
-            topic
-                .partitions
-                .iter()
-                .map(|index| TopicPartition::new(name.clone(), *index)),
-        );
-    }
-    partitions.sort();
+    let topics = member.assignment.topic_partitions.iter();
+    let partitions = in_order(topics.map(|it| (&it.topic_name, &it.partitions)));
     GroupMember {
         id: member.member_id.to_string(),
         instance_id: None,

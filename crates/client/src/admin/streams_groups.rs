@@ -131,15 +131,11 @@ impl Client {
             include_topology_description: connection.version::<StreamsGroupDescribeRequest>()? >= 1,
             ..StreamsGroupDescribeRequest::default()
         };
-        let response = self
-            .call_coordinator(group, &request, |response| {
-                let refusal = response.groups.first().and_then(|group| {
-                    BrokerError::from_code(group.error_code, group.error_message.as_deref())
-                });
-                refusal.map_or(Ok(()), |error| Err(ClientError::broker(what, error)))
-            })
-            .await?;
-        let described = response.groups.into_iter().next();
+        let response = self.ask_coordinator_once(group, what, &request, |response| {
+            let mut groups = response.groups.iter();
+            groups.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()))
+        });
+        let described = response.await?.groups.into_iter().next();
         described.ok_or_else(|| ClientError::broker(what, ErrorCode::GroupIdNotFound.into()))
     }
 

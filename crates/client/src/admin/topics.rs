@@ -77,14 +77,12 @@ impl Client {
             timeout_ms: self.timeout_ms(),
             validate_only: mode == CreateMode::ValidateOnly,
         };
-        self.retry("creating topics", || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
+        self.administer("creating topics", &request, |response| {
             let outcomes = response.topics.into_iter().map(|topic| {
                 let outcome = BrokerError::check(topic.error_code, topic.error_message.as_deref());
                 (topic.name.to_string(), outcome.map(|()| topic.topic_id))
             });
-            unless_moved("creating topics", outcomes.collect())
+            unless_moved(outcomes.collect())
         })
         .await
     }
@@ -102,9 +100,7 @@ impl Client {
             topic_names: names.iter().map(|name| name.as_str().into()).collect(),
             timeout_ms: self.timeout_ms(),
         };
-        self.retry("deleting topics", || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
+        self.administer("deleting topics", &request, |response| {
             let outcomes = response.responses.into_iter().map(|topic| {
                 let name = topic.name.map(|name| name.to_string()).unwrap_or_default();
                 (
@@ -112,7 +108,7 @@ impl Client {
                     BrokerError::check(topic.error_code, topic.error_message.as_deref()),
                 )
             });
-            unless_moved("deleting topics", outcomes.collect())
+            unless_moved(outcomes.collect())
         })
         .await
     }
@@ -136,14 +132,12 @@ impl Client {
             timeout_ms: self.timeout_ms(),
             validate_only: false,
         };
-        self.retry("creating partitions", || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(&request, self.config().request_timeout).await?;
+        self.administer("creating partitions", &request, |response| {
             let outcomes = response.results.into_iter().map(|topic| {
                 let outcome = BrokerError::check(topic.error_code, topic.error_message.as_deref());
                 (topic.name.to_string(), outcome)
             });
-            unless_moved("creating partitions", outcomes.collect())
+            unless_moved(outcomes.collect())
         })
         .await
     }
@@ -262,19 +256,16 @@ pub enum CreateMode {
 }
 
 /// Answers that name another controller are no answers.
-fn unless_moved<T>(what: &str, outcomes: Outcomes<T>) -> Result<Outcomes<T>, ClientError> {
-    let moved = outcomes.iter().find_map(|(_, outcome)| {
-        let error = outcome.as_ref().err()?;
-        (error.code == ErrorCode::NotController).then(|| error.clone())
-    });
-    match moved {
-        Some(error) => Err(ClientError::broker(what, error)),
-        None => Ok(outcomes),
-    }
+fn unless_moved<T>(outcomes: Outcomes<T>) -> Result<Outcomes<T>, BrokerError> {
+    let mut errors = outcomes.iter().filter_map(|(_, outcome)| outcome.as_ref().err());
+    let moved = errors
+        .find(|error| error.code == ErrorCode::NotController)
+        .cloned();
+    moved.map_or(Ok(outcomes), Err)
 }
 
 fn creatable(topic: &NewTopic) -> CreatableTopic {
-    let is_assigned = !topic.assignments.is_empty();
+    let is_counted = topic.assignments.is_empty();
     let assignment = |(partition, brokers): (&i32, &Vec<i32>)| CreatableReplicaAssignment {
         partition_index: *partition,
         broker_ids: brokers.clone(),
@@ -285,16 +276,8 @@ fn creatable(topic: &NewTopic) -> CreatableTopic {
     };
     CreatableTopic {
         name: topic.name.as_str().into(),
-        num_partitions: if is_assigned {
-            -1
-        } else {
-            topic.partitions.unwrap_or(-1)
-        },
-        replication_factor: if is_assigned {
-            -1
-        } else {
-            topic.replication_factor.unwrap_or(-1)
-        },
+        num_partitions: topic.partitions.filter(|_| is_counted).unwrap_or(-1),
+        replication_factor: topic.replication_factor.filter(|_| is_counted).unwrap_or(-1),
         assignments: topic.assignments.iter().map(assignment).collect(),
         configs: topic.configs.iter().map(config).collect(),
     }

@@ -8,7 +8,7 @@ use wire::messages::describe_transactions::{DescribeTransactionsRequest, Transac
 use wire::messages::init_producer_id::InitProducerIdRequest;
 use wire::messages::list_transactions::{ListTransactionsRequest, SearchedPartition};
 
-use super::ConfigResource;
+use super::{ConfigResource, checked};
 use crate::client::{Client, Coordinated, Use, WhenMissing};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
@@ -68,9 +68,7 @@ impl Client {
         let (listing, timeout) = (&listing, self.config().request_timeout);
         let ask = |_, connection: Connection| async move {
             let listed = connection.call(listing, timeout).await?;
-            if let Some(error) = BrokerError::from_code(listed.error_code, None) {
-                return Err(ClientError::broker(WHAT, error));
-            }
+            checked(WHAT, listed.error_code)?;
             let ids = listed.transaction_states.into_iter();
             let request = DescribeTransactionsRequest {
                 transactional_ids: ids.map(|listed| listed.transactional_id).collect(),
@@ -135,7 +133,7 @@ impl Client {
             let known = described.transaction_states.into_iter().next();
             let known =
                 known.ok_or_else(|| ClientError::broker(&what, ErrorCode::TransactionalIdNotFound.into()))?;
-            BrokerError::check(known.error_code, None).map_err(|error| ClientError::broker(&what, error))?;
+            checked(&what, known.error_code)?;
             Ok(description(known, coordinator))
         })
         .await
@@ -154,10 +152,7 @@ impl Client {
         self.retry(&what, || async {
             let (_, connection) = self.to_transaction_coordinator(id).await?;
             let taken = connection.call(&request, self.config().request_timeout).await?;
-            match BrokerError::from_code(taken.error_code, None) {
-                Some(error) => Err(ClientError::broker(&what, error)),
-                None => Ok(()),
-            }
+            checked(&what, taken.error_code)
         })
         .await
     }
