@@ -313,7 +313,7 @@ impl Client {
 }
 
 /// The indexes of partitions, by topic.
-pub(crate) fn by_topic(partitions: &[TopicPartition]) -> BTreeMap<Arc<str>, Vec<i32>> {
+fn by_topic(partitions: &[TopicPartition]) -> BTreeMap<Arc<str>, Vec<i32>> {
     let mut topics: BTreeMap<Arc<str>, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
         topics

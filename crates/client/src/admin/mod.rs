@@ -11,6 +11,7 @@ mod elections;
 mod features;
 mod group_description;
 mod groups;
+mod leaders;
 mod log_dirs;
 mod offsets;
 mod producers;

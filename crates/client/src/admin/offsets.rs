@@ -9,7 +9,9 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 
-use crate::client::{Client, Use, WhenMissing};
+use super::by_topic;
+use super::leaders::may_pass;
+use crate::client::{Client, Use};
 use crate::config::IsolationLevel;
 use crate::error::{BrokerError, ClientError};
 
@@ -63,6 +65,8 @@ pub type FoundOffsets = BTreeMap<TopicPartition, Result<FoundOffset, BrokerError
 /// How long choosing a leader may take. A partition that has none for longer is offline, and the others do not wait for it.
 const ELECTION: Duration = Duration::from_secs(2);
 
+const WHAT: &str = "listing offsets";
+
 impl Client {
     /// Finds an offset in each partition. Leaders that moved are asked again; what stays wrong is in the answer.
     pub async fn list_offsets(
@@ -70,22 +74,12 @@ impl Client {
         wanted: &BTreeMap<TopicPartition, OffsetSpec>,
         isolation: IsolationLevel,
     ) -> Result<FoundOffsets, ClientError> {
-        let found = Mutex::new(FoundOffsets::new());
         let began = Instant::now();
-        let outcome = self
-            .retry("listing offsets", || {
-                let is_awaited = move |error: &BrokerError| {
-                    may_pass(error)
-                        && (error.code != ErrorCode::LeaderNotAvailable || began.elapsed() < ELECTION)
-                };
-                self.list_missing_offsets(wanted, isolation, &found, is_awaited)
-            })
-            .await;
-        match outcome {
-            // Some partitions stayed without an answer; the others have theirs.
-            Err(ClientError::Broker { .. }) | Ok(()) => Ok(found.into_inner()),
-            Err(error) => Err(error),
-        }
+        let is_awaited = move |error: &BrokerError| {
+            may_pass(error) && (error.code != ErrorCode::LeaderNotAvailable || began.elapsed() < ELECTION)
+        };
+        let ask = |leader, partitions| self.list_offsets_at(leader, partitions, isolation);
+        self.ask_leaders(WHAT, wanted, is_awaited, ask).await
     }
 
     /// The same with one try: what can be had now, and of every other partition why not.
@@ -95,9 +89,8 @@ impl Client {
         isolation: IsolationLevel,
     ) -> Result<FoundOffsets, ClientError> {
         let found = Mutex::new(FoundOffsets::new());
-        let outcome = self
-            .list_missing_offsets(wanted, isolation, &found, |_| false)
-            .await;
+        let ask = |leader, partitions| self.list_offsets_at(leader, partitions, isolation);
+        let outcome = self.ask_unsettled(WHAT, wanted, &found, |_| false, ask).await;
         let found = found.into_inner();
         match outcome {
             Err(error) if found.values().all(Result::is_err) => Err(error),
@@ -105,150 +98,43 @@ impl Client {
         }
     }
 
-    /// Asks for what has no answer yet, or one that may pass; an error when one of those is worth waiting for.
-    async fn list_missing_offsets(
-        &self,
-        wanted: &BTreeMap<TopicPartition, OffsetSpec>,
-        isolation: IsolationLevel,
-        found: &Mutex<FoundOffsets>,
-        is_awaited: impl Fn(&BrokerError) -> bool,
-    ) -> Result<(), ClientError> {
-        let mut known = found.lock().clone();
-        let missing: Vec<(TopicPartition, OffsetSpec)> = wanted
-            .iter()
-            .filter(|(partition, _)| !is_settled(&known, partition))
-            .map(|(partition, spec)| (partition.clone(), *spec))
-            .collect();
-        let moved: Vec<&Arc<str>> = known
-            .iter()
-            .filter(|(_, outcome)| outcome.is_err())
-            .map(|(partition, _)| &partition.topic)
-            .collect();
-        if !moved.is_empty() {
-            self.refresh_topics(&moved, WhenMissing::Fail).await?;
-        }
-        let mut failure = None;
-        for (leader, partitions) in self.by_leader(&missing, &mut known).await? {
-            let answered = self.list_offsets_at(leader, &partitions, isolation, &mut known);
-            if let Err(error) = answered.await {
-                // The other leaders are asked all the same, and by the next try this one may have followers.
-                for (partition, _) in partitions {
-                    known.insert(partition, Err(ErrorCode::NetworkException.into()));
-                }
-                failure.get_or_insert(error);
-            }
-        }
-        let unsettled = known.values().find_map(|outcome| {
-            let error = outcome.as_ref().err()?;
-            is_awaited(error).then(|| error.clone())
-        });
-        *found.lock() = known;
-        if let Some(error) = failure {
-            return Err(error);
-        }
-        unsettled.map_or(Ok(()), |error| Err(ClientError::broker("listing offsets", error)))
-    }
-
-    /// Sorts partitions by the leader to ask; those that have none, or do not exist, get their error at once.
-    pub(super) async fn by_leader<A: Copy, T>(
-        &self,
-        wanted: &[(TopicPartition, A)],
-        found: &mut BTreeMap<TopicPartition, Result<T, BrokerError>>,
-    ) -> Result<BTreeMap<i32, Vec<(TopicPartition, A)>>, ClientError> {
-        let unknown: Vec<&Arc<str>> = wanted
-            .iter()
-            .map(|(partition, _)| &partition.topic)
-            .filter(|topic| !self.metadata().topics.contains_key(*topic))
-            .collect();
-        if !unknown.is_empty() {
-            self.refresh_topics(&unknown, WhenMissing::Fail).await?;
-        }
-        let metadata = self.metadata();
-        let mut by_leader: BTreeMap<i32, Vec<(TopicPartition, A)>> = BTreeMap::new();
-        for (partition, asked) in wanted {
-            match metadata.leader(&partition.topic, partition.partition) {
-                Some(leader) => by_leader
-                    .entry(leader)
-                    .or_default()
-                    .push((partition.clone(), *asked)),
-                None => {
-                    let known = metadata
-                        .topic(&partition.topic)
-                        .and_then(|t| t.partition(partition.partition));
-                    let code = match known {
-                        Some(_) => ErrorCode::LeaderNotAvailable,
-                        None => ErrorCode::UnknownTopicOrPartition,
-                    };
-                    found.insert(partition.clone(), Err(code.into()));
-                }
-            }
-        }
-        Ok(by_leader)
-    }
-
     async fn list_offsets_at(
         &self,
         leader: i32,
-        partitions: &[(TopicPartition, OffsetSpec)],
+        partitions: Vec<(TopicPartition, OffsetSpec)>,
         isolation: IsolationLevel,
-        found: &mut FoundOffsets,
-    ) -> Result<(), ClientError> {
-        let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
-        for (partition, spec) in partitions {
-            let wanted = ListOffsetsPartition {
-                partition_index: partition.partition,
-                current_leader_epoch: -1,
-                timestamp: spec.code(),
-            };
-            topics.entry(&partition.topic).or_default().push(wanted);
-        }
-        let topic = |(name, partitions): (&str, _)| ListOffsetsTopic {
-            name: name.into(),
-            partitions,
+    ) -> Result<FoundOffsets, ClientError> {
+        let wanted = |partition_index, spec: OffsetSpec| ListOffsetsPartition {
+            partition_index,
+            current_leader_epoch: -1,
+            timestamp: spec.code(),
         };
         let request = ListOffsetsRequest {
             replica_id: -1,
             isolation_level: isolation.code(),
-            topics: topics.into_iter().map(topic).collect(),
+            topics: by_topic(
+                partitions
+                    .iter()
+                    .map(|(it, spec)| (it, wanted(it.partition, *spec))),
+            )
+            .map(|(name, partitions)| ListOffsetsTopic { name, partitions })
+            .collect(),
             timeout_ms: self.timeout_ms(),
         };
         let connection = self.to_broker(leader, Use::Calls).await?;
         let response = connection.call(&request, self.config().request_timeout).await?;
+        let mut found = FoundOffsets::new();
         for topic in response.topics {
             let name: Arc<str> = Arc::from(&*topic.name);
-            for partition in topic.partitions {
-                let outcome = BrokerError::check(partition.error_code, None).map(|()| FoundOffset {
-                    offset: (partition.offset >= 0).then_some(partition.offset),
-                    timestamp: partition.timestamp,
-                    leader_epoch: partition.leader_epoch,
+            for it in topic.partitions {
+                let outcome = BrokerError::check(it.error_code, None).map(|()| FoundOffset {
+                    offset: (it.offset >= 0).then_some(it.offset),
+                    timestamp: it.timestamp,
+                    leader_epoch: it.leader_epoch,
                 });
-                found.insert(
-                    TopicPartition::new(name.clone(), partition.partition_index),
-                    outcome,
-                );
+                found.insert(TopicPartition::new(name.clone(), it.partition_index), outcome);
             }
         }
-        Ok(())
+        Ok(found)
     }
-}
-
-/// Whether a partition has an answer that asking again would not change.
-pub(super) fn is_settled<T>(
-    found: &BTreeMap<TopicPartition, Result<T, BrokerError>>,
-    partition: &TopicPartition,
-) -> bool {
-    match found.get(partition) {
-        Some(Ok(_)) => true,
-        Some(Err(error)) => !may_pass(error),
-        None => false,
-    }
-}
-
-/// Whether asking again may help. A topic that does not exist is not waited for.
-pub(super) fn may_pass(error: &BrokerError) -> bool {
-    let is_missing = matches!(
-        error.code,
-        ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId
-    );
-    error.code.is_retriable() && !is_missing
 }

@@ -6,8 +6,8 @@ use model::{ErrorCode, TopicPartition};
 use wire::messages::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
 use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
 
-use super::groups::by_topic;
-use super::offsets::may_pass;
+use super::by_topic;
+use super::leaders::may_pass;
 use super::transactions::{TransactionDescription, TransactionFilter};
 use crate::client::{Client, Use, WhenMissing};
 use crate::error::{BrokerError, ClientError};
@@ -129,22 +129,18 @@ impl Client {
         }
         let mut producers = Vec::new();
         for (id, partitions) in asked {
-            let topics = by_topic(&partitions)
-                .into_iter()
-                .map(|(name, partition_indexes)| TopicRequest {
-                    name: (&*name).into(),
-                    partition_indexes,
-                });
             let request = DescribeProducersRequest {
-                topics: topics.collect(),
+                topics: by_topic(partitions.iter().map(|it| (it, it.partition)))
+                    .map(|(name, partition_indexes)| TopicRequest {
+                        name,
+                        partition_indexes,
+                    })
+                    .collect(),
                 asks_for_origins: true,
             };
             let connection = self.to_broker(id, Use::Calls).await?;
-            for topic in connection
-                .call(&request, self.config().request_timeout)
-                .await?
-                .topics
-            {
+            let response = connection.call(&request, self.config().request_timeout).await?;
+            for topic in response.topics {
                 for found in &topic.partitions {
                     let partition = TopicPartition::new(&*topic.name, found.partition_index);
                     match BrokerError::from_code(found.error_code, found.error_message.as_deref()) {
