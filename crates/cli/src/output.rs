@@ -33,6 +33,43 @@ pub(crate) fn found(
     }
 }
 
+/// Prints objects: all of each as JSON, or some of their members as [`table_of`] does.
+pub(crate) fn listed(format: Format, columns: &[&str], objects: Vec<Value>) -> anyhow::Result<()> {
+    match format {
+        Format::Json => line(&Value::Array(objects).to_string()),
+        Format::Table => text(&table_of(columns, &objects)),
+    }
+}
+
+/// Prints a page for people, or `json`.
+pub(crate) fn either(format: Format, page: &str, json: &Value) -> anyhow::Result<()> {
+    match format {
+        Format::Json => line(&json.to_string()),
+        Format::Table => text(page),
+    }
+}
+
+/// A table of members of objects. A column is headed by its member's name in capitals, unless it says `member as HEADING`.
+pub(crate) fn table_of(columns: &[&str], objects: &[Value]) -> String {
+    let columns = columns
+        .iter()
+        .map(|it| it.split_once(" as ").unwrap_or((*it, *it)));
+    let (members, headings): (Vec<&str>, Vec<&str>) = columns.unzip();
+    let headings: Vec<String> = headings.into_iter().map(str::to_uppercase).collect();
+    let headings: Vec<&str> = headings.iter().map(String::as_str).collect();
+    let row = |object: &Value| members.iter().map(|member| cell(&object[*member])).collect();
+    table(&headings, objects.iter().map(row).collect())
+}
+
+fn cell(value: &Value) -> String {
+    match value {
+        Value::Null => "-".to_owned(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => or_dash(joined(items.iter().map(cell), ",")),
+        other => other.to_string(),
+    }
+}
+
 /// Prints what a command did: a sentence, or `json`.
 pub(crate) fn done(format: Format, sentence: &str, json: &Value) -> anyhow::Result<()> {
     match format {
@@ -61,6 +98,20 @@ pub(crate) fn dash(value: Option<impl ToString>) -> String {
     value.map_or("-".to_owned(), |value| value.to_string())
 }
 
+/// A text, or a dash where it is empty.
+pub(crate) fn or_dash(text: String) -> String {
+    if text.is_empty() { "-".to_owned() } else { text }
+}
+
+/// The first `most` names of so many, and how many more there are.
+pub(crate) fn some_of(names: &[String], count: usize, most: usize) -> String {
+    let first = &names[..names.len().min(most)];
+    match count.saturating_sub(first.len()) {
+        0 => first.join(", "),
+        more => format!("{} and {more} more", first.join(", ")),
+    }
+}
+
 /// Things in one text, with something between them.
 pub(crate) fn joined(items: impl IntoIterator<Item: ToString>, between: &str) -> String {
     let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
@@ -75,6 +126,16 @@ pub(crate) fn harmless(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_table_shows_members_of_objects() {
+        let object = serde_json::json!({ "id": "a", "isr": [1, 2], "adding": [], "lag": null, "other": 7 });
+        let expected = "ID   IN SYNC   ADDING   LAG\na    1,2       -        -\n";
+        assert_eq!(
+            table_of(&["id", "isr as IN SYNC", "adding", "lag"], &[object]),
+            expected
+        );
+    }
 
     #[test]
     fn a_table_is_columns_and_rows_and_nothing_else() {

@@ -99,18 +99,9 @@ fn report(path: &Path, given: &Given, review: &Review) -> String {
     let file = path.display();
     say(match &review.config {
         Ok(config) => {
-            let dirs: Vec<_> = config
-                .log_dirs
-                .iter()
-                .map(|dir| dir.display().to_string())
-                .collect();
-            let advertised: Vec<_> = config.advertised.iter().map(ToString::to_string).collect();
-            format!(
-                "{file} describes node {}: clients are told {}, data is in {}",
-                config.node_id,
-                advertised.join(", "),
-                dirs.join(", ")
-            )
+            let dirs = output::joined(config.log_dirs.iter().map(|dir| dir.display()), ", ");
+            let (id, told) = (config.node_id, output::joined(&config.advertised, ", "));
+            format!("{file} describes node {id}: clients are told {told}, data is in {dirs}")
         }
         Err(_) if can_mend(path, given) => {
             format!("{file} describes no node; --fix mends what can be mended")
@@ -132,8 +123,7 @@ pub(super) fn can_mend(file: &Path, given: &Given) -> bool {
 fn not_formatted(file: &Path, config: &NodeConfig) -> Option<String> {
     let is_formatted = |dir: &&PathBuf| dir.join("meta.properties").exists();
     let (formatted, others): (Vec<_>, Vec<_>) = config.log_dirs.iter().partition(is_formatted);
-    let names: Vec<_> = others.iter().map(|dir| dir.display().to_string()).collect();
-    let names = names.join(", ");
+    let names = output::joined(others.iter().map(|dir| dir.display()), ", ");
     match (others.is_empty(), formatted.is_empty()) {
         (true, _) => None,
         (false, true) => Some(format!(

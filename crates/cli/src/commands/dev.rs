@@ -20,6 +20,7 @@ use storage::{Disk, MetaProperties, RealDisk};
 use super::seed::{Existing, Seed};
 use super::server::{ended, log_to_stdout, log_what_does_nothing, variables};
 use crate::failure::Usage;
+use crate::output::joined;
 
 const HOST: &str = "localhost";
 const PORT: u16 = 9092;
@@ -301,10 +302,10 @@ impl DevArgs {
         if let Some(address) = DevArgs::address(config, broker) {
             let port = address.port();
             let is_told_here = config.advertised.iter().all(|told| told.host == HOST);
-            let told: Vec<_> = config.advertised.iter().map(ToString::to_string).collect();
+
             let is_known = |host: &str| host == self.host() || host == address.ip().to_string();
             if !is_told_here && config.advertised.iter().any(|told| !is_known(&told.host)) {
-                elsewhere = format!("; clients are told {}", told.join(", "));
+                elsewhere = format!("; clients are told {}", joined(&config.advertised, ", "));
             }
             if address.ip().is_unspecified() && is_told_here {
                 elsewhere = format!(
@@ -312,12 +313,7 @@ impl DevArgs {
                 );
             }
         }
-        let dirs: Vec<_> = config
-            .log_dirs
-            .iter()
-            .map(|dir| dir.display().to_string())
-            .collect();
-        let dirs = dirs.join(", ");
+        let dirs = joined(config.log_dirs.iter().map(|dir| dir.display()), ", ");
         let did = if is_new { "made and formatted" } else { "opened" };
         let flag = match server == format!("{HOST}:{PORT}") {
             true => String::new(),

@@ -5,21 +5,18 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use client::{
-    Client, ClientError, CommittedOffset, GroupDescription, GroupMember, IsolationLevel, ListedGroup,
-    OffsetSpec,
-};
+use client::{Client, ClientError, CommittedOffset, GroupDescription, GroupMember, ListedGroup, OffsetSpec};
 use model::TopicPartition;
 use serde_json::json;
 
-use super::partitions::{self, shown};
+use super::partitions;
 use super::share_group::{self, Keeping};
 use super::streams_group;
 use crate::args::Format;
 use crate::commands::reset::{self, Target};
 use crate::commands::topic::ClusterArgs;
 use crate::failure::Usage;
-use crate::output;
+use crate::output::{self, dash};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupCommand {
@@ -134,14 +131,7 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
         lags.extend(lag.map(|lag| (group.id.clone(), lag)));
     }
     let lag = |group: &ListedGroup| lags.get(&group.id).copied();
-    let rows = groups.iter().map(|group| {
-        vec![
-            group.id.clone(),
-            group.group_type.clone(),
-            group.state.clone(),
-            shown(lag(group)),
-        ]
-    });
+
     let values = groups.iter().map(|group| {
         json!({
             "group": group.id,
@@ -151,12 +141,8 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
             "lag": lag(group),
         })
     });
-    output::found(
-        args.cluster.output,
-        &["GROUP", "TYPE", "STATE", "LAG"],
-        rows.collect(),
-        &values.collect(),
-    )
+    let columns = ["group", "type", "state", "lag"];
+    output::listed(args.cluster.output, &columns, values.collect())
 }
 
 /// How many records each group has still to read, of the topics that it committed an offset of or that its topology reads:
@@ -224,10 +210,7 @@ async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
             Err(error) => failed = failed.or(Some(error)),
         }
     }
-    match args.cluster.output {
-        Format::Json => output::line(&json!(values).to_string())?,
-        Format::Table => output::text(&pages.join("\n"))?,
-    }
+    output::either(args.cluster.output, &pages.join("\n"), &values.into())?;
     failed.map_or(Ok(()), |error| Err(error.into()))
 }
 
@@ -281,13 +264,7 @@ async fn add_unread(
         .into_iter()
         .filter(|partition| !assigned.contains(partition))
     {
-        states.push(PartitionState {
-            partition,
-            committed: None,
-            start: None,
-            end: None,
-            member: None,
-        });
+        states.push(PartitionState::new(partition, None, None));
     }
     for state in states {
         if let Some((start, end)) = bounds.get(&state.partition) {
@@ -333,12 +310,8 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
             client.delete_group(group).await?;
             (format!("deleted group {group}"), json!({ "deleted": group }))
         } else {
-            let offsets = Keeping::of(&client, group)
-                .await?
-                .offsets(&client, group)
-                .await?
-                .1
-                .len();
+            let keeping = Keeping::of(&client, group).await?;
+            let offsets = keeping.offsets(&client, group).await?.1.len();
             let plural = if offsets == 1 { "" } else { "s" };
             (
                 format!("would delete group {group} with {offsets} offset{plural}"),
@@ -374,7 +347,7 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
     if args.execute {
         outcomes = keeping.delete(&client, group, &meant).await?;
     }
-    let (mut rows, mut values) = (Vec::new(), Vec::new());
+    let mut values = Vec::new();
     for key in &meant {
         let offset = offsets.get(key).map(|committed| committed.offset);
         let outcome = match outcomes.get(key) {
@@ -384,19 +357,9 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
         };
         let (topic, partition) = (&*key.topic, key.partition);
         values.push(json!({ "topic": topic, "partition": partition, "offset": offset, "outcome": outcome }));
-        rows.push(vec![
-            topic.to_owned(),
-            partition.to_string(),
-            shown(offset),
-            outcome,
-        ]);
     }
-    output::found(
-        args.cluster.output,
-        &["TOPIC", "PARTITION", "OFFSET", "OUTCOME"],
-        rows,
-        &values.into(),
-    )?;
+    let columns = ["topic", "partition", "offset", "outcome"];
+    output::listed(args.cluster.output, &columns, values)?;
     if !args.execute {
         say_not_executed();
     }
@@ -467,7 +430,7 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
         vec![
             partition.topic.to_string(),
             partition.partition.to_string(),
-            shown(before),
+            dash(before),
             offset.to_string(),
         ]
     });
@@ -519,6 +482,20 @@ pub(crate) struct PartitionState {
 }
 
 impl PartitionState {
+    fn new(
+        partition: TopicPartition,
+        committed: Option<CommittedOffset>,
+        member: Option<GroupMember>,
+    ) -> Self {
+        PartitionState {
+            partition,
+            committed,
+            start: None,
+            end: None,
+            member,
+        }
+    }
+
     /// The offset that is committed.
     pub(crate) fn offset(&self) -> Option<i64> {
         Some(self.committed.as_ref()?.offset)
@@ -546,36 +523,21 @@ pub(crate) async fn partition_states(
     let mut states = Vec::new();
     for member in members {
         for partition in &member.assignment.partitions {
-            states.push(PartitionState {
-                committed: committed.remove(partition),
-                partition: partition.clone(),
-                start: None,
-                end: None,
-                member: Some(member.clone()),
-            });
+            let offset = committed.remove(partition);
+            states.push(PartitionState::new(
+                partition.clone(),
+                offset,
+                Some(member.clone()),
+            ));
         }
     }
-    let others = committed
-        .into_iter()
-        .map(|(partition, committed)| PartitionState {
-            partition,
-            committed: Some(committed),
-            start: None,
-            end: None,
-            member: None,
-        });
-    states.extend(others);
-    let wanted: BTreeMap<TopicPartition, OffsetSpec> = states
-        .iter()
-        .map(|state| (state.partition.clone(), OffsetSpec::Latest))
-        .collect();
-    let ends = client
-        .list_offsets(&wanted, IsolationLevel::ReadUncommitted)
-        .await?;
+    for (partition, offset) in committed {
+        states.push(PartitionState::new(partition, Some(offset), None));
+    }
+    let all: Vec<_> = states.iter().map(|state| state.partition.clone()).collect();
+    let ends = partitions::offsets(client, &all, OffsetSpec::Latest).await?;
     for state in &mut states {
-        state.end = ends
-            .get(&state.partition)
-            .and_then(|found| found.as_ref().ok()?.offset);
+        state.end = partitions::offset(&ends, &state.partition);
     }
     Ok(states)
 }
@@ -633,13 +595,10 @@ fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
         vec![
             state.partition.topic.to_string(),
             state.partition.partition.to_string(),
-            shown(state.committed.as_ref().map(|committed| committed.offset)),
-            shown(state.end),
-            shown(state.lag()),
-            state
-                .member
-                .as_ref()
-                .map_or("-".to_owned(), |member| member.client_id.clone()),
+            dash(state.offset()),
+            dash(state.end),
+            dash(state.lag()),
+            dash(state.member.as_ref().map(|member| &member.client_id)),
         ]
     });
     if !states.is_empty() {
@@ -652,25 +611,17 @@ fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
 }
 
 pub(super) fn group_json(group: &GroupDescription, partitions: Vec<serde_json::Value>) -> serde_json::Value {
-    let members: Vec<_> = group
-        .members
-        .iter()
-        .map(|member| {
-            let partitions: Vec<String> = member
-                .assignment
-                .partitions
-                .iter()
-                .map(ToString::to_string)
-                .collect();
-            json!({
-                "member": member.id,
-                "instance": member.instance_id,
-                "client": member.client_id,
-                "host": member.host,
-                "partitions": partitions,
-            })
+    let member = |member: &GroupMember| {
+        let partitions = member.assignment.partitions.iter().map(ToString::to_string);
+        json!({
+            "member": member.id,
+            "instance": member.instance_id,
+            "client": member.client_id,
+            "host": member.host,
+            "partitions": partitions.collect::<Vec<_>>(),
         })
-        .collect();
+    };
+    let members: Vec<_> = group.members.iter().map(member).collect();
     json!({
         "group": group.id,
         "state": group.state,
@@ -688,7 +639,7 @@ fn partitions_json(states: &[PartitionState]) -> Vec<serde_json::Value> {
             json!({
                 "topic": &*state.partition.topic,
                 "partition": state.partition.partition,
-                "offset": state.committed.as_ref().map(|committed| committed.offset),
+                "offset": state.offset(),
                 "end": state.end,
                 "lag": state.lag(),
                 "member": state.member.as_ref().map(|member| &member.id),

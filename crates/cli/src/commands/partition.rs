@@ -133,10 +133,8 @@ async fn elect(args: ElectArgs) -> anyhow::Result<()> {
     let outcomes = client.elect_leaders(kind, wanted).await?;
     let elections = Elections::of(outcomes);
     output::done(args.cluster.output, &elections.sentence(), &elections.json())?;
-    match elections.failed.is_empty() {
-        true => Ok(()),
-        false => Err(Exit(exit::FAILED).into()),
-    }
+    anyhow::ensure!(elections.failed.is_empty(), Exit(exit::FAILED));
+    Ok(())
 }
 
 /// What an election came to, by partition.
@@ -151,7 +149,7 @@ impl Elections {
     fn of(outcomes: ElectionOutcomes) -> Elections {
         let mut elections = Elections::default();
         for (partition, outcome) in outcomes {
-            let name = format!("{}-{}", partition.topic, partition.partition);
+            let name = partition.to_string();
             match outcome {
                 Ok(()) => elections.elected.push(name),
                 Err(error) if error.code == ErrorCode::ElectionNotNeeded => elections.not_needed.push(name),

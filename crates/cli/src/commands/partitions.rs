@@ -120,8 +120,3 @@ pub(crate) async fn offsets(
 pub(crate) fn offset(found: &FoundOffsets, partition: &TopicPartition) -> Option<i64> {
     found.get(partition)?.as_ref().ok()?.offset
 }
-
-/// A number, or a dash.
-pub(super) fn shown(number: Option<i64>) -> String {
-    number.map_or("-".to_owned(), |number| number.to_string())
-}

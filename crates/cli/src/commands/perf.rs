@@ -8,7 +8,6 @@ use clap::{Args, Subcommand};
 use client::{ClientError, Consumer, ConsumerConfig, OffsetSpec, Producer, ProducerConfig};
 use serde_json::{Value, json};
 
-use crate::args::Format;
 use crate::bar::{Bar, Unit};
 use crate::commands::produce::topic_to_write;
 use crate::commands::topic::ClusterArgs;
@@ -273,18 +272,11 @@ impl ProduceArgs {
                 .map_or_else(|| anyhow::anyhow!("no answer came"), anyhow::Error::from);
             return Err(failed.context("nothing was measured: no record was written"));
         }
-        match self.cluster.output {
-            Format::Json => {
-                let mut found = throughput.json();
-                found["failed"] = tally.failed.into();
-                found["latency_ms"] = latency_json(&tally.latencies);
-                output::line(&found.to_string())?;
-            }
-            Format::Table => {
-                let table = latency_table(&[("acknowledged", &tally.latencies)]);
-                output::text(&(throughput.sentence("wrote") + &table))?;
-            }
-        }
+        let mut json = throughput.json();
+        json["failed"] = tally.failed.into();
+        json["latency_ms"] = latency_json(&tally.latencies);
+        let page = throughput.sentence("wrote") + &latency_table(&[("acknowledged", &tally.latencies)]);
+        output::either(self.cluster.output, &page, &json)?;
         refuse_failed(tally.failed, tally.failure)
     }
 }
@@ -362,10 +354,11 @@ impl ConsumeArgs {
                 timeout.as_millis()
             );
         }
-        match self.cluster.output {
-            Format::Json => output::line(&throughput.json().to_string()),
-            Format::Table => output::text(&throughput.sentence("read")),
-        }
+        output::either(
+            self.cluster.output,
+            &throughput.sentence("read"),
+            &throughput.json(),
+        )
     }
 }
 
@@ -433,23 +426,16 @@ impl LatencyArgs {
 
     fn tell(&self, measured: &latency::Measured, rate: f64) -> anyhow::Result<()> {
         let (acknowledged, arrived) = (&measured.acknowledged, &measured.arrived);
-        match self.cluster.output {
-            Format::Json => {
-                let found = json!({
-                    "records": acknowledged.count(),
-                    "arrived": arrived.count(),
-                    "failed": measured.failed,
-                    "records_per_second": rate,
-                    "acknowledged_ms": latency_json(acknowledged),
-                    "arrived_ms": latency_json(arrived),
-                });
-                output::line(&found.to_string())
-            }
-            Format::Table => {
-                let table = latency_table(&[("acknowledged", acknowledged), ("arrived", arrived)]);
-                let sentence = format!("{} records at {rate} a second\n", acknowledged.count());
-                output::text(&(sentence + &table))
-            }
-        }
+        let json = json!({
+            "records": acknowledged.count(),
+            "arrived": arrived.count(),
+            "failed": measured.failed,
+            "records_per_second": rate,
+            "acknowledged_ms": latency_json(acknowledged),
+            "arrived_ms": latency_json(arrived),
+        });
+        let table = latency_table(&[("acknowledged", acknowledged), ("arrived", arrived)]);
+        let page = format!("{} records at {rate} a second\n{table}", acknowledged.count());
+        output::either(self.cluster.output, &page, &json)
     }
 }

@@ -2,14 +2,13 @@
 
 mod voters;
 
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use client::{QuorumDescription, QuorumReplica};
 use model::Uuid;
 use serde_json::{Value, json};
 
 use super::dev::now_ms;
 use super::topic::ClusterArgs;
-use crate::args::Format;
 use crate::output;
 
 pub(super) use voters::let_change;
@@ -17,7 +16,7 @@ pub(super) use voters::let_change;
 #[derive(Debug, Subcommand)]
 pub(crate) enum QuorumCommand {
     /// Show the leader, and how far each controller and broker is in the metadata log
-    Describe(DescribeArgs),
+    Describe(ClusterArgs),
     /// Have a controller vote, once it has caught up
     Add(voters::AddArgs),
     /// Have a controller vote no more
@@ -29,12 +28,6 @@ pub(crate) enum QuorumCommand {
     Recover(super::recover::RecoverArgs),
 }
 
-#[derive(Debug, Args)]
-pub(crate) struct DescribeArgs {
-    #[command(flatten)]
-    cluster: ClusterArgs,
-}
-
 pub(crate) async fn run(command: QuorumCommand) -> anyhow::Result<()> {
     match command {
         QuorumCommand::Describe(args) => describe(args).await,
@@ -44,13 +37,10 @@ pub(crate) async fn run(command: QuorumCommand) -> anyhow::Result<()> {
     }
 }
 
-async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
-    let client = args.cluster.connect.client().await?;
+async fn describe(cluster: ClusterArgs) -> anyhow::Result<()> {
+    let client = cluster.connect.client().await?;
     let quorum = client.describe_quorum().await?;
-    match args.cluster.output {
-        Format::Json => output::line(&value(&quorum).to_string()),
-        Format::Table => output::text(&page(&quorum, now_ms())),
-    }
+    output::either(cluster.output, &page(&quorum, now_ms()), &value(&quorum))
 }
 
 fn page(quorum: &QuorumDescription, now_ms: i64) -> String {
@@ -61,11 +51,8 @@ fn page(quorum: &QuorumDescription, now_ms: i64) -> String {
             role.to_owned(),
             replica.log_end_offset.to_string(),
             quorum.lag_of(replica).to_string(),
-            replica.last_caught_up_ms.map_or("-".to_owned(), ago),
-            match replica.endpoints.is_empty() {
-                true => "-".to_owned(),
-                false => replica.endpoints.join(" "),
-            },
+            output::dash(replica.last_caught_up_ms.map(ago)),
+            output::or_dash(replica.endpoints.join(" ")),
         ]
     };
     let rows = replicas(quorum).map(row).collect();

@@ -42,10 +42,8 @@ pub(crate) async fn run(command: RecordsCommand) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let deleted = client.delete_records(&wanted).await?;
     output::done(args.cluster.output, &sentence(&deleted), &as_json(&deleted))?;
-    match deleted.values().all(Result::is_ok) {
-        true => Ok(()),
-        false => Err(Exit(exit::FAILED).into()),
-    }
+    anyhow::ensure!(deleted.values().all(Result::is_ok), Exit(exit::FAILED));
+    Ok(())
 }
 
 fn sentence(deleted: &DeletedRecords) -> String {

@@ -125,7 +125,7 @@ fn told(survivor: &Survivor, what: &str, kept: Option<PathBuf>) -> String {
 fn holdings(survivors: &[Survivor]) -> String {
     let row = |survivor: &Survivor| {
         let copy = &survivor.copy;
-        let voters: Vec<String> = copy.voters.iter().map(|voter| voter.id.to_string()).collect();
+        let voters = output::joined(copy.voters.iter().map(|voter| voter.id), ",");
         let role = match &survivor.config {
             Some(config) if config.roles.is_controller() => "controller",
             Some(_) => "broker",
@@ -137,13 +137,8 @@ fn holdings(survivors: &[Survivor]) -> String {
             copy.rank().0.to_string(),
             copy.end.epoch.to_string(),
             copy.end.offset.to_string(),
-            copy.snapshot
-                .map_or("-".to_owned(), |id| id.end_offset.to_string()),
-            if voters.is_empty() {
-                "-".to_owned()
-            } else {
-                voters.join(",")
-            },
+            output::dash(copy.snapshot.map(|id| id.end_offset)),
+            output::or_dash(voters),
             copy.image.topics.len().to_string(),
             survivor.path().display().to_string(),
         ]

@@ -58,16 +58,8 @@ pub(super) fn apply(
 fn report(file: &Path, folder: &Path, secured: &Secured) -> String {
     let (file, folder, admin) = (file.display(), folder.display(), secured.admin_file.display());
     let config = &secured.config;
-    let listeners: Vec<_> = config
-        .listeners
-        .iter()
-        .map(|it| it.endpoint.to_string())
-        .collect();
-    let (listeners, hosts, id) = (
-        listeners.join(", "),
-        secured.hosts.join(", "),
-        &secured.options.cluster_id,
-    );
+    let listeners = output::joined(config.listeners.iter().map(|it| &it.endpoint), ", ");
+    let (hosts, id) = (secured.hosts.join(", "), &secured.options.cluster_id);
     let mut report =
         format!("{file} is secured, and listens on {listeners}; what it said before stays as comments.\n");
     report += &match &secured.password {

@@ -322,10 +322,9 @@ pub(super) async fn explain(args: ExplainArgs) -> anyhow::Result<()> {
             "there is no setting {name} {whose}; docs/generated/configuration.md lists all there are"
         );
     }
-    match args.cluster.output {
-        Format::Json => output::line(&explanation_json(name, &keys, entry.as_ref()).to_string()),
-        Format::Table => output::text(&explanation(name, &keys, resource.as_ref(), entry.as_ref())),
-    }
+    let page = explanation(name, &keys, resource.as_ref(), entry.as_ref());
+    let json = explanation_json(name, &keys, entry.as_ref());
+    output::either(args.cluster.output, &page, &json)
 }
 
 fn explanation(

@@ -6,9 +6,8 @@ use client::{BrokerError, Client, ClientError, CommittedOffset, GroupDescription
 use model::{ErrorCode, TopicPartition};
 use serde_json::{Value, json};
 
-use super::partitions::shown;
 use super::reset;
-use crate::output;
+use crate::output::{self, dash};
 
 /// How a group keeps its offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,8 +175,8 @@ pub(super) async fn describe(
         rows.push(vec![
             topic.to_owned(),
             index.to_string(),
-            shown(offset.start_offset),
-            shown(offset.lag),
+            dash(offset.start_offset),
+            dash(offset.lag),
             readers.len().to_string(),
         ]);
         partitions.push(json!({

@@ -172,11 +172,9 @@ fn run_recover(args: &RecoverArgs) -> anyhow::Result<()> {
     if !out_of_order.is_empty() {
         anyhow::bail!("{}: see above", out_of_order.join("; "));
     }
-    if repairs.iter().all(|repairs| repairs.left.is_empty()) {
-        Ok(())
-    } else {
-        Err(Exit(LEFT_TO_SEE_TO).into())
-    }
+    let is_well = repairs.iter().all(|repairs| repairs.left.is_empty());
+    anyhow::ensure!(is_well, Exit(LEFT_TO_SEE_TO));
+    Ok(())
 }
 
 /// What was found in a directory, what was done, and what is left to do.

@@ -134,10 +134,7 @@ pub(super) async fn add_hindrance(
         "its topics are there, but their numbers of partitions may not fit; the application's log says which"
             .to_owned()
     };
-    page.push_str(&format!(
-        "not ready: {why}
-"
-    ));
+    page.push_str(&format!("not ready: {why}\n"));
     value["not_ready"] = json!(why);
     Ok(())
 }
@@ -150,9 +147,7 @@ fn names(tasks: &TaskIds) -> Vec<String> {
 }
 
 fn cell(words: &[String]) -> String {
-    Some(words.join(" "))
-        .filter(|it| !it.is_empty())
-        .unwrap_or_else(|| "-".to_owned())
+    output::or_dash(words.join(" "))
 }
 
 /// Adds the topology and the members' tasks to the page and to the JSON of a group.

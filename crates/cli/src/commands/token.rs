@@ -149,10 +149,7 @@ fn show(cluster: &ClusterArgs, tokens: &[DelegationToken]) -> anyhow::Result<()>
             token.id.clone(),
             token.owner.clone(),
             token.requester.clone(),
-            match token.renewers.is_empty() {
-                true => "-".to_owned(),
-                false => token.renewers.join(" "),
-            },
+            output::or_dash(token.renewers.join(" ")),
             Moment(token.expires_ms).clock(),
             Moment(token.max_ms).clock(),
         ]

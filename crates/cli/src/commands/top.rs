@@ -9,6 +9,7 @@ use client::{Client, OffsetSpec};
 use model::TopicPartition;
 
 use super::partitions::{offset, offsets};
+use super::topic::still_there;
 use crate::args::Connect;
 use crate::commands::group::lags;
 use crate::output;
@@ -65,13 +66,8 @@ pub(crate) async fn run(args: TopArgs) -> anyhow::Result<()> {
 async fn look(client: &Client) -> anyhow::Result<Look> {
     let names = client.list_topics().await?;
     let mut partitions = Vec::new();
-    // One that was deleted meanwhile is left out.
-    for topic in client
-        .describe_topics(&names, 2_000)
-        .await?
-        .into_iter()
-        .filter_map(|(_, it)| it.ok())
-    {
+
+    for topic in still_there(client, &names).await? {
         let indexes = topic.partitions.iter().map(|partition| partition.index);
         partitions.extend(indexes.map(|index| TopicPartition::new(topic.name.as_str(), index)));
     }

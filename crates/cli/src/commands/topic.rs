@@ -9,10 +9,10 @@ use client::{
 };
 use model::config::validate_topic_configs;
 use model::{ErrorCode, TopicPartition};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::moves::places::{Reassignments, copies, reassignments_if_told};
-use super::partitions::{Content, contents, shown};
+use super::partitions::{Content, contents};
 use super::settings::{change, refuse_unknown, topic_hint};
 use crate::args::{Connect, Format, PATIENCE, key_value};
 use crate::output;
@@ -174,26 +174,34 @@ fn every_mistake(topic: &NewTopic, error: ClientError) -> anyhow::Error {
     }
 }
 
+async fn all_names(client: &Client, with_internal: bool) -> Result<Vec<String>, ClientError> {
+    let metadata = client.refresh_all().await?;
+    let shown = metadata
+        .topics()
+        .filter(|topic| with_internal || !topic.is_internal);
+    Ok(shown.map(|topic| topic.name.to_string()).collect())
+}
+
+/// Describes topics that were listed; one that was deleted meanwhile is left out.
+pub(crate) async fn still_there(
+    client: &Client,
+    names: &[String],
+) -> Result<Vec<TopicDescription>, ClientError> {
+    // No names at all would mean every topic.
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let described = client.describe_topics(names, PAGE).await?;
+    Ok(described.into_iter().filter_map(|(_, it)| it.ok()).collect())
+}
+
 async fn list_command(args: ListArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
-    let metadata = client.refresh_all().await?;
-    let listed = metadata
-        .topics()
-        .filter(|topic| args.internal || !topic.is_internal);
-    let names: Vec<String> = listed.map(|topic| topic.name.to_string()).collect();
-    // One that was deleted meanwhile is left out, and no names at all would mean every topic.
-    let described = match names.is_empty() {
-        true => Vec::new(),
-        false => client.describe_topics(&names, PAGE).await?,
-    };
-    let described: Vec<_> = described
-        .into_iter()
-        .filter_map(|(_, topic)| topic.ok())
-        .collect();
+    let names = all_names(&client, args.internal).await?;
+    let described = still_there(&client, &names).await?;
     // A leader that does not answer costs the figures, not the list.
     let contents = tokio::time::timeout(PATIENCE, contents(&client, &described)).await;
     let contents = contents.ok().and_then(Result::ok).unwrap_or_default();
-    let mut rows = Vec::new();
     let mut topics = Vec::new();
     for topic in &described {
         let sum = |figure: fn(&Content) -> Option<i64>| -> Option<i64> {
@@ -208,13 +216,7 @@ async fn list_command(args: ListArgs) -> anyhow::Result<()> {
             .partitions
             .first()
             .map_or(0, |partition| partition.replicas.len());
-        rows.push(vec![
-            topic.name.to_string(),
-            topic.partitions.len().to_string(),
-            copies.to_string(),
-            shown(records),
-            shown(bytes),
-        ]);
+
         topics.push(json!({
             "topic": &*topic.name,
             "partitions": topic.partitions.len(),
@@ -224,27 +226,24 @@ async fn list_command(args: ListArgs) -> anyhow::Result<()> {
             "internal": topic.is_internal,
         }));
     }
-    if rows.is_empty() && args.cluster.output == Format::Table {
+    if topics.is_empty() && args.cluster.output == Format::Table {
         return output::line("there are no topics; `gracchus topic create NAME` makes one");
     }
-    output::found(
-        args.cluster.output,
-        &["TOPIC", "PARTITIONS", "REPLICATION", "RECORDS", "BYTES"],
-        rows,
-        &json!(topics),
-    )
+    let columns = [
+        "topic",
+        "partitions",
+        "replication_factor as REPLICATION",
+        "records",
+        "bytes",
+    ];
+    output::listed(args.cluster.output, &columns, topics)
 }
 
 async fn describe_command(args: DescribeArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
-    let names = if args.names.is_empty() {
-        let metadata = client.refresh_all().await?;
-        let shown = metadata
-            .topics()
-            .filter(|topic| args.internal || !topic.is_internal);
-        shown.map(|topic| topic.name.to_string()).collect()
-    } else {
-        args.names
+    let names = match args.names.is_empty() {
+        true => all_names(&client, args.internal).await?,
+        false => args.names,
     };
     let mut described = Vec::new();
     for (name, outcome) in client.describe_topics(&names, PAGE).await? {
@@ -253,22 +252,16 @@ async fn describe_command(args: DescribeArgs) -> anyhow::Result<()> {
     let configs = configs_of(&client, &described).await?;
     let contents = contents(&client, &described).await?;
     let moving = reassignments_if_told(&client).await;
-    match args.cluster.output {
-        Format::Json => {
-            let topics: Vec<_> = described
-                .iter()
-                .map(|topic| topic_json(topic, &configs, &contents, &moving))
-                .collect();
-            output::line(&json!(topics).to_string())
-        }
-        Format::Table => {
-            let pages: Vec<String> = described
-                .iter()
-                .map(|topic| topic_page(topic, &configs, &contents, &moving))
-                .collect();
-            output::text(&pages.join("\n"))
+    let (mut pages, mut values) = (Vec::new(), Vec::new());
+    for topic in &described {
+        let entries = configs.get(&topic.name).map_or(&[][..], Vec::as_slice);
+        let partitions = partitions_json(topic, &contents, &moving);
+        match args.cluster.output {
+            Format::Json => values.push(topic_json(topic, entries, partitions)),
+            Format::Table => pages.push(topic_page(topic, entries, partitions, &moving)),
         }
     }
+    output::either(args.cluster.output, &pages.join("\n"), &values.into())
 }
 
 async fn alter_command(args: AlterArgs) -> anyhow::Result<()> {
@@ -369,45 +362,43 @@ pub(crate) fn overrides(entries: &[ConfigEntry]) -> Vec<String> {
 
 /// Numbers separated by commas.
 pub(crate) fn ids(ids: &[i32]) -> String {
-    let ids: Vec<String> = ids.iter().map(i32::to_string).collect();
-    ids.join(",")
+    output::joined(ids, ",")
 }
 
 fn topic_page(
     topic: &TopicDescription,
-    configs: &BTreeMap<String, Vec<ConfigEntry>>,
-    contents: &Contents,
+    entries: &[ConfigEntry],
+    mut partitions: Vec<Value>,
     moving: &Reassignments,
 ) -> String {
     let first = topic.partitions.first();
     let copies = first.map_or(0, |it| copies(it, move_of(moving, topic, it)));
-    let overrides = configs
-        .get(&topic.name)
-        .map(|entries| overrides(entries))
-        .unwrap_or_default();
-    let mut page = format!(
-        "topic {}: partitions {}, copies {copies}, id {}\n",
-        topic.name,
-        topic.partitions.len(),
-        topic.id
-    );
+    let (name, count, id) = (&topic.name, topic.partitions.len(), topic.id);
+    let mut page = format!("topic {name}: partitions {count}, copies {copies}, id {id}\n");
+    let overrides = overrides(entries);
     if !overrides.is_empty() {
         page += &format!("settings: {}\n", overrides.join(" "));
     }
-    page + &output::table(&columns(topic, moving), rows(topic, contents, moving))
+    for partition in partitions.iter_mut().filter(|it| it["leader"].is_null()) {
+        partition["leader"] = json!("none");
+    }
+    page + &output::table_of(&columns(topic, moving), &partitions)
 }
 
 /// The columns of a topic's partitions. Those of eligible leaders come where there are any (KIP-966), those of
 /// moves likewise.
 fn columns(topic: &TopicDescription, moving: &Reassignments) -> Vec<&'static str> {
-    let mut columns = vec!["PARTITION", "LEADER", "REPLICAS", "IN SYNC"];
-    if has_moves(topic, moving) {
-        columns.extend(["ADDING", "REMOVING"]);
+    let mut columns = vec!["partition", "leader", "replicas", "isr as IN SYNC"];
+    let all = || topic.partitions.iter();
+    if all().any(|it| move_of(moving, topic, it).is_some()) {
+        columns.extend(["adding_replicas as ADDING", "removing_replicas as REMOVING"]);
     }
-    if has_eligible_leaders(topic) {
-        columns.extend(["ELIGIBLE", "LAST KNOWN"]);
+    let is_any = |ids: &Option<Vec<i32>>| ids.as_ref().is_some_and(|ids| !ids.is_empty());
+    if all().any(|it| is_any(&it.eligible_leaders) || is_any(&it.last_known_eligible_leaders)) {
+        columns.push("eligible_leader_replicas as ELIGIBLE");
+        columns.push("last_known_eligible_leader_replicas as LAST KNOWN");
     }
-    columns.extend(["START", "END", "RECORDS", "BYTES"]);
+    columns.extend(["start", "end", "records", "bytes"]);
     columns
 }
 
@@ -419,76 +410,15 @@ fn move_of<'a>(
     moving.get(&TopicPartition::new(topic.name.as_str(), partition.index))
 }
 
-fn has_moves(topic: &TopicDescription, moving: &Reassignments) -> bool {
-    topic
-        .partitions
-        .iter()
-        .any(|it| move_of(moving, topic, it).is_some())
-}
-
-fn has_eligible_leaders(topic: &TopicDescription) -> bool {
-    let is_any = |ids: &Option<Vec<i32>>| ids.as_ref().is_some_and(|ids| !ids.is_empty());
-    topic.partitions.iter().any(|partition| {
-        is_any(&partition.eligible_leaders) || is_any(&partition.last_known_eligible_leaders)
-    })
-}
-
-fn rows(topic: &TopicDescription, contents: &Contents, moving: &Reassignments) -> Vec<Vec<String>> {
-    let has_moves = has_moves(topic, moving);
-    let has_eligible_leaders = has_eligible_leaders(topic);
-    let none_or = |ids: String| if ids.is_empty() { "-".to_owned() } else { ids };
-    let row = |partition: &PartitionDescription| {
-        let content = content_of(contents, topic, partition.index);
-        let leader = partition.leader.map(|leader| leader.to_string());
-        let mut row = vec![
-            partition.index.to_string(),
-            leader.unwrap_or_else(|| "none".to_owned()),
-            ids(&partition.replicas),
-            none_or(ids(&partition.isr)),
-        ];
-        if has_moves {
-            let its = move_of(moving, topic, partition).cloned().unwrap_or_default();
-            row.extend([none_or(ids(&its.adding)), none_or(ids(&its.removing))]);
-        }
-        if has_eligible_leaders {
-            let known = [
-                &partition.eligible_leaders,
-                &partition.last_known_eligible_leaders,
-            ];
-            row.extend(known.map(|known| none_or(known.as_deref().map(ids).unwrap_or_default())));
-        }
-        row.extend([
-            shown(content.start),
-            shown(content.end),
-            shown(content.records()),
-            shown(content.bytes),
-        ]);
-        row
-    };
-    topic.partitions.iter().map(row).collect()
-}
-
 /// What partitions hold.
 type Contents = BTreeMap<TopicPartition, Content>;
 
-fn content_of(contents: &Contents, topic: &TopicDescription, index: i32) -> Content {
-    let partition = TopicPartition::new(topic.name.as_str(), index);
-    contents.get(&partition).copied().unwrap_or_default()
-}
-
-fn topic_json(
-    topic: &TopicDescription,
-    configs: &BTreeMap<String, Vec<ConfigEntry>>,
-    contents: &Contents,
-    moving: &Reassignments,
-) -> serde_json::Value {
-    let partitions: Vec<_> = topic
-        .partitions
-        .iter()
-        .map(|partition| {
-            let content = content_of(contents, topic, partition.index);
-            let its = move_of(moving, topic, partition).cloned().unwrap_or_default();
-            json!({
+fn partitions_json(topic: &TopicDescription, contents: &Contents, moving: &Reassignments) -> Vec<Value> {
+    let value = |partition: &PartitionDescription| {
+        let name = TopicPartition::new(topic.name.as_str(), partition.index);
+        let content = contents.get(&name).copied().unwrap_or_default();
+        let its = moving.get(&name).cloned().unwrap_or_default();
+        json!({
                 "start": content.start,
                 "end": content.end,
                 "records": content.records(),
@@ -502,10 +432,12 @@ fn topic_json(
                 "eligible_leader_replicas": partition.eligible_leaders,
                 "last_known_eligible_leader_replicas": partition.last_known_eligible_leaders,
                 "offline_replicas": partition.offline_replicas,
-            })
         })
-        .collect();
-    let entries = configs.get(&topic.name).map_or(&[][..], Vec::as_slice);
+    };
+    topic.partitions.iter().map(value).collect()
+}
+
+fn topic_json(topic: &TopicDescription, entries: &[ConfigEntry], partitions: Vec<Value>) -> Value {
     let settings: BTreeMap<&str, &Option<String>> = entries
         .iter()
         .filter(|entry| !entry.is_default())

@@ -9,10 +9,10 @@ use model::TopicPartition;
 use serde_json::{Value, json};
 
 use super::dev::now_ms;
-use super::partitions::shown;
+
 use super::topic::ClusterArgs;
 use crate::args::Format;
-use crate::output;
+use crate::output::{self, dash, joined};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TransactionCommand {
@@ -226,18 +226,13 @@ async fn show_hanging(
         vec![
             producer.partition.topic.to_string(),
             producer.partition.partition.to_string(),
-            shown(producer.open_from),
+            dash(producer.open_from),
             producer.producer_id.to_string(),
             producer.producer_epoch.to_string(),
-            producer
-                .host
-                .as_deref()
-                .map_or_else(|| "-".to_owned(), output::harmless),
-            producer.open_since_ms.map_or_else(|| "-".to_owned(), since),
+            dash(producer.host.as_ref()),
+            dash(producer.open_since_ms.map(since)),
             since(producer.last_timestamp),
-            ids.get(&producer.producer_id)
-                .map_or("-", String::as_str)
-                .to_owned(),
+            dash(ids.get(&producer.producer_id)),
         ]
     });
     let heads = [
@@ -309,15 +304,14 @@ fn row(known: &TransactionDescription, now_ms: i64) -> Vec<String> {
         .started_ms
         .filter(|_| is_open(known))
         .map(|started_ms| format!("{} s", (now_ms - started_ms).max(0) / 1_000));
-    let partitions = known.partitions.iter().map(ToString::to_string);
     vec![
         known.id.clone(),
         known.state.clone(),
-        open_for.unwrap_or_else(|| "-".to_owned()),
+        dash(open_for),
         known.producer_id.to_string(),
         known.producer_epoch.to_string(),
         known.coordinator.to_string(),
-        partitions.collect::<Vec<_>>().join(" "),
+        joined(&known.partitions, " "),
     ]
 }
 

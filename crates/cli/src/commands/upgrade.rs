@@ -12,7 +12,6 @@ use metadata::image::{
 use serde_json::{Value, json};
 
 use super::topic::ClusterArgs;
-use crate::args::Format;
 use crate::output;
 
 #[derive(Debug, Subcommand)]
@@ -60,10 +59,7 @@ pub(crate) async fn run(command: UpgradeCommand) -> anyhow::Result<()> {
     match command {
         UpgradeCommand::Status(args) => {
             let releases = releases(&args.connect.client().await?).await?;
-            match args.output {
-                Format::Json => output::line(&value(&releases).to_string()),
-                Format::Table => output::text(&page(&releases)),
-            }
+            output::either(args.output, &page(&releases), &value(&releases))
         }
         UpgradeCommand::Finalize(args) => finalize(&args).await,
         UpgradeCommand::Undo(args) => undo(&args).await,

@@ -10,7 +10,7 @@ use client::{Client, CredentialChange, CredentialDescription};
 use model::ErrorCode;
 use security::Secret;
 use security::credential::{ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::group::say_not_executed;
 use super::topic::ClusterArgs;
@@ -23,19 +23,13 @@ const PASSWORD_BYTES_MAX: u64 = 4096;
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
     /// Name the users, and the mechanisms that each can log in by
-    List(ListArgs),
+    List(ClusterArgs),
     /// Make a user; a password is made too and printed once, unless --password-file has one
     Add(AddArgs),
     /// Give a user another password, for all its mechanisms
     SetPassword(PasswordArgs),
     /// Remove users; their ACLs, tokens and open connections stay
     Remove(RemoveArgs),
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct ListArgs {
-    #[command(flatten)]
-    cluster: ClusterArgs,
 }
 
 #[derive(Debug, Args)]
@@ -99,35 +93,25 @@ pub(crate) async fn run(command: UserCommand) -> anyhow::Result<()> {
 
 type User = (String, Vec<CredentialDescription>);
 
-async fn list(args: ListArgs) -> anyhow::Result<()> {
-    let client = args.cluster.connect.client().await?;
+async fn list(cluster: ClusterArgs) -> anyhow::Result<()> {
+    let client = cluster.connect.client().await?;
     let mut users = Vec::new();
     for (name, credentials) in client.describe_credentials(&[]).await? {
         users.push((name, credentials?));
     }
     users.sort_by(|one, other| one.0.cmp(&other.0));
-    show(&args.cluster, &users)
+    show(&cluster, &users)
 }
 
 fn show(cluster: &ClusterArgs, users: &[User]) -> anyhow::Result<()> {
-    let (mut rows, mut values) = (Vec::new(), Vec::new());
+    let mut values = Vec::new();
     for (name, credentials) in users {
         for it in credentials {
-            rows.push(vec![
-                name.clone(),
-                it.mechanism.name().to_owned(),
-                it.iterations.to_string(),
-            ]);
             values
                 .push(json!({ "user": name, "mechanism": it.mechanism.name(), "iterations": it.iterations }));
         }
     }
-    output::found(
-        cluster.output,
-        &["USER", "MECHANISM", "ITERATIONS"],
-        rows,
-        &Value::Array(values),
-    )
+    output::listed(cluster.output, &["user", "mechanism", "iterations"], values)
 }
 
 /// A user's credentials; none where there is no such user.

@@ -52,10 +52,8 @@ pub(super) async fn run(args: CheckArgs) -> anyhow::Result<()> {
     };
     let json = json!({ "allowed": is_allowed, "rule": rule.map(value) });
     output::done(args.cluster.output, &output::harmless(&sentence), &json)?;
-    match is_allowed {
-        true => Ok(()),
-        false => Err(Exit(exit::FAILED).into()),
-    }
+    anyhow::ensure!(is_allowed, Exit(exit::FAILED));
+    Ok(())
 }
 
 /// Among the rules of a resource: one that denies, else one that allows.

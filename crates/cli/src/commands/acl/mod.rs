@@ -138,8 +138,7 @@ fn word(name: &str) -> String {
 }
 
 fn words(operations: &[Operation]) -> String {
-    let words: Vec<String> = operations.iter().map(|it| word(it.name())).collect();
-    words.join(", ")
+    output::joined(operations.iter().map(|it| word(it.name())), ", ")
 }
 
 /// What a producer does to a resource of a kind.
@@ -373,27 +372,15 @@ async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
 
 fn show(format: Format, rules: &[Rule]) -> anyhow::Result<()> {
     let columns = [
-        "PRINCIPAL",
-        "PERMISSION",
-        "OPERATION",
-        "RESOURCE",
-        "NAME",
-        "PATTERN",
-        "HOST",
+        "principal",
+        "permission",
+        "operation",
+        "resource",
+        "name",
+        "pattern",
+        "host",
     ];
-    let row = |rule: &Rule| {
-        vec![
-            rule.principal.to_string(),
-            word(rule.permission.name()),
-            word(rule.operation.name()),
-            word(rule.resource_type.name()),
-            rule.resource_name.to_string(),
-            word(rule.pattern_type.name()),
-            rule.host.to_string(),
-        ]
-    };
-    let json: Value = rules.iter().map(value).collect();
-    output::found(format, &columns, rules.iter().map(row).collect(), &json)
+    output::listed(format, &columns, rules.iter().map(value).collect())
 }
 
 fn value(rule: &Rule) -> Value {

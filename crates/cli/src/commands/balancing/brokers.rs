@@ -11,10 +11,9 @@ use serde_json::{Value, json};
 use super::drain::{self, DrainArgs};
 use super::look::Look;
 use super::named;
-use crate::args::Format;
 use crate::bar::size;
 use crate::commands::topic::ClusterArgs;
-use crate::output;
+use crate::output::{self, dash};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BrokerCommand {
@@ -88,33 +87,29 @@ async fn list(args: ClusterArgs) -> anyhow::Result<()> {
             "id": id, "address": address, "rack": node.broker.rack, "state": state, "replicas": replicas,
             "leaders": leaders, "bytes": bytes, "free_bytes": free, "sync_us": sync_us,
         }));
-        let or_none = |cell: Option<String>| cell.unwrap_or_else(|| "-".to_owned());
+
         rows.push(vec![
             id.to_string(),
             address,
-            or_none(node.broker.rack.clone()),
+            dash(node.broker.rack.as_ref()),
             state,
             replicas.to_string(),
             leaders.to_string(),
             size(bytes),
-            or_none(free.map(size)),
-            or_none(sync_us.map(|us| format!("{}.{} ms", us / 1000, us % 1000 / 100))),
+            dash(free.map(size)),
+            dash(sync_us.map(|us| format!("{}.{} ms", us / 1000, us % 1000 / 100))),
         ]);
     }
     let columns = [
         "ID", "ADDRESS", "RACK", "STATE", "REPLICAS", "LEADERS", "SIZE", "FREE", "SYNC",
     ];
     let balancer = look.balancer();
-    output::found(
+    let page = output::table(&columns, rows) + &output::harmless(&balancer) + "\n";
+    output::either(
         args.output,
-        &columns,
-        rows,
+        &page,
         &json!({ "brokers": all, "balancer": balancer }),
-    )?;
-    match args.output {
-        Format::Table => output::line(&output::harmless(&balancer)),
-        Format::Json => Ok(()),
-    }
+    )
 }
 
 async fn remove(args: RemoveArgs) -> anyhow::Result<()> {

@@ -21,12 +21,7 @@ const NAMED: usize = 20;
 
 /// The first of some names, and how many more there are.
 fn named(names: &[String]) -> String {
-    let first = names.iter().take(NAMED).map(String::as_str);
-    let first = first.collect::<Vec<_>>().join(", ");
-    match names.len().saturating_sub(NAMED) {
-        0 => first,
-        more => format!("{first} and {more} more"),
-    }
+    output::some_of(names, names.len(), NAMED)
 }
 
 /// One line for each reason, with the partitions that have it.

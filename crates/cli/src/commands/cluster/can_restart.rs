@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::health::PAUSE;
-use crate::args::Format;
 use crate::commands::topic::ClusterArgs;
 use crate::exit::LEFT_TO_SEE_TO;
 use crate::failure::Exit;
@@ -39,14 +38,10 @@ pub(crate) async fn run(args: CanRestartArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let obstacles = args.ask(&client).await?;
     let is_yes = obstacles.iter().all(|it| args.waives(it));
-    match args.cluster.output {
-        Format::Json => output::line(&args.json(&obstacles, is_yes).to_string())?,
-        Format::Table => output::text(&args.report(&obstacles))?,
-    }
-    match is_yes {
-        true => Ok(()),
-        false => Err(Exit(LEFT_TO_SEE_TO).into()),
-    }
+    let json = args.json(&obstacles, is_yes);
+    output::either(args.cluster.output, &args.report(&obstacles), &json)?;
+    anyhow::ensure!(is_yes, Exit(LEFT_TO_SEE_TO));
+    Ok(())
 }
 
 impl CanRestartArgs {
@@ -89,17 +84,13 @@ impl CanRestartArgs {
             false => format!("no: node {} cannot be restarted now\n", self.node),
         };
         for obstacle in obstacles {
-            let named: Vec<&str> = obstacle.names.iter().take(NAMED).map(String::as_str).collect();
-            let more = match obstacle.count.saturating_sub(named.len()) {
-                0 => String::new(),
-                more => format!(" and {more} more"),
-            };
+            let named = output::some_of(&obstacle.names, obstacle.count, NAMED);
             let note = match (obstacle.is_unavoidable, self.allow_unavoidable) {
                 (true, true) => " (allowed)",
                 (true, false) => " (no waiting helps; --allow-unavoidable allows it)",
                 (false, _) => "",
             };
-            report += &format!("  {}: {}{more}{note}\n", obstacle.meaning, named.join(", "));
+            report += &format!("  {}: {named}{note}\n", obstacle.meaning);
         }
         report
     }

@@ -9,10 +9,9 @@ use model::TopicPartition;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::args::Format;
 use crate::commands::moves::partitions;
 use crate::commands::moves::places::{Reassignments, copies, reassignments_if_told};
-use crate::commands::topic::{ClusterArgs, PAGE, configs_of};
+use crate::commands::topic::{ClusterArgs, configs_of, still_there};
 use crate::exit::LEFT_TO_SEE_TO;
 use crate::failure::Exit;
 use crate::output;
@@ -48,10 +47,7 @@ pub(crate) async fn run(args: HealthArgs) -> anyhow::Result<()> {
         match health {
             Ok(health) if last.as_ref() == Some(&health) => {}
             Ok(health) => {
-                match args.cluster.output {
-                    Format::Json => output::line(&health.json().to_string())?,
-                    Format::Table => output::text(&health.report())?,
-                }
+                output::either(args.cluster.output, &health.report(), &health.json())?;
                 last = Some(health);
             }
             // A watch outlives a cluster that is gone for a while.
@@ -66,10 +62,9 @@ pub(crate) async fn run(args: HealthArgs) -> anyhow::Result<()> {
             () = tokio::time::sleep(PAUSE) => {}
         }
     }
-    match last.is_none_or(|health| health.is_well()) {
-        true => Ok(()),
-        false => Err(Exit(LEFT_TO_SEE_TO).into()),
-    }
+    let is_well = last.is_none_or(|health| health.is_well());
+    anyhow::ensure!(is_well, Exit(LEFT_TO_SEE_TO));
+    Ok(())
 }
 
 /// What is amiss; lists that are empty are what one wants.
@@ -110,15 +105,7 @@ impl Health {
     async fn of(client: &Client) -> Result<Health, ClientError> {
         let cluster = client.describe_cluster().await?;
         let names = client.list_topics().await?;
-        let described = match names.is_empty() {
-            true => Vec::new(),
-            false => client.describe_topics(&names, PAGE).await?,
-        };
-        // One that was deleted meanwhile is not missing.
-        let topics: Vec<_> = described
-            .into_iter()
-            .filter_map(|(_, topic)| topic.ok())
-            .collect();
+        let topics = still_there(client, &names).await?;
         let configs = configs_of(client, &topics).await?;
         let minimum = |entries: &Vec<client::ConfigEntry>| {
             let entry = entries.iter().find(|entry| entry.name == "min.insync.replicas")?;
@@ -222,8 +209,8 @@ impl Health {
             report += "  no controller answers: nothing can be changed, and brokers that are not there may not be named\n";
         }
         if !self.fenced.is_empty() {
-            let ids: Vec<_> = self.fenced.iter().map(i32::to_string).collect();
-            report += &format!("  brokers that are not there: {}\n", ids.join(", "));
+            let ids = output::joined(&self.fenced, ", ");
+            report += &format!("  brokers that are not there: {ids}\n");
         }
         for dir in &self.offline_dirs {
             report += &format!(
@@ -275,11 +262,7 @@ impl Health {
 
 /// The first of some names, and how many more there are.
 fn some_of(names: &[String]) -> String {
-    let named: Vec<&str> = names.iter().take(NAMED).map(String::as_str).collect();
-    match names.len().saturating_sub(NAMED) {
-        0 => named.join(", "),
-        more => format!("{} and {more} more", named.join(", ")),
-    }
+    output::some_of(names, names.len(), NAMED)
 }
 
 /// None while a broker does not answer: its partitions tell of that.

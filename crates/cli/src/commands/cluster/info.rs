@@ -64,7 +64,7 @@ async fn report(client: &Client, format: Format) -> anyhow::Result<String> {
         rows.push(vec![
             broker.id.to_string(),
             broker.address(),
-            broker.rack.clone().unwrap_or_else(|| "-".to_owned()),
+            output::dash(broker.rack.as_ref()),
             state.to_owned(),
             leads.to_string(),
             copies.to_string(),
@@ -78,25 +78,14 @@ async fn report(client: &Client, format: Format) -> anyhow::Result<String> {
             "copies": copies,
         }));
     }
-    match format {
-        Format::Json => Ok(
-            json!({ "cluster": cluster.id, "features": features.finalized, "brokers": brokers }).to_string()
-                + "\n",
-        ),
-        Format::Table => {
-            let levels = features
-                .finalized
-                .iter()
-                .map(|(name, level)| format!("{name}={level}"));
-            let levels: Vec<_> = levels.collect();
-            let table = output::table(&["BROKER", "ADDRESS", "RACK", "STATE", "LEADS", "COPIES"], rows);
-            Ok(format!(
-                "cluster {}\nfeatures {}\n{table}",
-                cluster.id,
-                levels.join(" ")
-            ))
-        }
+    if format == Format::Json {
+        let all = json!({ "cluster": cluster.id, "features": features.finalized, "brokers": brokers });
+        return Ok(format!("{all}\n"));
     }
+    let levels = features.finalized.iter();
+    let levels = output::joined(levels.map(|(name, level)| format!("{name}={level}")), " ");
+    let table = output::table(&["BROKER", "ADDRESS", "RACK", "STATE", "LEADS", "COPIES"], rows);
+    Ok(format!("cluster {}\nfeatures {levels}\n{table}", cluster.id))
 }
 
 /// How many partitions each broker leads, and how many it should have a copy of.

@@ -186,12 +186,9 @@ pub(super) async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
 
 fn done(cluster: &ClusterArgs, quorum: &QuorumDescription, what: &str) -> anyhow::Result<()> {
     let ids: Vec<i32> = quorum.voters.iter().map(|voter| voter.id).collect();
-    let listed: Vec<String> = ids.iter().map(i32::to_string).collect();
+    let listed = output::joined(&ids, ", ");
     let spare = ids.len().saturating_sub(1) / 2;
-    let sentence = format!(
-        "{what}; the voters are {}, of which {spare} may fail",
-        listed.join(", ")
-    );
+    let sentence = format!("{what}; the voters are {listed}, of which {spare} may fail");
     output::done(
         cluster.output,
         &sentence,

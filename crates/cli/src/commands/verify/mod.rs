@@ -73,10 +73,8 @@ pub(crate) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
         "not_compared": listed(&findings.not_compared),
     });
     output::done(args.cluster.output, &lines.join("\n"), &json)?;
-    match same == chosen.len() {
-        true => Ok(()),
-        false => Err(Exit(exit::LEFT_TO_SEE_TO).into()),
-    }
+    anyhow::ensure!(same == chosen.len(), Exit(exit::LEFT_TO_SEE_TO));
+    Ok(())
 }
 
 /// Compares the copies that are in sync, up to where the partitions end now; the findings, and over how many offsets.
