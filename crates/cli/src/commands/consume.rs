@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal as _, Write as _};
-use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
@@ -15,6 +14,7 @@ use tokio::time::Instant;
 
 use crate::args::Format;
 use crate::commands::consume_shared::{self, Repeats, Sharing};
+use crate::commands::partitions::{offset, offsets};
 use crate::commands::record_filter::FilterArgs;
 use crate::commands::record_format::{self, Template};
 use crate::commands::topic::ClusterArgs;
@@ -23,10 +23,10 @@ use crate::signals::{GRACE, StopSignals};
 use crate::times::{self, Moment};
 
 /// The longest a poll waits, so that limits of time are noticed.
-pub(super) const POLL: Duration = Duration::from_millis(500);
+const POLL: Duration = Duration::from_millis(500);
 
 /// How long a write that a signal met half-way may still take.
-pub(super) const LAST_WRITE: Duration = Duration::from_millis(500);
+const LAST_WRITE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArgs {
@@ -174,13 +174,7 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
 
 /// Commits and leaves the group; a tool that was told to stop does not wait long for that.
 pub(crate) async fn close(consumer: Consumer, outcome: &anyhow::Result<Tally>) -> anyhow::Result<()> {
-    let is_stopped = matches!(
-        outcome,
-        Ok(Tally {
-            ended: Ended::Stopped(_),
-            ..
-        })
-    );
+    let is_stopped = matches!(outcome, Ok(tally) if matches!(tally.ended, Ended::Stopped(_)));
     let patience = if is_stopped { GRACE } else { Duration::MAX };
     match tokio::time::timeout(patience, consumer.close()).await {
         Ok(closed) => Ok(closed?),
@@ -310,9 +304,7 @@ impl ConsumeArgs {
         };
         consumer.assign(&partitions);
         if let Some(begin) = begin {
-            begin
-                .seek(client, consumer, &partitions, self.isolation())
-                .await?;
+            begin.seek(client, consumer, &partitions, self.committed).await?;
         }
         if self.until_end {
             limits.ends = Some(ends(client, &partitions, OffsetSpec::Latest).await?);
@@ -330,13 +322,6 @@ impl ConsumeArgs {
             }
         }
         Ok(offline)
-    }
-
-    fn isolation(&self) -> IsolationLevel {
-        match self.committed {
-            true => IsolationLevel::ReadCommitted,
-            false => IsolationLevel::ReadUncommitted,
-        }
     }
 
     fn say_that_nothing_is_there(&self) {
@@ -407,7 +392,7 @@ impl Begin {
         client: &Client,
         consumer: &mut Consumer,
         partitions: &[TopicPartition],
-        isolation: IsolationLevel,
+        is_committed_only: bool,
     ) -> anyhow::Result<()> {
         let from: BTreeMap<TopicPartition, i64> = match self {
             Begin::End(end) => {
@@ -424,7 +409,7 @@ impl Begin {
             Begin::Last(count) => {
                 let first = ends(client, partitions, OffsetSpec::Earliest).await?;
                 let mut end = ends(client, partitions, OffsetSpec::Latest).await?;
-                if isolation == IsolationLevel::ReadCommitted {
+                if is_committed_only {
                     keep_stable(client, &mut end).await?;
                 }
                 let from = |(partition, end): (TopicPartition, i64)| {
@@ -450,11 +435,7 @@ async fn leave_out_offline(
     client: &Client,
     partitions: &mut Vec<TopicPartition>,
 ) -> anyhow::Result<Vec<String>> {
-    let wanted = partitions
-        .iter()
-        .map(|partition| (partition.clone(), OffsetSpec::Latest));
-    let isolation = IsolationLevel::ReadUncommitted;
-    let mut found = client.list_offsets(&wanted.collect(), isolation).await?;
+    let mut found = offsets(client, partitions, OffsetSpec::Latest).await?;
     if found.values().all(Result::is_err) {
         return Ok(Vec::new());
     }
@@ -508,26 +489,14 @@ async fn ends(
     partitions: &[TopicPartition],
     spec: OffsetSpec,
 ) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
-    let isolation = IsolationLevel::ReadUncommitted;
-    let wanted = |spec| {
-        partitions
-            .iter()
-            .map(|partition| (partition.clone(), spec))
-            .collect()
-    };
-    let found = client.list_offsets(&wanted(spec), isolation).await?;
-    let latest = client
-        .list_offsets(&wanted(OffsetSpec::Latest), isolation)
-        .await?;
-    let mut offsets = BTreeMap::new();
+    let found = offsets(client, partitions, spec).await?;
+    let latest = offsets(client, partitions, OffsetSpec::Latest).await?;
+    let mut ends = BTreeMap::new();
     for (partition, outcome) in found {
-        let end = latest
-            .get(&partition)
-            .and_then(|outcome| outcome.as_ref().ok()?.offset);
-        let offset = outcome?.offset.or(end).unwrap_or(0);
-        offsets.insert(partition, offset);
+        let end = outcome?.offset.or(offset(&latest, &partition));
+        ends.insert(partition, end.unwrap_or(0));
     }
-    Ok(offsets)
+    Ok(ends)
 }
 
 /// Moves ends back to the last stable offsets, which readers of what is committed do not pass; yields those it has moved.
@@ -563,6 +532,22 @@ pub(crate) struct Limits {
     pub(crate) idle: Option<Duration>,
     /// When every partition has been read up to here.
     pub(crate) ends: Option<BTreeMap<TopicPartition, i64>>,
+}
+
+impl Limits {
+    pub(super) fn is_reached(&self, records: u64) -> bool {
+        self.max.is_some_and(|max| records >= max)
+    }
+
+    /// For how long the next poll may wait, when the last records came at `last`.
+    pub(super) fn patience(&self, last: Instant) -> Duration {
+        let left = self.idle.map(|idle| idle.saturating_sub(last.elapsed()));
+        left.unwrap_or(POLL).min(POLL)
+    }
+
+    pub(super) fn is_idle(&self, last: Instant) -> bool {
+        self.idle.is_some_and(|idle| last.elapsed() >= idle)
+    }
 }
 
 /// Why reading ended.
@@ -615,25 +600,23 @@ async fn read_to_limit(
     let mut out = Vec::new();
     let mut last = Instant::now();
     loop {
-        if limits.max.is_some_and(|max| tally.records >= max) || is_at(consumer, limits.ends.as_ref()) {
+        if limits.is_reached(tally.records) || is_at(consumer, limits.ends.as_ref()) {
             return Ok(Ended::Done);
         }
-        let patience = limits
-            .idle
-            .map_or(POLL, |idle| idle.saturating_sub(last.elapsed()).min(POLL));
+
         *unwritten = tokio::select! {
-            records = consumer.poll(patience) => records?,
+            records = consumer.poll(limits.patience(last)) => records?,
             code = stop.stopped() => return Ok(Ended::Stopped(code)),
         };
         if unwritten.is_empty() {
-            if limits.idle.is_some_and(|idle| last.elapsed() >= idle) {
+            if limits.is_idle(last) {
                 return Ok(Ended::Idle);
             }
             continue;
         }
         let (mut taken, mut written) = (0, 0);
         for record in unwritten.iter() {
-            if limits.max.is_some_and(|max| tally.records + written >= max) {
+            if limits.is_reached(tally.records + written) {
                 break;
             }
             taken += 1;
@@ -641,18 +624,9 @@ async fn read_to_limit(
             let end = limits.ends.as_ref().and_then(|ends| ends.get(&record.partition));
             written += u64::from(end.is_none_or(|end| record.offset < *end) && write(record, &mut out));
         }
-        let mut printing = pin!(print(out));
-        let mut stopped = None;
-        out = tokio::select! {
-            out = &mut printing => out?,
-            code = stop.stopped() => {
-                stopped = Some(Ended::Stopped(code));
-                // The reader may have it already: it counts as unwritten only if nobody takes it.
-                match tokio::time::timeout(LAST_WRITE, printing).await {
-                    Ok(out) => out?,
-                    Err(_) => return Ok(Ended::Stopped(code)),
-                }
-            }
+        let stopped = match print(&mut out, stop).await? {
+            Printed::Whole(stopped) => stopped,
+            Printed::Untaken(stopped) => return Ok(stopped),
         };
         tally.records += written;
         put_back(consumer, unwritten.get(taken..).unwrap_or_default())?;
@@ -664,17 +638,34 @@ async fn read_to_limit(
     }
 }
 
-/// Writes to the standard output on a thread of its own, and gives the empty buffer back: a reader that takes its time, as
+/// What became of a text, with the signal that came meanwhile.
+pub(super) enum Printed {
+    Whole(Option<Ended>),
+    /// Nobody took it in time after a signal.
+    Untaken(Ended),
+}
+
+/// Writes to the standard output on a thread of its own, and leaves the buffer empty: a reader that takes its time, as
 /// `less` does, keeps neither heartbeats from the group nor a signal from being heard.
-pub(super) async fn print(mut text: Vec<u8>) -> anyhow::Result<Vec<u8>> {
-    let printing = tokio::task::spawn_blocking(move || {
+pub(super) async fn print(out: &mut Vec<u8>, stop: &mut StopSignals) -> anyhow::Result<Printed> {
+    let mut text = std::mem::take(out);
+    let mut printing = tokio::task::spawn_blocking(move || {
         let mut stdout = io::stdout().lock();
         stdout.write_all(&text)?;
         stdout.flush()?;
         text.clear();
         io::Result::Ok(text)
     });
-    Ok(printing.await??)
+    let (emptied, stopped) = tokio::select! {
+        emptied = &mut printing => (emptied, None),
+        // The reader may have it already: it counts as unwritten only if nobody takes it.
+        code = stop.stopped() => match tokio::time::timeout(LAST_WRITE, printing).await {
+            Ok(emptied) => (emptied, Some(Ended::Stopped(code))),
+            Err(_) => return Ok(Printed::Untaken(Ended::Stopped(code))),
+        }
+    };
+    *out = emptied??;
+    Ok(Printed::Whole(stopped))
 }
 
 fn put_back(consumer: &mut Consumer, unread: &[ConsumerRecord]) -> anyhow::Result<()> {

@@ -1,14 +1,13 @@
 //! `gracchus consume --share`: read records as a member of a share group, and acknowledge each once it is written.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::time::Duration;
 
 use client::{Acknowledge, AcknowledgementMode, Client, ShareConsumer, ShareConsumerConfig, ShareRecord};
 use model::TopicPartition;
 use tokio::time::{Instant, timeout};
 
-use crate::commands::consume::{Ended, LAST_WRITE, Limits, POLL, Tally, print};
+use crate::commands::consume::{Ended, Limits, Printed, Tally, print};
 use crate::signals::{GRACE, StopSignals};
 
 /// What to read, and what becomes of it.
@@ -54,15 +53,8 @@ pub(crate) async fn read(
     let mut consumer = ShareConsumer::new(client, sharing.config)?;
     consumer.subscribe(sharing.topics);
     let mut records = 0;
-    let ended = read_to_limit(
-        &mut consumer,
-        limits,
-        sharing.verdict,
-        sharing.repeats,
-        &mut records,
-        write,
-    )
-    .await;
+    let (verdict, repeats) = (sharing.verdict, sharing.repeats);
+    let ended = read_to_limit(&mut consumer, limits, verdict, repeats, &mut records, write).await;
     let is_stopped = matches!(ended, Ok(Ended::Stopped(_)));
     let closed = timeout(if is_stopped { GRACE } else { Duration::MAX }, consumer.close()).await;
     let ended = ended?;
@@ -85,24 +77,21 @@ async fn read_to_limit(
     mut write: impl FnMut(&ShareRecord, &mut Vec<u8>),
 ) -> anyhow::Result<Ended> {
     let (mut stop, mut last) = (StopSignals::listen()?, Instant::now());
-    let is_done = |count: u64| limits.max.is_some_and(|max| count >= max);
-    while !is_done(*count) {
-        let patience = limits
-            .idle
-            .map_or(POLL, |idle| idle.saturating_sub(last.elapsed()).min(POLL));
+
+    while !limits.is_reached(*count) {
         let records = tokio::select! {
-            records = consumer.poll(patience) => records?,
+            records = consumer.poll(limits.patience(last)) => records?,
             code = stop.stopped() => return Ok(Ended::Stopped(code)),
         };
         if records.is_empty() {
-            if limits.idle.is_some_and(|idle| last.elapsed() >= idle) {
+            if limits.is_idle(last) {
                 return Ok(Ended::Idle);
             }
             continue;
         }
         let (mut out, mut written, mut has_repeat) = (Vec::new(), Vec::new(), false);
         for record in &records {
-            if is_done(*count + written.len() as u64) {
+            if limits.is_reached(*count + written.len() as u64) {
                 break;
             }
             if repeats.admit(record) {
@@ -112,18 +101,10 @@ async fn read_to_limit(
                 has_repeat = true;
             }
         }
-        let (mut printing, mut stopped) = (pin!(print(out)), None);
-        tokio::select! {
-            printed = &mut printing => drop(printed?),
-            code = stop.stopped() => {
-                stopped = Some(Ended::Stopped(code));
-                // The reader may have them already: they go back only if nobody takes them.
-                match timeout(LAST_WRITE, printing).await {
-                    Ok(printed) => drop(printed?),
-                    Err(_) => return Ok(Ended::Stopped(code)),
-                }
-            }
-        }
+        let stopped = match print(&mut out, &mut stop).await? {
+            Printed::Whole(stopped) => stopped,
+            Printed::Untaken(stopped) => return Ok(stopped),
+        };
         *count += written.len() as u64;
         for record in written {
             consumer.acknowledge(record, verdict)?;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{Client, CommittedOffset, FoundOffset, IsolationLevel, OffsetSpec, WhenMissing};
+use anyhow::Context as _;
+use client::{Client, CommittedOffset, FoundOffset, OffsetSpec, WhenMissing};
 use model::TopicPartition;
 
 use crate::failure::Usage;
@@ -189,42 +190,13 @@ async fn look_up(
     partitions: &[TopicPartition],
     spec: OffsetSpec,
 ) -> anyhow::Result<BTreeMap<TopicPartition, FoundOffset>> {
-    let wanted = partitions
-        .iter()
-        .map(|partition| (partition.clone(), spec))
-        .collect();
-    let found = client
-        .list_offsets(&wanted, IsolationLevel::ReadUncommitted)
-        .await?;
+    let found = super::partitions::offsets(client, partitions, spec).await?;
     let mut offsets = BTreeMap::new();
     for (partition, outcome) in found {
-        let found = outcome.map_err(|error| anyhow::Error::from(error).context(partition.to_string()))?;
+        let found = outcome.with_context(|| partition.to_string())?;
         offsets.insert(partition, found);
     }
     Ok(offsets)
-}
-
-/// Commits the planned offsets.
-pub(crate) async fn execute(
-    client: &Client,
-    group: &str,
-    offsets: &BTreeMap<TopicPartition, i64>,
-) -> anyhow::Result<()> {
-    let committed = |(partition, offset): (&TopicPartition, &i64)| {
-        let committed = CommittedOffset {
-            offset: *offset,
-            leader_epoch: -1,
-            metadata: String::new(),
-        };
-        (partition.clone(), committed)
-    };
-    let outcomes = client
-        .alter_offsets(group, &offsets.iter().map(committed).collect())
-        .await?;
-    for (partition, outcome) in outcomes {
-        outcome.map_err(|error| anyhow::Error::from(error).context(partition.to_string()))?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]

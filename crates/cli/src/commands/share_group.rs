@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use anyhow::Context as _;
 use client::{BrokerError, Client, ClientError, CommittedOffset, GroupDescription, ShareOffset};
 use model::{ErrorCode, TopicPartition};
 use serde_json::{Value, json};
@@ -39,6 +40,14 @@ pub(super) fn if_of_that_kind<T>(described: Result<T, ClientError>) -> Result<Op
     }
 }
 
+fn bare(offset: i64) -> CommittedOffset {
+    CommittedOffset {
+        offset,
+        leader_epoch: -1,
+        metadata: String::new(),
+    }
+}
+
 impl Keeping {
     /// That of a group; one that does not exist would commit.
     pub(super) async fn of(client: &Client, group: &str) -> Result<Keeping, ClientError> {
@@ -58,14 +67,9 @@ impl Keeping {
             return Ok((committed.keys().cloned().collect(), committed));
         }
         let offsets = client.share_offsets(group).await?;
-        let begun = offsets.iter().filter_map(|(partition, it)| {
-            let committed = CommittedOffset {
-                offset: it.start_offset?,
-                leader_epoch: -1,
-                metadata: String::new(),
-            };
-            Some((partition.clone(), committed))
-        });
+        let begun = offsets
+            .iter()
+            .filter_map(|(partition, it)| Some((partition.clone(), bare(it.start_offset?))));
         Ok((offsets.keys().cloned().collect(), begun.collect()))
     }
 
@@ -76,11 +80,15 @@ impl Keeping {
         group: &str,
         offsets: &BTreeMap<TopicPartition, i64>,
     ) -> anyhow::Result<()> {
-        if self == Keeping::Committed {
-            return reset::execute(client, group, offsets).await;
-        }
-        for (partition, outcome) in client.alter_share_offsets(group, offsets).await? {
-            outcome.map_err(|error| anyhow::Error::from(error).context(partition.to_string()))?;
+        let outcomes = match self {
+            Keeping::Committed => {
+                let committed = offsets.iter().map(|(it, offset)| (it.clone(), bare(*offset)));
+                client.alter_offsets(group, &committed.collect()).await?
+            }
+            Keeping::Shared => client.alter_share_offsets(group, offsets).await?,
+        };
+        for (partition, outcome) in outcomes {
+            outcome.with_context(|| partition.to_string())?;
         }
         Ok(())
     }
