@@ -18,7 +18,7 @@ use clap::Args;
 use storage::{Disk, MetaProperties, RealDisk};
 
 use super::seed::{Existing, Seed};
-use super::server::{ended, log_to_stdout, log_what_does_nothing, variables};
+use super::server::{described, ended, log_to_stdout, log_what_does_nothing, variables};
 use crate::failure::Usage;
 use crate::output::joined;
 
@@ -128,13 +128,8 @@ impl DevArgs {
     /// The node that the flags and the variables describe, and the data that is there already.
     fn node(&self, variables: impl IntoIterator<Item = (String, String)>) -> anyhow::Result<NodeConfig> {
         let mut given = self.given(variables)?;
-        let review = given.review();
-        log_what_does_nothing(&review);
-        let wrong = |mistakes: broker::config::ConfigErrors| {
-            let lines: Vec<_> = mistakes.iter().map(|mistake| given.located(mistake)).collect();
-            Usage(lines.join("\n  "))
-        };
-        let mut node_id = review.config.map_err(wrong)?.node_id;
+        log_what_does_nothing(&given.review());
+        let mut node_id = described(&given)?.node_id;
         let folder = given
             .get("metadata.log.dir")
             .or(given.get("log.dirs"))

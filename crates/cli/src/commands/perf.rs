@@ -5,11 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
-use client::{ClientError, Consumer, ConsumerConfig, OffsetSpec, Producer, ProducerConfig};
+use client::{ClientError, Consumer, ConsumerConfig, OffsetSpec, Producer};
 use serde_json::{Value, json};
 
 use crate::bar::{Bar, Unit};
-use crate::commands::produce::topic_to_write;
+use crate::commands::produce::{producer_config, topic_to_write};
 use crate::commands::topic::ClusterArgs;
 use crate::failure::Usage;
 use crate::output;
@@ -227,12 +227,7 @@ impl Observer for Tally {
 
 impl ProduceArgs {
     async fn run(&self) -> anyhow::Result<()> {
-        let mut config = ProducerConfig::default();
-        for (key, value) in [("acks", &self.acks), ("compression.type", &self.compression)] {
-            if let Some(value) = value {
-                config.set(key, value)?;
-            }
-        }
+        let mut config = producer_config(self.acks.as_deref(), self.compression.as_deref())?;
         let client = self.cluster.connect.client_with(Some(&mut config)).await?;
         // Making the topic is not part of what is measured.
         topic_to_write(&client, &self.topic).await?;
@@ -364,14 +359,9 @@ impl ConsumeArgs {
 
 impl LatencyArgs {
     async fn run(&self) -> anyhow::Result<()> {
-        let mut producer_config = ProducerConfig {
-            linger: Duration::ZERO,
-            ..ProducerConfig::default()
-        };
-        if let Some(acks) = &self.acks {
-            producer_config.set("acks", acks)?;
-        }
-        if producer_config.acks == client::Acks::None {
+        let mut config = producer_config(self.acks.as_deref(), None)?;
+        config.linger = Duration::ZERO;
+        if config.acks == client::Acks::None {
             return Err(Usage(
                 "--acks must be all or 1: what is not acknowledged cannot be timed".to_owned(),
             )
@@ -386,15 +376,11 @@ impl LatencyArgs {
             .into());
         }
         let rate = checked_rate(self.rate)?;
-        let client = self
-            .cluster
-            .connect
-            .client_with(Some(&mut producer_config))
-            .await?;
+        let client = self.cluster.connect.client_with(Some(&mut config)).await?;
         topic_to_write(&client, &self.topic).await?;
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default())?;
         latency::stand_at_end(&mut consumer, &self.topic).await?;
-        let producer = Producer::new(client, producer_config);
+        let producer = Producer::new(client, config);
         let mut bar = Bar::new(self.cluster.output, "measuring", RECORDS);
         let stop = stopped_by_signal()?;
         let measured = tokio::select! {

@@ -93,12 +93,7 @@ enum Input {
 pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let input = args.open()?;
     let is_typed = input.is_terminal();
-    let mut config = ProducerConfig::default();
-    for (key, value) in [("acks", &args.acks), ("compression.type", &args.compression)] {
-        if let Some(value) = value {
-            config.set(key, value)?;
-        }
-    }
+    let mut config = producer_config(args.acks.as_deref(), args.compression.as_deref())?;
     let client = args.cluster.connect.client_with(Some(&mut config)).await?;
     let topic = topic_to_write(&client, &args.topic).await?;
     let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
@@ -236,6 +231,20 @@ impl ProduceArgs {
             None => format!("; --skip-lines {} goes on behind them", writing.lines),
         }
     }
+}
+
+/// What `--acks` and `--compression` come to.
+pub(crate) fn producer_config(
+    acks: Option<&str>,
+    compression: Option<&str>,
+) -> anyhow::Result<ProducerConfig> {
+    let mut config = ProducerConfig::default();
+    for (key, value) in [("acks", acks), ("compression.type", compression)] {
+        if let Some(value) = value {
+            config.set(key, value)?;
+        }
+    }
+    Ok(config)
 }
 
 /// The topic, which the broker may have to make first; where it does not, why not.

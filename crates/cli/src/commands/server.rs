@@ -61,6 +61,14 @@ pub(crate) fn node_config(path: &Path, overrides: &[(String, String)]) -> anyhow
     node_of(path, &given(path, overrides)?)
 }
 
+/// The node that settings describe, or each mistake in them behind its place.
+pub(super) fn described(given: &Given) -> Result<NodeConfig, Usage> {
+    given.review().config.map_err(|mistakes| {
+        let lines: Vec<_> = mistakes.iter().map(|mistake| given.located(mistake)).collect();
+        Usage(lines.join("\n  "))
+    })
+}
+
 fn node_of(path: &Path, given: &Given) -> anyhow::Result<NodeConfig> {
     let review = given.review();
     log_what_does_nothing(&review);

@@ -14,6 +14,7 @@ use storage::{Disk, RealDisk};
 
 use super::node::Node;
 use crate::commands::dev::{identity, now_ms};
+use crate::commands::server::described;
 use crate::failure::Usage;
 
 const HOST: &str = "localhost";
@@ -249,12 +250,7 @@ pub(super) fn put_aside(node: &Node) -> anyhow::Result<PathBuf> {
 
 /// What a node's file comes to. Variables do not count: they would say the same of each node.
 pub(super) fn config(node: &Node) -> anyhow::Result<NodeConfig> {
-    let path = node.properties();
-    let given = Given::in_file(&path)?;
-    given.review().config.map_err(|mistakes| {
-        let lines: Vec<_> = mistakes.iter().map(|mistake| given.located(mistake)).collect();
-        Usage(lines.join("\n  ")).into()
-    })
+    Ok(described(&Given::in_file(&node.properties())?)?)
 }
 
 /// The same of all of them.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use client::{Client, FactorChange, PartitionOutcomes};
+use client::{Client, FactorChange};
 use model::{ErrorCode, TopicPartition};
 use serde_json::{Value, json};
 
@@ -22,7 +22,7 @@ use crate::bar::size;
 use crate::failure::Usage;
 use crate::output;
 use crate::signals::until_signal;
-use places::{Disks, described, send_to_dirs, serving, topics_of};
+use places::{Disks, described, disks_of, send_to_dirs, serving, topics_of};
 use plan::{Assignment, Plan};
 pub(crate) use running::partitions;
 use running::{Move, Moves};
@@ -134,13 +134,7 @@ async fn begin(client: &Client, current: &Assignment, changes: &Plan) -> anyhow:
             targets.insert(partition.clone(), Some(replicas.clone()));
         }
     }
-    if !targets.is_empty() {
-        refusals(
-            &client
-                .alter_partition_reassignments(&targets, FactorChange::Allow)
-                .await?,
-        )?;
-    }
+    reassign(client, &targets).await?;
     let deadline = Instant::now() + HEARSAY;
     while let Some(((broker, partition), path)) = pending.first_key_value() {
         anyhow::ensure!(
@@ -154,9 +148,18 @@ async fn begin(client: &Client, current: &Assignment, changes: &Plan) -> anyhow:
 }
 
 /// Fails with all that the controller has refused.
-fn refusals(outcomes: &PartitionOutcomes) -> anyhow::Result<()> {
+async fn reassign(
+    client: &Client,
+    targets: &BTreeMap<TopicPartition, Option<Vec<i32>>>,
+) -> anyhow::Result<()> {
+    if targets.is_empty() {
+        return Ok(());
+    }
+    let outcomes = client
+        .alter_partition_reassignments(targets, FactorChange::Allow)
+        .await?;
     let mut lines = Vec::new();
-    for (partition, outcome) in outcomes {
+    for (partition, outcome) in &outcomes {
         match outcome {
             // It ended before it could be cancelled, or an answer was lost.
             Err(error) if error.code == ErrorCode::NoReassignmentInProgress => {}
@@ -204,8 +207,7 @@ async fn astray(client: &Client, plan: &Plan) -> anyhow::Result<Option<String>> 
             return Ok(Some(format!("{partition} is on {is}, not on {wanted}")));
         }
     }
-    let brokers = plan.dirs.keys().map(|(broker, _)| *broker).collect();
-    let disks = Disks::of(client, &brokers, Some(&all)).await?;
+    let disks = disks_of(client, plan).await?;
     for ((broker, partition), path) in &plan.dirs {
         let is_there = disks
             .current(*broker, partition)
@@ -230,13 +232,7 @@ async fn cancel(client: &Client, args: &MoveArgs) -> anyhow::Result<()> {
     if !args.dry_run {
         send_to_dirs(client, &mut back).await?;
         let targets: BTreeMap<_, _> = moving.into_keys().map(|it| (it, None)).collect();
-        if !targets.is_empty() {
-            refusals(
-                &client
-                    .alter_partition_reassignments(&targets, FactorChange::Allow)
-                    .await?,
-            )?;
-        }
+        reassign(client, &targets).await?;
     }
     let sentence = match (names.is_empty(), args.dry_run) {
         (true, _) => "none of these partitions moves".to_owned(),

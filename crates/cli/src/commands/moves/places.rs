@@ -7,8 +7,8 @@ use client::{Client, ClientError, LogDirDescription, PartitionDescription, Reass
 use model::{ErrorCode, TopicPartition};
 use tokio::time::timeout;
 
-use super::plan::Dirs;
-use crate::commands::topic::PAGE;
+use super::plan::{Dirs, Plan};
+use crate::commands::topic::{PAGE, refused};
 
 /// For how long a broker is waited for that is to tell of its disks.
 const DISKS: Duration = Duration::from_secs(10);
@@ -39,10 +39,7 @@ pub(crate) async fn described<'a>(
                 }
             }
             Err(error) if error.code == ErrorCode::UnknownTopicOrPartition => {}
-            Err(error) => {
-                let what = format!("topic {name}").into();
-                return Err(ClientError::Broker { what, error });
-            }
+            Err(error) => return Err(refused(&name, error)),
         }
     }
     Ok(found)
@@ -151,6 +148,12 @@ impl Disks {
         }
         logs
     }
+}
+
+/// What the brokers for which a plan names directories have of its partitions.
+pub(crate) async fn disks_of(client: &Client, plan: &Plan) -> Result<Disks, ClientError> {
+    let brokers = plan.dirs.keys().map(|(broker, _)| *broker).collect();
+    Disks::of(client, &brokers, Some(&plan.partitions())).await
 }
 
 /// Asks brokers to move replicas to directories; takes out of `pending`, and returns, those that have begun to. What

@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 use client::Client;
 use model::config::BROKER_DRAIN;
 
-use super::places::{Described, Disks, described, topics_of};
+use super::places::{Described, Disks, described, disks_of, topics_of};
 use super::placing::{Placing, Racks};
 use super::plan::{Assignment, Plan, repeated};
 use crate::commands::partition::{Selected, selected};
@@ -210,8 +210,7 @@ async fn takers(client: &Client, serving: BTreeSet<i32>) -> anyhow::Result<Vec<i
 
 /// Whether the brokers have the directories that a plan names, and take replicas there.
 async fn check_dirs(client: &Client, plan: &Plan) -> anyhow::Result<()> {
-    let brokers = plan.dirs.keys().map(|(broker, _)| *broker).collect();
-    let disks = Disks::of(client, &brokers, Some(&plan.partitions())).await?;
+    let disks = disks_of(client, plan).await?;
     for ((broker, partition), path) in &plan.dirs {
         let dirs = disks.0.get(broker);
         let dirs =

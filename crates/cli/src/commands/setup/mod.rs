@@ -20,7 +20,7 @@ use storage::{Disk, RealDisk};
 
 use super::config::replace;
 use super::dev::{identity, now_ms};
-use super::server::variables;
+use super::server::{described, variables};
 use super::storage::not_formatted;
 use crate::args::with_runtime;
 use crate::failure::Usage;
@@ -157,10 +157,7 @@ fn changed(mut given: Given, changes: &Changes) -> Result<NodeConfig, Usage> {
     for (key, value) in changes {
         given.set(key, value.clone().unwrap_or_default(), Origin::Chosen);
     }
-    given.review().config.map_err(|mistakes| {
-        let lines: Vec<_> = mistakes.iter().map(|mistake| given.located(mistake)).collect();
-        Usage(lines.join("\n  "))
-    })
+    described(&given)
 }
 
 /// Changes a file, or makes it; durably, for the format that follows is.

@@ -13,7 +13,9 @@ use super::admin::ask;
 use super::java;
 use super::log_dirs::joined;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
-use crate::commands::moves::places::{Described, Disks, described, send_to_dirs, serving, topics_of};
+use crate::commands::moves::places::{
+    Described, Disks, described, disks_of, send_to_dirs, serving, topics_of,
+};
 use crate::commands::moves::placing::{Placing, Racks};
 use crate::commands::moves::plan::{Dirs, Plan, items, repeated};
 use crate::commands::topic::ids;
@@ -353,11 +355,6 @@ async fn move_dirs(client: &Client, mut pending: Dirs, patience: Duration) -> an
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-}
-
-async fn disks_of(client: &Client, plan: &Plan) -> Result<Disks, ClientError> {
-    let brokers: BTreeSet<i32> = plan.dirs.keys().map(|(broker, _)| *broker).collect();
-    Disks::of(client, &brokers, Some(&plan.partitions())).await
 }
 
 async fn verify(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
