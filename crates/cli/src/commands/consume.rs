@@ -603,7 +603,6 @@ async fn read_to_limit(
         if limits.is_reached(tally.records) || is_at(consumer, limits.ends.as_ref()) {
             return Ok(Ended::Done);
         }
-
         *unwritten = tokio::select! {
             records = consumer.poll(limits.patience(last)) => records?,
             code = stop.stopped() => return Ok(Ended::Stopped(code)),

@@ -77,7 +77,6 @@ async fn read_to_limit(
     mut write: impl FnMut(&ShareRecord, &mut Vec<u8>),
 ) -> anyhow::Result<Ended> {
     let (mut stop, mut last) = (StopSignals::listen()?, Instant::now());
-
     while !limits.is_reached(*count) {
         let records = tokio::select! {
             records = consumer.poll(limits.patience(last)) => records?,

@@ -297,7 +297,6 @@ impl DevArgs {
         if let Some(address) = DevArgs::address(config, broker) {
             let port = address.port();
             let is_told_here = config.advertised.iter().all(|told| told.host == HOST);
-
             let is_known = |host: &str| host == self.host() || host == address.ip().to_string();
             if !is_told_here && config.advertised.iter().any(|told| !is_known(&told.host)) {
                 elsewhere = format!("; clients are told {}", joined(&config.advertised, ", "));

@@ -131,7 +131,6 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
         lags.extend(lag.map(|lag| (group.id.clone(), lag)));
     }
     let lag = |group: &ListedGroup| lags.get(&group.id).copied();
-
     let values = groups.iter().map(|group| {
         json!({
             "group": group.id,

@@ -66,7 +66,6 @@ pub(crate) async fn run(args: TopArgs) -> anyhow::Result<()> {
 async fn look(client: &Client) -> anyhow::Result<Look> {
     let names = client.list_topics().await?;
     let mut partitions = Vec::new();
-
     for topic in still_there(client, &names).await? {
         let indexes = topic.partitions.iter().map(|partition| partition.index);
         partitions.extend(indexes.map(|index| TopicPartition::new(topic.name.as_str(), index)));

@@ -216,7 +216,6 @@ async fn list_command(args: ListArgs) -> anyhow::Result<()> {
             .partitions
             .first()
             .map_or(0, |partition| partition.replicas.len());
-
         topics.push(json!({
             "topic": &*topic.name,
             "partitions": topic.partitions.len(),
@@ -419,19 +418,19 @@ fn partitions_json(topic: &TopicDescription, contents: &Contents, moving: &Reass
         let content = contents.get(&name).copied().unwrap_or_default();
         let its = moving.get(&name).cloned().unwrap_or_default();
         json!({
-                "start": content.start,
-                "end": content.end,
-                "records": content.records(),
-                "bytes": content.bytes,
-                "partition": partition.index,
-                "leader": partition.leader,
-                "replicas": partition.replicas,
-                "isr": partition.isr,
-                "adding_replicas": its.adding,
-                "removing_replicas": its.removing,
-                "eligible_leader_replicas": partition.eligible_leaders,
-                "last_known_eligible_leader_replicas": partition.last_known_eligible_leaders,
-                "offline_replicas": partition.offline_replicas,
+            "start": content.start,
+            "end": content.end,
+            "records": content.records(),
+            "bytes": content.bytes,
+            "partition": partition.index,
+            "leader": partition.leader,
+            "replicas": partition.replicas,
+            "isr": partition.isr,
+            "adding_replicas": its.adding,
+            "removing_replicas": its.removing,
+            "eligible_leader_replicas": partition.eligible_leaders,
+            "last_known_eligible_leader_replicas": partition.last_known_eligible_leaders,
+            "offline_replicas": partition.offline_replicas,
         })
     };
     topic.partitions.iter().map(value).collect()

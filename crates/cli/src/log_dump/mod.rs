@@ -137,10 +137,7 @@ pub(crate) fn dump_file(
     findings: &mut Findings,
     out: &mut dyn Write,
 ) -> anyhow::Result<bool> {
-    let name = path
-        .file_name()
-        .map(|name| name.to_string_lossy().into_owned())
-        .unwrap_or_default();
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
     let content = || std::fs::read(path).with_context(|| path.display().to_string());
     let disk = RealDisk;
     match name.rsplit_once('.').map_or("", |(_, extension)| extension) {

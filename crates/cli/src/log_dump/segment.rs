@@ -44,22 +44,14 @@ pub(super) fn dump(
         read = stored.position + size;
     }
     if options.max_bytes.is_none() && read < length {
-        let name = path
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
         writeln!(out, "Found {} invalid bytes at the end of {name}", length - read)?;
     }
     Ok(())
 }
 
 fn say_where_it_starts(path: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
-    let name = path
-        .file_name()
-        .unwrap_or_default()
-        .to_string_lossy()
-        .into_owned();
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
     if let Some(snapshot) = SnapshotId::parse(&name) {
         writeln!(
             out,
@@ -77,16 +69,6 @@ fn say_where_it_starts(path: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
         );
     }
     Ok(())
-}
-
-fn codec_name(codec: Codec) -> &'static str {
-    match codec {
-        Codec::None => "none",
-        Codec::Gzip => "gzip",
-        Codec::Snappy => "snappy",
-        Codec::Lz4 => "lz4",
-        Codec::Zstd => "zstd",
-    }
 }
 
 fn timestamp_name(kind: Option<TimestampType>) -> &'static str {
@@ -144,7 +126,7 @@ fn batch_line(stored: &StoredEntry) -> String {
         entry.max_timestamp(),
         entry.bytes().len(),
         entry.magic(),
-        codec.map_or("unknown", codec_name),
+        codec.map_or("unknown", Codec::name),
         entry.verify_crc().is_ok(),
     )
 }
@@ -180,15 +162,8 @@ fn dump_records(
             Records::Contents(decoder) if !is_control => decoder.content(&record),
             _ => String::new(),
         };
-        writeln!(
-            out,
-            "{outline}{}{content}",
-            if options.without_metadata && !content.is_empty() {
-                "|"
-            } else {
-                ""
-            }
-        )?;
+        let is_bare = options.without_metadata && !content.is_empty();
+        writeln!(out, "{outline}{}{content}", if is_bare { "|" } else { "" })?;
     }
     Ok(())
 }

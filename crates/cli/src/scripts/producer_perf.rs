@@ -291,7 +291,6 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
         )
         .into());
     }
-
     configured("perf-producer-client", ProducerConfig::default(), &settings)
 }
 

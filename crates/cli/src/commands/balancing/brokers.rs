@@ -87,7 +87,6 @@ async fn list(args: ClusterArgs) -> anyhow::Result<()> {
             "id": id, "address": address, "rack": node.broker.rack, "state": state, "replicas": replicas,
             "leaders": leaders, "bytes": bytes, "free_bytes": free, "sync_us": sync_us,
         }));
-
         rows.push(vec![
             id.to_string(),
             address,
