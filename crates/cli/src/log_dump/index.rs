@@ -17,6 +17,8 @@ struct Place {
     position: u64,
     last_offset: i64,
     max_timestamp: i64,
+    /// The highest last offset up to here: unlike those of a damaged log, it can be searched by halves.
+    reached: i64,
 }
 
 /// The batches of the log that an index belongs to.
@@ -24,10 +26,16 @@ fn batches_of(disk: &dyn Disk, index: &Path) -> anyhow::Result<Vec<Place>> {
     let log = index.with_extension("log");
     let reader = SegmentReader::open(disk, &log)
         .with_context(|| format!("{} is needed to check the index beside it", log.display()))?;
-    let sound = reader.map_while(Result::ok).map(|stored| Place {
-        position: stored.position,
-        last_offset: stored.entry.last_offset().0,
-        max_timestamp: stored.entry.max_timestamp(),
+    let mut reached = i64::MIN;
+    let sound = reader.map_while(Result::ok).map(|stored| {
+        let last_offset = stored.entry.last_offset().0;
+        reached = reached.max(last_offset);
+        Place {
+            position: stored.position,
+            last_offset,
+            max_timestamp: stored.entry.max_timestamp(),
+            reached,
+        }
     });
     Ok(sound.collect())
 }
@@ -70,10 +78,8 @@ pub(super) fn dump_offsets(
     let batches = batches_of(disk, path)?;
     for (entry, offset) in entries.iter().zip(offsets) {
         let position = u64::from(entry.position);
-        let found = batches
-            .iter()
-            .find(|batch| batch.position == position)
-            .map_or(-1, |batch| batch.last_offset);
+        let place = batches.binary_search_by_key(&position, |batch| batch.position);
+        let found = place.map_or(-1, |place| batches[place].last_offset);
         if found != offset {
             note(&mut findings.index_offsets, path, (offset, found));
         }
@@ -102,7 +108,7 @@ pub(super) fn dump_times(
     let mut previous = -1;
     for entry in entries {
         let offset = base + i64::from(entry.relative_offset);
-        match batches.iter().find(|batch| batch.last_offset >= offset) {
+        match batches.get(batches.partition_point(|batch| batch.reached < offset)) {
             Some(batch) if batch.last_offset == offset => {
                 if batch.max_timestamp != entry.timestamp {
                     note(
