@@ -182,6 +182,22 @@ async fn all_names(client: &Client, with_internal: bool) -> Result<Vec<String>, 
     Ok(shown.map(|topic| topic.name.to_string()).collect())
 }
 
+/// Describes topics, each of which must be there.
+pub(crate) async fn describe(
+    client: &Client,
+    names: &[String],
+    page: i32,
+) -> Result<Vec<TopicDescription>, ClientError> {
+    let mut described = Vec::new();
+    // No names at all would mean every topic.
+    if !names.is_empty() {
+        for (name, outcome) in client.describe_topics(names, page).await? {
+            described.push(outcome.map_err(|error| refused(&name, error))?);
+        }
+    }
+    Ok(described)
+}
+
 /// Describes topics that were listed; one that was deleted meanwhile is left out.
 pub(crate) async fn still_there(
     client: &Client,
@@ -244,10 +260,7 @@ async fn describe_command(args: DescribeArgs) -> anyhow::Result<()> {
         true => all_names(&client, args.internal).await?,
         false => args.names,
     };
-    let mut described = Vec::new();
-    for (name, outcome) in client.describe_topics(&names, PAGE).await? {
-        described.push(outcome.map_err(|error| refused(&name, error))?);
-    }
+    let described = describe(&client, &names, PAGE).await?;
     let configs = configs_of(&client, &described).await?;
     let contents = contents(&client, &described).await?;
     let moving = reassignments_if_told(&client).await;

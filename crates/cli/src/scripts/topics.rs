@@ -316,12 +316,7 @@ async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     let page = parsed
         .number("partition-size-limit-per-response")?
         .unwrap_or(PAGE);
-    let mut topics = Vec::new();
-    if !names.is_empty() {
-        for (name, outcome) in client.describe_topics(&names, page).await? {
-            topics.push(outcome.map_err(|error| topic::refused(&name, error))?);
-        }
-    }
+    let mut topics = topic::describe(client, &names, page).await?;
     topics.sort_by(|a, b| a.name.cmp(&b.name));
     let configs = topic::configs_of(client, &topics).await?;
     let moving = reassignments_if_told(client).await;

@@ -299,3 +299,14 @@ fn topics_show_what_they_hold_and_groups_what_they_have_still_to_read() {
     let listed = dev.run(&["group", "list"]).ok();
     assert!(!listed.contains("ahead") && listed.contains("behind"), "{listed}");
 }
+
+#[test]
+fn the_brokers_own_topics_are_described_only_when_asked_for_even_where_there_are_no_others() {
+    let dev = Dev::start();
+    dev.run_with(&["produce", "a"], "one\n").ok();
+    dev.run(&["consume", "a", "-g", "g", "-f", "-n", "1"]).ok();
+    dev.run(&["topic", "delete", "a"]).ok();
+    assert_eq!(dev.run(&["topic", "describe"]).ok(), "");
+    let all = dev.run(&["topic", "describe", "--internal"]).ok();
+    assert!(all.contains("topic __consumer_offsets:"), "{all}");
+}
