@@ -18,8 +18,9 @@ use clap::Args;
 use storage::{Disk, MetaProperties, RealDisk};
 
 use super::seed::{Existing, Seed};
-use super::server::{ended, log_to_stdout, log_what_does_nothing, variables};
+use super::server::{described, ended, log_to_stdout, log_what_does_nothing, variables};
 use crate::failure::Usage;
+use crate::output::joined;
 
 const HOST: &str = "localhost";
 const PORT: u16 = 9092;
@@ -127,13 +128,8 @@ impl DevArgs {
     /// The node that the flags and the variables describe, and the data that is there already.
     fn node(&self, variables: impl IntoIterator<Item = (String, String)>) -> anyhow::Result<NodeConfig> {
         let mut given = self.given(variables)?;
-        let review = given.review();
-        log_what_does_nothing(&review);
-        let wrong = |mistakes: broker::config::ConfigErrors| {
-            let lines: Vec<_> = mistakes.iter().map(|mistake| given.located(mistake)).collect();
-            Usage(lines.join("\n  "))
-        };
-        let mut node_id = review.config.map_err(wrong)?.node_id;
+        log_what_does_nothing(&given.review());
+        let mut node_id = described(&given)?.node_id;
         let folder = given
             .get("metadata.log.dir")
             .or(given.get("log.dirs"))
@@ -301,10 +297,9 @@ impl DevArgs {
         if let Some(address) = DevArgs::address(config, broker) {
             let port = address.port();
             let is_told_here = config.advertised.iter().all(|told| told.host == HOST);
-            let told: Vec<_> = config.advertised.iter().map(ToString::to_string).collect();
             let is_known = |host: &str| host == self.host() || host == address.ip().to_string();
             if !is_told_here && config.advertised.iter().any(|told| !is_known(&told.host)) {
-                elsewhere = format!("; clients are told {}", told.join(", "));
+                elsewhere = format!("; clients are told {}", joined(&config.advertised, ", "));
             }
             if address.ip().is_unspecified() && is_told_here {
                 elsewhere = format!(
@@ -312,12 +307,7 @@ impl DevArgs {
                 );
             }
         }
-        let dirs: Vec<_> = config
-            .log_dirs
-            .iter()
-            .map(|dir| dir.display().to_string())
-            .collect();
-        let dirs = dirs.join(", ");
+        let dirs = joined(config.log_dirs.iter().map(|dir| dir.display()), ", ");
         let did = if is_new { "made and formatted" } else { "opened" };
         let flag = match server == format!("{HOST}:{PORT}") {
             true => String::new(),

@@ -5,12 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
-use client::{ClientError, Consumer, ConsumerConfig, OffsetSpec, Producer, ProducerConfig};
+use client::{ClientError, Consumer, ConsumerConfig, OffsetSpec, Producer};
 use serde_json::{Value, json};
 
-use crate::args::Format;
 use crate::bar::{Bar, Unit};
-use crate::commands::produce::topic_to_write;
+use crate::commands::produce::{producer_config, topic_to_write};
 use crate::commands::topic::ClusterArgs;
 use crate::failure::Usage;
 use crate::output;
@@ -228,12 +227,7 @@ impl Observer for Tally {
 
 impl ProduceArgs {
     async fn run(&self) -> anyhow::Result<()> {
-        let mut config = ProducerConfig::default();
-        for (key, value) in [("acks", &self.acks), ("compression.type", &self.compression)] {
-            if let Some(value) = value {
-                config.set(key, value)?;
-            }
-        }
+        let mut config = producer_config(self.acks.as_deref(), self.compression.as_deref())?;
         let client = self.cluster.connect.client_with(Some(&mut config)).await?;
         // Making the topic is not part of what is measured.
         topic_to_write(&client, &self.topic).await?;
@@ -273,18 +267,11 @@ impl ProduceArgs {
                 .map_or_else(|| anyhow::anyhow!("no answer came"), anyhow::Error::from);
             return Err(failed.context("nothing was measured: no record was written"));
         }
-        match self.cluster.output {
-            Format::Json => {
-                let mut found = throughput.json();
-                found["failed"] = tally.failed.into();
-                found["latency_ms"] = latency_json(&tally.latencies);
-                output::line(&found.to_string())?;
-            }
-            Format::Table => {
-                let table = latency_table(&[("acknowledged", &tally.latencies)]);
-                output::text(&(throughput.sentence("wrote") + &table))?;
-            }
-        }
+        let mut json = throughput.json();
+        json["failed"] = tally.failed.into();
+        json["latency_ms"] = latency_json(&tally.latencies);
+        let page = throughput.sentence("wrote") + &latency_table(&[("acknowledged", &tally.latencies)]);
+        output::either(self.cluster.output, &page, &json)?;
         refuse_failed(tally.failed, tally.failure)
     }
 }
@@ -362,23 +349,19 @@ impl ConsumeArgs {
                 timeout.as_millis()
             );
         }
-        match self.cluster.output {
-            Format::Json => output::line(&throughput.json().to_string()),
-            Format::Table => output::text(&throughput.sentence("read")),
-        }
+        output::either(
+            self.cluster.output,
+            &throughput.sentence("read"),
+            &throughput.json(),
+        )
     }
 }
 
 impl LatencyArgs {
     async fn run(&self) -> anyhow::Result<()> {
-        let mut producer_config = ProducerConfig {
-            linger: Duration::ZERO,
-            ..ProducerConfig::default()
-        };
-        if let Some(acks) = &self.acks {
-            producer_config.set("acks", acks)?;
-        }
-        if producer_config.acks == client::Acks::None {
+        let mut config = producer_config(self.acks.as_deref(), None)?;
+        config.linger = Duration::ZERO;
+        if config.acks == client::Acks::None {
             return Err(Usage(
                 "--acks must be all or 1: what is not acknowledged cannot be timed".to_owned(),
             )
@@ -393,15 +376,11 @@ impl LatencyArgs {
             .into());
         }
         let rate = checked_rate(self.rate)?;
-        let client = self
-            .cluster
-            .connect
-            .client_with(Some(&mut producer_config))
-            .await?;
+        let client = self.cluster.connect.client_with(Some(&mut config)).await?;
         topic_to_write(&client, &self.topic).await?;
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default())?;
         latency::stand_at_end(&mut consumer, &self.topic).await?;
-        let producer = Producer::new(client, producer_config);
+        let producer = Producer::new(client, config);
         let mut bar = Bar::new(self.cluster.output, "measuring", RECORDS);
         let stop = stopped_by_signal()?;
         let measured = tokio::select! {
@@ -433,23 +412,16 @@ impl LatencyArgs {
 
     fn tell(&self, measured: &latency::Measured, rate: f64) -> anyhow::Result<()> {
         let (acknowledged, arrived) = (&measured.acknowledged, &measured.arrived);
-        match self.cluster.output {
-            Format::Json => {
-                let found = json!({
-                    "records": acknowledged.count(),
-                    "arrived": arrived.count(),
-                    "failed": measured.failed,
-                    "records_per_second": rate,
-                    "acknowledged_ms": latency_json(acknowledged),
-                    "arrived_ms": latency_json(arrived),
-                });
-                output::line(&found.to_string())
-            }
-            Format::Table => {
-                let table = latency_table(&[("acknowledged", acknowledged), ("arrived", arrived)]);
-                let sentence = format!("{} records at {rate} a second\n", acknowledged.count());
-                output::text(&(sentence + &table))
-            }
-        }
+        let json = json!({
+            "records": acknowledged.count(),
+            "arrived": arrived.count(),
+            "failed": measured.failed,
+            "records_per_second": rate,
+            "acknowledged_ms": latency_json(acknowledged),
+            "arrived_ms": latency_json(arrived),
+        });
+        let table = latency_table(&[("acknowledged", acknowledged), ("arrived", arrived)]);
+        let page = format!("{} records at {rate} a second\n{table}", acknowledged.count());
+        output::either(self.cluster.output, &page, &json)
     }
 }

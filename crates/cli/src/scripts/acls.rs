@@ -8,99 +8,90 @@ use model::acl::{
     CLUSTER_NAME, Filter, Operation, PatternFilter, PatternType, Permission, ResourceType, Rule, WILDCARD,
 };
 
-use super::configs::connect;
+use super::admin::ask;
 use super::java;
-use super::options::{COMMAND_CONFIG, Misuse, Parsed, Script, flag, option, optional};
-use crate::args::with_runtime;
+use super::options::{Flag, Misuse, OF_EITHER, Parsed, Script, flag, option, optional};
 use crate::commands::acl::{of_a_consumer, of_a_producer};
 use crate::failure::Exit;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool helps to manage acls on kafka.",
-    flags: &[
-        COMMAND_CONFIG,
-        flag("add", "Add rules."),
-        option(
-            "allow-host",
-            "String: allow-host",
-            "From where --allow-principal may; without it, from everywhere.",
-        ),
-        option(
-            "allow-principal",
-            "String: allow-principal",
-            "Who may, as User:name; User:* is everybody.",
-        ),
-        option(
-            "bootstrap-controller",
-            "String: controller to connect to",
-            "Controllers to ask, host:port,..",
-        ),
-        option(
-            "bootstrap-server",
-            "String: server to connect to",
-            "Brokers to ask first, host:port,..",
-        ),
-        flag("cluster", "Rules of the cluster itself."),
-        flag("consumer", "Read and Describe on --topic, and Read on --group."),
-        option(
-            "delegation-token",
-            "String: delegation-token",
-            "A token; * for all.",
-        ),
-        option(
-            "deny-host",
-            "String: deny-host",
-            "From where --deny-principal may not; without it, from nowhere.",
-        ),
-        option(
-            "deny-principal",
-            "String: deny-principal",
-            "Who may not, whatever other rules allow.",
-        ),
-        flag("force", "Remove without asking."),
-        option("group", "String: group", "A group; * for all."),
-        flag(
-            "idempotent",
-            "With --producer: IdempotentWrite on the cluster too.",
-        ),
-        flag("list", "List the rules of the resources that are named, or all."),
-        option(
-            "operation",
-            "String",
-            "Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, \
-             IdempotentWrite, CreateTokens, DescribeTokens, TwoPhaseCommit, or All, which is the default.",
-        ),
-        optional(
-            "principal",
-            "String: principal",
-            "With --list: only the rules that name this one.",
-        ),
-        flag(
-            "producer",
-            "Write, Describe and Create on --topic; Write and Describe on --transactional-id.",
-        ),
-        flag("remove", "Remove rules."),
-        option(
-            "resource-pattern-type",
-            "ANY|MATCH|LITERAL|PREFIXED",
-            "How names are meant; LITERAL is the default. To list and remove: ANY is either kind with that very name, \
-             MATCH every rule that holds for it.",
-        ),
-        option("topic", "String: topic", "A topic; * for all."),
-        option(
-            "transactional-id",
-            "String: transactional-id",
-            "A transactional id; * for all.",
-        ),
-        option(
-            "user-principal",
-            "String: user-principal",
-            "A user, for CreateTokens and DescribeTokens.",
-        ),
-    ],
+    flags: &[OF_EITHER, FLAGS],
     program: None,
+    run,
 };
+
+const FLAGS: &[Flag] = &[
+    flag("add", "Add rules."),
+    option(
+        "allow-host",
+        "String: allow-host",
+        "From where --allow-principal may; without it, from everywhere.",
+    ),
+    option(
+        "allow-principal",
+        "String: allow-principal",
+        "Who may, as User:name; User:* is everybody.",
+    ),
+    flag("cluster", "Rules of the cluster itself."),
+    flag("consumer", "Read and Describe on --topic, and Read on --group."),
+    option(
+        "delegation-token",
+        "String: delegation-token",
+        "A token; * for all.",
+    ),
+    option(
+        "deny-host",
+        "String: deny-host",
+        "From where --deny-principal may not; without it, from nowhere.",
+    ),
+    option(
+        "deny-principal",
+        "String: deny-principal",
+        "Who may not, whatever other rules allow.",
+    ),
+    flag("force", "Remove without asking."),
+    option("group", "String: group", "A group; * for all."),
+    flag(
+        "idempotent",
+        "With --producer: IdempotentWrite on the cluster too.",
+    ),
+    flag("list", "List the rules of the resources that are named, or all."),
+    option(
+        "operation",
+        "String",
+        "Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, \
+         IdempotentWrite, CreateTokens, DescribeTokens, TwoPhaseCommit, or All, which is the default.",
+    ),
+    optional(
+        "principal",
+        "String: principal",
+        "With --list: only the rules that name this one.",
+    ),
+    flag(
+        "producer",
+        "Write, Describe and Create on --topic; Write and Describe on --transactional-id.",
+    ),
+    flag("remove", "Remove rules."),
+    option(
+        "resource-pattern-type",
+        "ANY|MATCH|LITERAL|PREFIXED",
+        "How names are meant; LITERAL is the default. To list and remove: ANY is either kind with that very name, \
+         MATCH every rule that holds for it.",
+    ),
+    option("topic", "String: topic", "A topic; * for all."),
+    option(
+        "transactional-id",
+        "String: transactional-id",
+        "A transactional id; * for all.",
+    ),
+    option(
+        "user-principal",
+        "String: user-principal",
+        "A user, for CreateTokens and DescribeTokens.",
+    ),
+];
 
 const RESOURCES: [(&str, ResourceType); 5] = [
     ("topic", ResourceType::Topic),
@@ -129,15 +120,12 @@ struct Entry {
 
 type Plan = Vec<(Pattern, BTreeSet<Entry>)>;
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "add" => add(&client, parsed).await,
-            "remove" => remove(&client, parsed).await,
-            _ => list(&client, parsed).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "add" => add(client, parsed).await,
+        "remove" => remove(client, parsed).await,
+        _ => list(client, parsed).await,
     });
     outcome.or_else(|error| {
         let reason = java::exception_of(&error.downcast::<ClientError>()?);
@@ -157,9 +145,7 @@ fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
         let text = format!("{one} of --bootstrap-server or --bootstrap-controller must be specified");
         return Err(Misuse::with_usage(text));
     }
-    let action = parsed.exactly_one(&["add", "remove", "list"]).map_err(|_| {
-        Misuse::with_usage("Command must include exactly one action: --list, --add, --remove. ")
-    })?;
+    let action = parsed.action(&["add", "remove", "list"], "--list, --add, --remove. ")?;
     parsed.forbid_with(
         "list",
         &[

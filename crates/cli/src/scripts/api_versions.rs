@@ -5,21 +5,21 @@ use std::collections::BTreeMap;
 use client::{Client, Versions};
 use wire::api::{ApiKey, Listeners};
 
+use super::admin::ask;
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Parsed, Script};
-use super::topics::connect;
-use crate::args::with_runtime;
+use super::options::{OF_BROKERS, Parsed, Script};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script shows which versions of which APIs each broker serves.",
-    flags: &[BOOTSTRAP_SERVER, COMMAND_CONFIG],
+    flags: &[OF_BROKERS],
     program: None,
+    run,
 };
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     parsed.require("bootstrap-server")?;
-    with_runtime(async { print(&connect(parsed)?).await })
+    ask(parsed, async |client| print(client).await)
 }
 
 /// A node that does not answer has a line that says so, and the others are shown all the same.

@@ -2,45 +2,45 @@
 
 use client::{Client, ClientError, ConfigChange, ConfigDetail, ConfigResource, CreateMode};
 
+use super::admin::ask;
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use crate::failure::Exit;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script shows and changes subscriptions to the metrics of clients.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        flag(
-            "alter",
-            "Make or change a subscription; an empty value takes a setting back.",
-        ),
-        flag("delete", "Delete a subscription."),
-        flag("describe", "Show the settings of one subscription, or of all."),
-        flag("generate-name", "With --alter: choose a random name."),
-        option(
-            "interval",
-            "String: push interval",
-            "Milliseconds between pushes.",
-        ),
-        flag("list", "List subscriptions."),
-        option(
-            "match",
-            "String: k1=v1,k2=v2",
-            "Which clients, as in client_id=REGEX.",
-        ),
-        option(
-            "metrics",
-            "String: m1,m2",
-            "Prefixes of the names of metrics; * for all.",
-        ),
-        option("name", "String: name", "The subscription."),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
+    run,
 };
+
+const FLAGS: &[Flag] = &[
+    flag(
+        "alter",
+        "Make or change a subscription; an empty value takes a setting back.",
+    ),
+    flag("delete", "Delete a subscription."),
+    flag("describe", "Show the settings of one subscription, or of all."),
+    flag("generate-name", "With --alter: choose a random name."),
+    option(
+        "interval",
+        "String: push interval",
+        "Milliseconds between pushes.",
+    ),
+    flag("list", "List subscriptions."),
+    option(
+        "match",
+        "String: k1=v1,k2=v2",
+        "Which clients, as in client_id=REGEX.",
+    ),
+    option(
+        "metrics",
+        "String: m1,m2",
+        "Prefixes of the names of metrics; * for all.",
+    ),
+    option("name", "String: name", "The subscription."),
+];
 
 /// Flags, and the keys that they set.
 const SETTINGS: [(&str, &str); 3] = [
@@ -49,15 +49,12 @@ const SETTINGS: [(&str, &str); 3] = [
     ("metrics", "metrics"),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "list" => output::line(&names(&client).await?.join("\n")),
-            "describe" => describe(&client, parsed.get("name")).await,
-            _ => change(&client, parsed).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "list" => output::line(&names(client).await?.join("\n")),
+        "describe" => describe(client, parsed.get("name")).await,
+        _ => change(client, parsed).await,
     });
     outcome.or_else(|error| {
         let reason = match error.downcast::<ClientError>()? {
@@ -72,13 +69,10 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
 }
 
 fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
-    let action = parsed
-        .exactly_one(&["alter", "delete", "describe", "list"])
-        .map_err(|_| {
-            Misuse::with_usage(
-                "Command must include exactly one action: --alter, --delete, --describe or --list.",
-            )
-        })?;
+    let action = parsed.action(
+        &["alter", "delete", "describe", "list"],
+        "--alter, --delete, --describe or --list.",
+    )?;
     parsed.forbid_with("list", &["name"])?;
     if action != "alter" {
         parsed.forbid_with(action, &["generate-name", "interval", "match", "metrics"])?;

@@ -6,8 +6,9 @@ use std::time::Duration;
 use client::{Client, ClientConfig, Consumer, ConsumerConfig, OffsetReset};
 use model::TopicPartition;
 
+use super::admin::configured;
 use super::formatter::Formatter;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option};
+use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
 use crate::commands::consume::{Ended, Limits, Tally, close, read};
 use crate::failure::Exit;
@@ -15,16 +16,14 @@ use crate::signals::StopSignals;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script reads records of topics and prints them.",
-    flags: &FLAGS,
+    flags: &[OF_CONSOLES, FLAGS],
     program: None,
+    run,
 };
 
-const FLAGS: [Flag; 24] = [
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
+/// Flags that `kafka-console-share-consumer` has too.
+pub(super) const OF_CONSOLES: &[Flag] = &[
+    BOOTSTRAP_SERVER,
     option(
         "command-config",
         "String: file",
@@ -40,11 +39,6 @@ const FLAGS: [Flag; 24] = [
         "String: key=value",
         "(DEPRECATED) The old name of --command-property.",
     ),
-    option(
-        "consumer.config",
-        "String: file",
-        "(DEPRECATED) The old name of --command-config.",
-    ),
     flag(
         "enable-systest-events",
         "Also print that the consumer was closed.",
@@ -58,6 +52,27 @@ const FLAGS: [Flag; 24] = [
         "formatter-config",
         "String: file",
         "A file with settings of the formatter.",
+    ),
+    option("key-deserializer", "String: class", "How keys are read."),
+    option(
+        "max-messages",
+        "Integer: num_messages",
+        "End after this many records.",
+    ),
+    option(
+        "property",
+        "String: key=value",
+        "(DEPRECATED) The old name of --formatter-property.",
+    ),
+    option("topic", "String: topic", "The topic to read."),
+    option("value-deserializer", "String: class", "How values are read."),
+];
+
+const FLAGS: &[Flag] = &[
+    option(
+        "consumer.config",
+        "String: file",
+        "(DEPRECATED) The old name of --command-config.",
     ),
     option(
         "formatter-property",
@@ -84,23 +99,12 @@ const FLAGS: [Flag; 24] = [
         "String",
         "read_committed leaves out what is not committed (default: read_uncommitted).",
     ),
-    option("key-deserializer", "String: class", "How keys are read."),
-    option(
-        "max-messages",
-        "Integer: num_messages",
-        "End after this many records.",
-    ),
     option(
         "offset",
         "String: consume offset",
         "With --partition: an offset, earliest, or latest (default: latest).",
     ),
     option("partition", "Integer: partition", "Read this partition only."),
-    option(
-        "property",
-        "String: key=value",
-        "(DEPRECATED) The old name of --formatter-property.",
-    ),
     flag(
         "skip-message-on-error",
         "Go on after a record that cannot be printed.",
@@ -110,8 +114,6 @@ const FLAGS: [Flag; 24] = [
         "Long: timeout_ms",
         "End when no record came for so long.",
     ),
-    option("topic", "String: topic", "The topic to read."),
-    option("value-deserializer", "String: class", "How values are read."),
     option(
         "whitelist",
         "String",
@@ -131,33 +133,25 @@ const RENAMED: [(&str, &str); 3] = [
     ("consumer.config", "command-config"),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     check(parsed)?;
     crate::output::text(&parsed.renamed(&RENAMED, "Option")?)?;
     let formatter = formatter(parsed)?;
-    let (client_config, consumer_config) = configs(parsed)?;
+    let configs = configs(parsed)?;
     let limits = Limits {
         max: parsed.number("max-messages")?,
         idle: parsed.number("timeout-ms")?.map(Duration::from_millis),
         ends: None,
     };
-    with_runtime(consume(
-        parsed,
-        client_config,
-        consumer_config,
-        &formatter,
-        &limits,
-    ))
+    with_runtime(consume(parsed, configs, &formatter, &limits))
 }
 
 pub(super) fn formatter(parsed: &Parsed) -> anyhow::Result<Formatter> {
     let mut settings = parsed.settings(&["formatter-config"], &["property", "formatter-property"])?;
-    for (flag, key) in [
+    settings.extend(parsed.as_settings(&[
         ("key-deserializer", "key.deserializer"),
         ("value-deserializer", "value.deserializer"),
-    ] {
-        settings.extend(parsed.get(flag).map(|class| (key.to_owned(), class.to_owned())));
-    }
+    ]));
     Ok(Formatter::new(parsed.get("formatter"), &settings)?)
 }
 
@@ -169,17 +163,12 @@ fn check(parsed: &Parsed) -> Result<(), Misuse> {
     }
     parsed.require("bootstrap-server")?;
     parsed.renamed(&RENAMED, "Option")?;
-    let together = |a: &str, b: &str| {
-        let conflict = parsed.has(a) && parsed.has(b);
-        let message = format!("Options {a} and {b} cannot be specified together.");
-        if conflict {
-            Err(Misuse::with_usage(message))
-        } else {
-            Ok(())
+    for (a, b) in [("group", "partition"), ("from-beginning", "offset")] {
+        if parsed.has(a) && parsed.has(b) {
+            let message = format!("Options {a} and {b} cannot be specified together.");
+            return Err(Misuse::with_usage(message));
         }
-    };
-    together("group", "partition")?;
-    together("from-beginning", "offset")?;
+    }
     if parsed.has("partition") && !parsed.has("topic") {
         return Err(Misuse::with_usage(
             "The topic is required when partition is specified.",
@@ -211,26 +200,18 @@ fn start(parsed: &Parsed) -> Result<Result<i64, OffsetReset>, Misuse> {
 }
 
 fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ConsumerConfig)> {
-    let mut client = ClientConfig {
-        client_id: "console-consumer".to_owned(),
-        ..ClientConfig::default()
-    };
-    let mut consumer = ConsumerConfig::default();
     let mut settings = parsed.settings(
         &["consumer.config", "command-config"],
         &["consumer-property", "command-property"],
     )?;
     let given = |settings: &[(String, String)], key: &str| settings.iter().any(|(known, _)| known == key);
-    let mut put = |key: &str, value: &str| settings.push((key.to_owned(), value.to_owned()));
-    put("bootstrap.servers", parsed.require("bootstrap-server")?);
-    if let Some(level) = parsed.get("isolation-level") {
-        put("isolation.level", level);
-    }
-    if let Some(group) = parsed.get("group") {
-        put("group.id", group);
-    }
+    settings.extend(parsed.as_settings(&[
+        ("bootstrap-server", "bootstrap.servers"),
+        ("isolation-level", "isolation.level"),
+        ("group", "group.id"),
+    ]));
     if parsed.has("from-beginning") {
-        put("auto.offset.reset", "earliest");
+        settings.push(("auto.offset.reset".to_owned(), "earliest".to_owned()));
     }
     if !parsed.has("partition") && !given(&settings, "group.id") {
         // A group that is used once: its offsets would be of no use to anybody.
@@ -240,15 +221,12 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ConsumerConfig)> {
             settings.push(("enable.auto.commit".to_owned(), "false".to_owned()));
         }
     }
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut consumer, &mut client], pairs)?;
-    Ok((client, consumer))
+    configured("console-consumer", ConsumerConfig::default(), &settings)
 }
 
 async fn consume(
     parsed: &Parsed,
-    client_config: ClientConfig,
-    consumer_config: ConsumerConfig,
+    (client_config, consumer_config): (ClientConfig, ConsumerConfig),
     formatter: &Formatter,
     limits: &Limits,
 ) -> anyhow::Result<()> {

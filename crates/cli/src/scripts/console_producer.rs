@@ -6,8 +6,9 @@ use bytes::Bytes;
 use client::{ClientConfig, ClientError, Producer, ProducerConfig, ProducerRecord, Sent};
 use wire::records::RecordHeader;
 
+use super::admin::configured;
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option, optional};
 use crate::args::with_runtime;
 use crate::commands::produce::lines_of;
 use crate::commands::record_input::find;
@@ -16,21 +17,18 @@ use crate::signals::{GRACE, StopSignals};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script writes the lines of its input to a topic.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
+    run,
 };
 
-const FLAGS: [Flag; 25] = [
+const FLAGS: &[Flag] = &[
     option(
         "batch-size",
         "Integer: bytes",
         "A batch is sent when it has this many bytes (default: 16384).",
     ),
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
+    BOOTSTRAP_SERVER,
     option(
         "command-config",
         "String: file",
@@ -149,7 +147,7 @@ const FLAG_SETTINGS: [(&str, &str, Option<&str>); 8] = [
     ("metadata-expiry-ms", "metadata.max.age.ms", None),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let topic = parsed.require("topic")?.to_owned();
     parsed.require("bootstrap-server")?;
     let renamed = [
@@ -181,11 +179,6 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
 
 /// The settings: the script's defaults and flags, then the file's, then those given one by one.
 fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
-    let mut client = ClientConfig {
-        client_id: "console-producer".to_owned(),
-        ..ClientConfig::default()
-    };
-    let mut producer = ProducerConfig::default();
     let mut settings: Vec<(String, String)> = Vec::new();
     for (flag, key, default) in FLAG_SETTINGS {
         let value = parsed.get(flag).or(default);
@@ -203,11 +196,8 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
         &["producer.config", "command-config"],
         &["producer-property", "command-property"],
     )?);
-    let servers = parsed.require("bootstrap-server")?;
-    settings.push(("bootstrap.servers".to_owned(), servers.to_owned()));
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut producer, &mut client], pairs)?;
-    Ok((client, producer))
+    settings.extend(parsed.as_settings(&[("bootstrap-server", "bootstrap.servers")]));
+    configured("console-producer", ProducerConfig::default(), &settings)
 }
 
 /// Sends a record for each line. What cannot be delivered is reported and left out, as the script does; a line that

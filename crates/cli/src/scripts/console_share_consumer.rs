@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use client::{Acknowledge, Client, ClientConfig, ShareConsumerConfig, ShareRecord};
 
-use super::console_consumer::{ending, formatter, say_total};
+use super::admin::configured;
+use super::console_consumer::{OF_CONSOLES, ending, formatter, say_total};
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
 use crate::args::with_runtime;
 use crate::commands::consume::Limits;
@@ -13,52 +14,19 @@ use crate::commands::consume_shared::{Repeats, Sharing, read};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script reads records of a topic in a share group and prints them.",
-    flags: &FLAGS,
+    flags: &[OF_CONSOLES, FLAGS],
     program: None,
+    run,
 };
 
 /// The name of the client, and of its group where none is given.
 const NAME: &str = "console-share-consumer";
 
-const FLAGS: [Flag; 19] = [
-    option(
-        "bootstrap-server",
-        "String: server to connect to",
-        "REQUIRED: brokers to ask first, host:port,..",
-    ),
-    option(
-        "command-config",
-        "String: file",
-        "A file with settings of the consumer.",
-    ),
-    option(
-        "command-property",
-        "String: key=value",
-        "A setting of the consumer. Several times for several.",
-    ),
+const FLAGS: &[Flag] = &[
     option(
         "consumer-config",
         "String: file",
         "(DEPRECATED) The old name of --command-config.",
-    ),
-    option(
-        "consumer-property",
-        "String: key=value",
-        "(DEPRECATED) The old name of --command-property.",
-    ),
-    flag(
-        "enable-systest-events",
-        "Also print that the consumer was closed.",
-    ),
-    option(
-        "formatter",
-        "String: class",
-        "How records are printed: one of Kafka's formatters.",
-    ),
-    option(
-        "formatter-config",
-        "String: file",
-        "A file with settings of the formatter.",
     ),
     option(
         "formatter-property",
@@ -69,17 +37,6 @@ const FLAGS: [Flag; 19] = [
         "group",
         "String: share group id",
         "The share group (default: console-share-consumer).",
-    ),
-    option("key-deserializer", "String: class", "How keys are read."),
-    option(
-        "max-messages",
-        "Integer: num_messages",
-        "End after this many records.",
-    ),
-    option(
-        "property",
-        "String: key=value",
-        "(DEPRECATED) The old name of --formatter-property.",
     ),
     flag("reject", "Reject records once they are printed."),
     flag(
@@ -92,8 +49,6 @@ const FLAGS: [Flag; 19] = [
         "Integer: timeout_ms",
         "End when no record came for so long.",
     ),
-    option("topic", "String: topic", "The topic to read."),
-    option("value-deserializer", "String: class", "How values are read."),
 ];
 
 /// Old names and their new ones.
@@ -103,7 +58,7 @@ const RENAMED: [(&str, &str); 3] = [
     ("property", "formatter-property"),
 ];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let topic = parsed.get("topic");
     let topics = [topic
         .ok_or_else(|| Misuse::with_usage("--topic is a required argument"))?
@@ -151,15 +106,8 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ShareConsumerConfig
         &["consumer-config", "command-config"],
         &["consumer-property", "command-property"],
     )?;
-    settings.push((
-        "bootstrap.servers".to_owned(),
-        parsed.require("bootstrap-server")?.to_owned(),
-    ));
-    settings.extend(
-        parsed
-            .get("group")
-            .map(|group| ("group.id".to_owned(), group.to_owned())),
-    );
+    parsed.require("bootstrap-server")?;
+    settings.extend(parsed.as_settings(&[("bootstrap-server", "bootstrap.servers"), ("group", "group.id")]));
     let named = settings.iter().filter(|(key, _)| key == "group.id");
     let groups: BTreeSet<String> = named.map(|(_, group)| format!("'{group}'")).collect();
     if groups.len() > 1 {
@@ -168,17 +116,11 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ShareConsumerConfig
             format!("The group ids provided in different places do not match. Detected group ids: {groups}");
         return Err(Misuse::with_usage(message).into());
     }
-    let mut client = ClientConfig {
-        client_id: NAME.to_owned(),
-        ..ClientConfig::default()
-    };
-    let mut consumer = ShareConsumerConfig {
+    let consumer = ShareConsumerConfig {
         group_id: Some(NAME.to_owned()),
         ..ShareConsumerConfig::default()
     };
-    let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    client::apply_settings(&mut [&mut consumer, &mut client], pairs)?;
-    Ok((client, consumer))
+    configured(NAME, consumer, &settings)
 }
 
 #[cfg(test)]

@@ -5,13 +5,13 @@ use base64::engine::general_purpose::STANDARD;
 use client::{Client, ClientError, DelegationToken, NewToken, TokenHmac};
 
 use super::acls::principals;
+use super::admin::ask;
+use super::columns::{Align, Table};
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option, optional};
-use super::topics::connect;
-use crate::args::with_runtime;
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
 use crate::commands::token::password;
 use crate::failure::Exit;
-use crate::output;
+use crate::output::{self, joined};
 use crate::times::Moment;
 
 const LIFETIME: &str = "max-life-time-period";
@@ -22,47 +22,45 @@ const RENEWER: &str = "renewer-principal";
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool helps to create, renew, expire, or describe delegation tokens.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        flag("create", "Make a token."),
-        flag(
-            "describe",
-            "Show the tokens of --owner-principal, or all that you may see.",
-        ),
-        flag("expire", "End a token."),
-        option(
-            EXPIRY_PERIOD,
-            "Long",
-            "Milliseconds until it ends; -1 is at once.",
-        ),
-        option("hmac", "String", "The token's secret, in Base64."),
-        option(
-            LIFETIME,
-            "Long",
-            "Milliseconds that it can be renewed; -1 leaves that to the cluster.",
-        ),
-        optional(OWNER, "String", "Its owner, as User:name."),
-        flag("renew", "Have a token last longer."),
-        option(
-            RENEW_PERIOD,
-            "Long",
-            "Milliseconds that it lasts from now; -1 leaves that to the cluster.",
-        ),
-        optional(RENEWER, "String", "Who else may renew it, as User:name."),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
+    run,
 };
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+const FLAGS: &[Flag] = &[
+    flag("create", "Make a token."),
+    flag(
+        "describe",
+        "Show the tokens of --owner-principal, or all that you may see.",
+    ),
+    flag("expire", "End a token."),
+    option(
+        EXPIRY_PERIOD,
+        "Long",
+        "Milliseconds until it ends; -1 is at once.",
+    ),
+    option("hmac", "String", "The token's secret, in Base64."),
+    option(
+        LIFETIME,
+        "Long",
+        "Milliseconds that it can be renewed; -1 leaves that to the cluster.",
+    ),
+    optional(OWNER, "String", "Its owner, as User:name."),
+    flag("renew", "Have a token last longer."),
+    option(
+        RENEW_PERIOD,
+        "Long",
+        "Milliseconds that it lasts from now; -1 leaves that to the cluster.",
+    ),
+    optional(RENEWER, "String", "Who else may renew it, as User:name."),
+];
+
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let action = check(parsed)?;
-    let outcome = with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "create" => create(&client, parsed).await,
-            "describe" => describe(&client, parsed).await,
-            _ => change(&client, parsed, action).await,
-        }
+    let outcome = ask(parsed, async |client| match action {
+        "create" => create(client, parsed).await,
+        "describe" => describe(client, parsed).await,
+        _ => change(client, parsed, action).await,
     });
     outcome.or_else(|error| {
         eprintln!("{}", java::exception_of(&error.downcast::<ClientError>()?));
@@ -71,13 +69,10 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
 }
 
 fn check(parsed: &Parsed) -> Result<&'static str, Misuse> {
-    let action = parsed
-        .exactly_one(&["create", "renew", "expire", "describe"])
-        .map_err(|_| {
-            Misuse::with_usage(
-                "Command must include exactly one action: --create, --renew, --expire or --describe",
-            )
-        })?;
+    let action = parsed.action(
+        &["create", "renew", "expire", "describe"],
+        "--create, --renew, --expire or --describe",
+    )?;
     let (needed, forbidden): (&[&str], &[&str]) = match action {
         "create" => (&[LIFETIME], &["hmac", RENEW_PERIOD, EXPIRY_PERIOD]),
         "renew" => (
@@ -161,35 +156,17 @@ fn date(milliseconds: i64) -> String {
     minute.replace(' ', "T")
 }
 
+/// Each line has an empty one before it.
 fn table(tokens: &[DelegationToken]) -> String {
-    let row = |cells: [String; 8]| {
-        let [id, hmac, owner, requester, renewers, issued, expires, max] = cells;
-        format!(
-            "\n{id:15} {hmac:30} {owner:15} {requester:15} {renewers:25} {issued:15} {expires:15} {max:15}\n"
-        )
-    };
-    let head = [
-        "TOKENID",
-        "HMAC",
-        "OWNER",
-        "REQUESTER",
-        "RENEWERS",
-        "ISSUEDATE",
-        "EXPIRYDATE",
-        "MAXDATE",
-    ];
-    let mut text = row(head.map(str::to_owned));
-    for token in tokens {
-        text += &row([
-            token.id.clone(),
-            password(token),
-            token.owner.clone(),
-            token.requester.clone(),
-            list(&token.renewers),
-            date(token.issued_ms),
-            date(token.expires_ms),
-            date(token.max_ms),
-        ]);
-    }
-    text
+    let table = Table::of(tokens)
+        .fixed("TOKENID", 15, |it| &it.id)
+        .fixed("HMAC", 30, password)
+        .fixed("OWNER", 15, |it| &it.owner)
+        .fixed("REQUESTER", 15, |it| &it.requester)
+        .fixed("RENEWERS", 25, |it| list(&it.renewers))
+        .fixed("ISSUEDATE", 15, |it| date(it.issued_ms))
+        .fixed("EXPIRYDATE", 15, |it| date(it.expires_ms))
+        .fixed("MAXDATE", 15, |it| date(it.max_ms));
+    let text = table.text(Align::Padded);
+    format!("\n{}\n", joined(text.lines(), "\n\n"))
 }

@@ -1,5 +1,6 @@
 //! `kafka-e2e-latency`: its flags and its lines. One record at a time: sent, acknowledged, read, then the next.
 
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use client::{
@@ -8,6 +9,7 @@ use client::{
 };
 use wire::records::RecordHeader;
 
+use super::admin::apply;
 use super::options::{Flag, Misuse, Parsed, Script, option, optional};
 use crate::args::{PATIENCE, with_runtime};
 use crate::output;
@@ -16,11 +18,12 @@ use crate::perf::payload::{Payload, Random};
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool measures end-to-end latency in Kafka by sending messages and timing their reception.",
-    flags: &FLAGS,
+    flags: &[FLAGS],
     program: None,
+    run,
 };
 
-const FLAGS: [Flag; 10] = [
+const FLAGS: &[Flag] = &[
     option(
         "bootstrap-server",
         "String: bootstrap-server",
@@ -80,15 +83,17 @@ const POSITIONAL: [&str; 6] = [
 /// How long a record may take to arrive.
 const ARRIVAL: Duration = Duration::from_secs(60);
 
-/// Arguments without names, as older versions took them, with their names.
-pub(super) fn named(arguments: &[String]) -> Result<Vec<String>, Misuse> {
-    if arguments.is_empty() || arguments.iter().any(|argument| argument == "--bootstrap-server") {
-        return Ok(arguments.to_vec());
+pub(super) fn start(arguments: &[String]) -> ExitCode {
+    match named(arguments) {
+        Ok(arguments) => super::run(&SCRIPT, &arguments),
+        Err(misuse) => SCRIPT.refuse(&misuse),
     }
-    if arguments
-        .iter()
-        .any(|argument| argument.starts_with("--bootstrap-server=") || argument == "--version")
-    {
+}
+
+/// Arguments without names, as older versions took them, with their names.
+fn named(arguments: &[String]) -> Result<Vec<String>, Misuse> {
+    let is_name = |it: &String| it == "--version" || it.split('=').next() == Some("--bootstrap-server");
+    if arguments.is_empty() || arguments.iter().any(is_name) {
         return Ok(arguments.to_vec());
     }
     if !(5..=6).contains(&arguments.len()) {
@@ -124,19 +129,13 @@ struct Task {
     consumer: ConsumerConfig,
 }
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     with_runtime(measure(Task::read(parsed)?))
 }
 
 impl Task {
     fn read(parsed: &Parsed) -> anyhow::Result<Task> {
-        for name in [
-            "bootstrap-server",
-            "topic",
-            "num-records",
-            "producer-acks",
-            "record-size",
-        ] {
+        for name in &POSITIONAL[..5] {
             parsed.require(name)?;
         }
         let acks = parsed.require("producer-acks")?;
@@ -172,8 +171,7 @@ impl Task {
             ConsumerConfig::default(),
         );
         let settings = parsed.settings(&["command-config"], &[])?;
-        let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        client::apply_settings(&mut [&mut client, &mut producer, &mut consumer], pairs)?;
+        apply(&mut [&mut client, &mut producer, &mut consumer], &settings)?;
         client.set("bootstrap.servers", parsed.require("bootstrap-server")?)?;
         producer.set("acks", acks)?;
         producer.linger = Duration::ZERO;

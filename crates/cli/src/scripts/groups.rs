@@ -2,51 +2,47 @@
 
 use client::ListedGroup;
 
-use super::columns::{Align, Column, table};
+use super::admin::ask;
+use super::columns::{Align, Table};
 use super::consumer_groups::capitalized;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script lists groups of all types.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        flag("consumer", "Only groups of consumers, of either protocol."),
-        option(
-            "group-type",
-            "String: type",
-            "Only groups of this type: classic, consumer, share or streams.",
-        ),
-        flag("list", "List groups."),
-        option(
-            "protocol",
-            "String: protocol",
-            "Only groups of this type of protocol.",
-        ),
-        flag("share", "Only share groups."),
-        flag("streams", "Only streams groups."),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
+    run,
 };
+
+const FLAGS: &[Flag] = &[
+    flag("consumer", "Only groups of consumers, of either protocol."),
+    option(
+        "group-type",
+        "String: type",
+        "Only groups of this type: classic, consumer, share or streams.",
+    ),
+    flag("list", "List groups."),
+    option(
+        "protocol",
+        "String: protocol",
+        "Only groups of this type of protocol.",
+    ),
+    flag("share", "Only share groups."),
+    flag("streams", "Only streams groups."),
+];
 
 const TYPES: [&str; 4] = ["classic", "consumer", "share", "streams"];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     check(parsed)?;
-    let listed = with_runtime(async { anyhow::Ok(connect(parsed)?.list_groups(&[], &[]).await?) })?;
+    let listed = ask(parsed, async |client| Ok(client.list_groups(&[], &[]).await?))?;
     output::text(&list(&listed, parsed))
 }
 
 fn check(parsed: &Parsed) -> Result<(), Misuse> {
     parsed.require("bootstrap-server")?;
-    if !parsed.has("list") {
-        return Err(Misuse::with_usage(
-            "Command must include exactly one action: --list.",
-        ));
-    }
+    parsed.action(&["list"], "--list.")?;
     parsed.forbid_with("consumer", &["group-type", "protocol", "share", "streams"])?;
     parsed.forbid_with("share", &["group-type", "protocol", "streams"])?;
     parsed.forbid_with("streams", &["group-type", "protocol"])?;
@@ -71,20 +67,16 @@ fn list(listed: &[ListedGroup], parsed: &Parsed) -> String {
                 .is_none_or(|name| name == group.protocol_type)
             && (!parsed.has("consumer") || matches!(&*group.protocol_type, "" | "consumer"))
     };
-    let row = |group: &ListedGroup| {
-        vec![
-            group.id.clone(),
-            capitalized(&group.group_type),
-            group.protocol_type.clone(),
-        ]
-    };
-    let rows: Vec<_> = listed.iter().filter(is_asked).map(row).collect();
-    let width = rows.iter().flatten().map(String::len).fold(20, usize::max);
-    table(
-        &["GROUP", "TYPE", "PROTOCOL"].map(|name| Column::new(name, width)),
-        &rows,
-        Align::Padded,
-    )
+    let groups: Vec<_> = listed.iter().filter(is_asked).collect();
+    let cells = groups
+        .iter()
+        .flat_map(|it| [&it.id, &it.group_type, &it.protocol_type]);
+    let width = cells.map(String::len).fold(20, usize::max);
+    Table::of(groups)
+        .fixed("GROUP", width, |it| &it.id)
+        .fixed("TYPE", width, |it| capitalized(&it.group_type))
+        .fixed("PROTOCOL", width, |it| &it.protocol_type)
+        .text(Align::Padded)
 }
 
 #[cfg(test)]

@@ -5,29 +5,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use client::{LogDirDescription, ReplicaOnDisk};
 use serde_json::json;
 
+use super::admin::ask;
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, COMMAND_CONFIG, Misuse, Parsed, Script, flag, option};
-use super::topics::connect;
-use crate::args::with_runtime;
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script shows what partitions take in the log directories of brokers.",
-    flags: &[
-        BOOTSTRAP_SERVER,
-        COMMAND_CONFIG,
-        option(
-            "broker-list",
-            "String: Broker list",
-            "Only these brokers, as 1,2,3.",
-        ),
-        flag("describe", "REQUIRED: show the directories."),
-        option("topic-list", "String: Topic list", "Only these topics, as a,b,c."),
-    ],
+    flags: &[OF_BROKERS, FLAGS],
     program: None,
+    run,
 };
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
+const FLAGS: &[Flag] = &[
+    option(
+        "broker-list",
+        "String: Broker list",
+        "Only these brokers, as 1,2,3.",
+    ),
+    flag("describe", "REQUIRED: show the directories."),
+    option("topic-list", "String: Topic list", "Only these topics, as a,b,c."),
+];
+
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
     parsed.require("bootstrap-server")?;
     if !parsed.has("describe") {
         parsed.require("describe")?;
@@ -42,8 +42,7 @@ pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let topics: BTreeSet<&str> = items("topic-list").collect();
     let named: Result<BTreeSet<i32>, _> = items("broker-list").map(str::parse).collect();
     let named = named.map_err(|_| Misuse::plain("--broker-list takes ids of brokers, as 1,2,3"))?;
-    with_runtime(async {
-        let client = connect(parsed)?;
+    ask(parsed, async |client| {
         let nodes = client.describe_cluster().await?.nodes;
         let all: BTreeSet<i32> = nodes
             .iter()
@@ -101,6 +100,5 @@ fn dir_json(dir: &LogDirDescription, topics: &BTreeSet<&str>) -> String {
 }
 
 pub(super) fn joined(items: impl IntoIterator<Item: ToString>) -> String {
-    let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    texts.join(",")
+    output::joined(items, ",")
 }

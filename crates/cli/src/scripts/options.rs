@@ -6,6 +6,8 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::str::FromStr;
 
+use anyhow::Context as _;
+
 /// Flags that every script has.
 const COMMON: [Flag; 2] = [
     flag("help", "Show what this script takes."),
@@ -24,13 +26,33 @@ pub(crate) const COMMAND_CONFIG: Flag = option(
     "A file with settings of the client.",
 );
 
+/// Those of scripts that ask brokers.
+pub(crate) const OF_BROKERS: &[Flag] = &[BOOTSTRAP_SERVER, COMMAND_CONFIG];
+
+/// Those of scripts that ask brokers or controllers.
+pub(crate) const OF_EITHER: &[Flag] = &[
+    COMMAND_CONFIG,
+    option(
+        "bootstrap-controller",
+        "String: controller to connect to",
+        "Controllers to ask, host:port,..",
+    ),
+    option(
+        "bootstrap-server",
+        "String: server to connect to",
+        "Brokers to ask first, host:port,..",
+    ),
+];
+
 /// A script: its flags, and what it is for.
 #[derive(Debug)]
 pub(crate) struct Script {
     pub(crate) about: &'static str,
-    pub(crate) flags: &'static [Flag],
+    /// Lists that it shares with others, and its own.
+    pub(crate) flags: &'static [&'static [Flag]],
     /// The name before mistakes in the words of argparse4j; those of jopt-simple without one.
     pub(crate) program: Option<&'static str>,
+    pub(crate) run: fn(&Parsed) -> anyhow::Result<()>,
 }
 
 /// A flag.
@@ -135,7 +157,7 @@ impl Script {
                 Some((name, value)) => (name, Some(value.to_owned())),
                 None => (given, None),
             };
-            let Some(flag) = self.flags.iter().chain(&COMMON).find(|flag| flag.name == name) else {
+            let Some(flag) = self.all_flags().find(|flag| flag.name == name) else {
                 return Err(self.mistake(
                     &format!("{name} is not a recognized option"),
                     &format!("unrecognized arguments: '--{name}'"),
@@ -175,6 +197,10 @@ impl Script {
         Ok(parsed)
     }
 
+    fn all_flags(&self) -> impl Iterator<Item = &Flag> {
+        self.flags.iter().copied().flatten().chain(&COMMON)
+    }
+
     /// A mistake in the words of the script's parser.
     fn mistake(&self, jopt_simple: &str, argparse4j: &str) -> Misuse {
         Misuse::with_usage(match self.program {
@@ -196,7 +222,7 @@ impl Script {
     fn usage(&self) -> String {
         const LEFT: usize = 41;
         const RIGHT: usize = 60;
-        let mut flags: Vec<&Flag> = self.flags.iter().chain(&COMMON).collect();
+        let mut flags: Vec<&Flag> = self.all_flags().collect();
         flags.sort_by_key(|flag| flag.name);
         let mut usage = format!("{:LEFT$}Description\n{:LEFT$}-----------\n", "Option", "------");
         for flag in flags {
@@ -282,6 +308,24 @@ impl Parsed {
         }
     }
 
+    /// The one action that was given; `listed` is how the script names them all.
+    pub(crate) fn action<'a>(&self, names: &[&'a str], listed: &str) -> Result<&'a str, Misuse> {
+        let misuse = |_| Misuse::with_usage(format!("Command must include exactly one action: {listed}"));
+        self.exactly_one(names).map_err(misuse)
+    }
+
+    /// The values of those flags that were given, each under the key that stands beside it.
+    pub(crate) fn as_settings(&self, keys: &[(&str, &str)]) -> Vec<(String, String)> {
+        let given = |(flag, key): &(&str, &str)| Some(((*key).to_owned(), self.get(flag)?.to_owned()));
+        keys.iter().filter_map(given).collect()
+    }
+
+    /// What is in the file that a flag names.
+    pub(crate) fn file(&self, name: &str) -> anyhow::Result<Vec<u8>> {
+        let path = self.require(name)?;
+        std::fs::read(path).with_context(|| format!("Unable to read file {path}"))
+    }
+
     /// Refuses a flag beside others that it makes no sense with.
     pub(crate) fn forbid_with(&self, name: &str, others: &[&str]) -> Result<(), Misuse> {
         let conflict = others.iter().find(|other| self.has(name) && self.has(other));
@@ -332,7 +376,7 @@ mod tests {
 
     const SCRIPT: Script = Script {
         about: "For a test.",
-        flags: &[
+        flags: &[&[
             flag("list", "List."),
             option(
                 "topic",
@@ -340,8 +384,9 @@ mod tests {
                 "The topic, of which there is much to say, so that this line is broken.",
             ),
             optional("state", "String", "The state."),
-        ],
+        ]],
         program: None,
+        run: |_| Ok(()),
     };
 
     fn parse(line: &str) -> Result<Parsed, Misuse> {

@@ -3,27 +3,31 @@
 
 mod tables;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use client::{Client, ClientError, ListedGroup, StreamsGroupDescription};
+use client::{Client, StreamsGroupDescription};
 use model::ErrorCode;
 
-use super::columns::{Align, Column, table};
-use super::consumer_groups::{active_state, delete_offsets, exported, reset_group, say_deleted, target};
+use super::admin::ask;
+use super::columns::{Align, Table};
+use super::consumer_groups::{
+    OF_GROUPS, as_scope, can_be_moved, delete_offsets, exported, groups_of, list_of, reset_group,
+    say_deleted, target, words,
+};
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option, optional};
-use super::topics::connect;
-use crate::args::with_runtime;
+use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
+use crate::commands::share_group::Keeping;
 use crate::commands::streams_group;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This script lists and describes streams groups, deletes them, their offsets and their internal topics, and moves them.",
-    flags: &FLAGS,
+    flags: &[OF_GROUPS, FLAGS],
     program: None,
+    run,
 };
 
-const FLAGS: [Flag; 30] = [
+const FLAGS: &[Flag] = &[
     flag("all-groups", "All streams groups."),
     flag(
         "all-input-topics",
@@ -35,12 +39,7 @@ const FLAGS: [Flag; 30] = [
         "REQUIRED: brokers to ask first, host:port,..",
     ),
     option("by-duration", "String: PnDTnHnMnS", "Move to so long ago."),
-    option(
-        "command-config",
-        "String: file",
-        "A file with settings of the client.",
-    ),
-    flag("delete", "Delete groups."),
+    COMMAND_CONFIG,
     flag(
         "delete-all-internal-topics",
         "With --delete or --reset-offsets: delete changelogs and repartition topics.",
@@ -54,12 +53,6 @@ const FLAGS: [Flag; 30] = [
     flag(
         "describe",
         "Show how far groups are, or their members, state or topology.",
-    ),
-    flag("dry-run", "With --reset-offsets: only show what would be set."),
-    flag("execute", "With --reset-offsets: set it."),
-    flag(
-        "export",
-        "With --reset-offsets: print lines of topic,partition,offset.",
     ),
     option(
         "from-file",
@@ -79,55 +72,37 @@ const FLAGS: [Flag; 30] = [
     flag("list", "List streams groups."),
     flag("members", "With --describe: the members and their tasks."),
     flag("offsets", "With --describe: the lag; also without this."),
-    flag("reset-offsets", "Move a group that has no members."),
     option("shift-by", "Long: records", "Move so many records on, or back."),
-    optional(
-        "state",
-        "String",
-        "With --describe: the state. With --list: the states too, or only groups in them.",
-    ),
     option(
         "timeout",
         "Long: ms",
         "How long a request may take (default: 30000).",
     ),
     flag("to-current", "Move to where the group is."),
-    option(
-        "to-datetime",
-        "String: YYYY-MM-DDThh:mm:ss.sss",
-        "Move to a time.",
-    ),
-    flag("to-earliest", "Move to the first records."),
-    flag("to-latest", "Move to the end."),
-    option("to-offset", "Long: offset", "Move to an offset."),
     flag(
         "topology",
         "With --describe: the processors, where the broker keeps them.",
     ),
-    flag("verbose", "With --describe: more columns."),
 ];
 
+const KIND: &str = "streams";
 const ACTIONS: [&str; 5] = ["list", "describe", "delete", "reset-offsets", "delete-offsets"];
 const STATES: [&str; 6] = ["NotReady", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
 
-pub(super) fn run(parsed: &Parsed) -> anyhow::Result<()> {
-    let action = parsed.exactly_one(&ACTIONS).map_err(|_| {
-        Misuse::with_usage(
-            "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or --delete-offsets.",
-        )
-    })?;
+fn run(parsed: &Parsed) -> anyhow::Result<()> {
+    let action = parsed.action(
+        &ACTIONS,
+        "--list, --describe, --delete, --reset-offsets, or --delete-offsets.",
+    )?;
     check(parsed, action)?;
-    with_runtime(async {
-        let client = connect(parsed)?;
-        match action {
-            "list" => list(&client, parsed).await,
-            "describe" => describe(&client, parsed).await,
-            "delete" => delete(&client, parsed).await,
-            "reset-offsets" => reset_offsets(&client, parsed).await,
-            _ => {
-                let topics = input_topics(&client, parsed, parsed.require("group")?).await?;
-                delete_offsets(&client, parsed, topics).await
-            }
+    ask(parsed, async |client| match action {
+        "list" => list_of(KIND, client, parsed, &words(parsed, "state"), &STATES).await,
+        "describe" => describe(client, parsed).await,
+        "delete" => delete(client, parsed).await,
+        "reset-offsets" => reset_offsets(client, parsed).await,
+        _ => {
+            let topics = input_topics(client, parsed, parsed.require("group")?).await?;
+            delete_offsets(client, parsed, topics).await
         }
     })
 }
@@ -188,46 +163,8 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
     Ok(())
 }
 
-async fn listed(client: &Client, states: &[String]) -> Result<Vec<ListedGroup>, ClientError> {
-    client.list_groups(states, &["streams".to_owned()]).await
-}
-
-/// The groups that `--group` or `--all-groups` names.
-async fn groups(client: &Client, parsed: &Parsed) -> Result<Vec<String>, ClientError> {
-    if !parsed.has("all-groups") {
-        return Ok(parsed.all("group"));
-    }
-    Ok(listed(client, &[])
-        .await?
-        .into_iter()
-        .map(|group| group.id)
-        .collect())
-}
-
-async fn list(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let asked = parsed.get("state").unwrap_or_default();
-    let states = asked.split(',').map(str::trim).filter(|word| !word.is_empty());
-    let states: Vec<String> = states.map(str::to_owned).collect();
-    if states
-        .iter()
-        .any(|state| !STATES.iter().any(|known| known.eq_ignore_ascii_case(state)))
-    {
-        let known = STATES.join(", ");
-        return Err(
-            Misuse::with_usage(format!("Invalid state list '{asked}'. Valid states are: {known}")).into(),
-        );
-    }
-    let groups = listed(client, &states).await?.into_iter();
-    if !parsed.has("state") {
-        return output::text(&groups.map(|group| group.id + "\n").collect::<String>());
-    }
-    let rows: Vec<_> = groups.map(|group| vec![group.id, group.state]).collect();
-    let columns = [Column::at_least("GROUP", 15), Column::new("STATE", 0)];
-    output::text(&table(&columns, &rows, Align::Ragged))
-}
-
 async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    for id in groups(client, parsed).await? {
+    for id in groups_of(KIND, client, parsed).await? {
         let streams = client.describe_streams_group(&id).await?;
         if parsed.has("topology") {
             let missing = || anyhow::anyhow!("No topology description is stored for streams group '{id}'.");
@@ -280,7 +217,7 @@ async fn delete_topics(client: &Client, names: &[String]) -> anyhow::Result<()> 
 
 async fn delete(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     let (mut outcomes, mut owners, mut topics) = (Vec::new(), Vec::new(), Vec::new());
-    for id in groups(client, parsed).await? {
+    for id in groups_of(KIND, client, parsed).await? {
         // Described first: a group of another kind stays, and the topology goes with the group.
         let outcome = async {
             let streams = client.describe_streams_group(&id).await?;
@@ -312,40 +249,24 @@ async fn input_topics(client: &Client, parsed: &Parsed, group: &str) -> anyhow::
         return Ok(parsed.all("input-topic"));
     }
     let streams = client.describe_streams_group(group).await?;
-    let sources: BTreeSet<&String> = streams
-        .subtopologies
-        .values()
-        .flat_map(|it| &it.sources)
-        .collect();
-    let mut topics: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for partition in client.committed_offsets(group).await?.into_keys() {
-        let indexes = topics.entry(partition.topic.to_string()).or_default();
-        indexes.push(partition.partition.to_string());
-    }
-    topics.retain(|topic, _| sources.contains(topic));
-    Ok(topics
-        .iter()
-        .map(|(topic, indexes)| format!("{topic}:{}", indexes.join(",")))
-        .collect())
+    let sources = streams.subtopologies.values().flat_map(|it| &it.sources);
+    let sources: BTreeSet<&str> = sources.map(String::as_str).collect();
+    let committed = client.committed_offsets(group).await?;
+    Ok(as_scope(
+        committed.keys().filter(|it| sources.contains(&*it.topic)),
+    ))
 }
 
 async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let groups = groups(client, parsed).await?;
-    let mut rows = Vec::new();
+    let groups = groups_of(KIND, client, parsed).await?;
+    let mut moved = Vec::new();
     for group in &groups {
-        if let Some(state) = active_state(client, group).await? {
-            output::line(&format!(
-                "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is \
-                 {state}."
-            ))?;
+        if !can_be_moved(client, group).await? {
             continue;
         }
         let topics = input_topics(client, parsed, group).await?;
         if !topics.is_empty() || parsed.has("from-file") {
-            for (partition, offset) in reset_group(client, parsed, group, &topics).await? {
-                let (topic, index) = (partition.topic.to_string(), partition.partition.to_string());
-                rows.push(vec![group.clone(), topic, index, offset.to_string()]);
-            }
+            moved.extend(reset_group(client, parsed, Keeping::Committed, group, &topics).await?);
         }
         if parsed.has("execute") {
             let doomed = match parsed.has("delete-all-internal-topics") {
@@ -356,14 +277,12 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         }
     }
     if parsed.has("export") {
-        return output::line(&exported(&rows, &groups));
+        return output::line(&exported(&moved, groups.len()));
     }
-    let columns = [
-        ("GROUP", 30),
-        ("TOPIC", 30),
-        ("PARTITION", 10),
-        ("NEW-OFFSET", 15),
-    ];
-    let columns = columns.map(|(name, width)| Column::new(name, width));
-    output::text(&format!("\n{}", table(&columns, &rows, Align::Padded)))
+    let table = Table::of(&moved)
+        .fixed("GROUP", 30, |it| &it.group)
+        .fixed("TOPIC", 30, |it| &it.partition.topic)
+        .fixed("PARTITION", 10, |it| it.partition.partition)
+        .fixed("NEW-OFFSET", 15, |it| it.offset);
+    output::text(&table.page(Align::Padded))
 }

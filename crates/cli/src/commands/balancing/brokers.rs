@@ -1,7 +1,9 @@
 //! `gracchus broker`: what each broker carries, emptying one, and having the cluster forget it.
 
+use std::collections::BTreeSet;
+
 use anyhow::bail;
-use balancer::{Broker, Pace};
+use balancer::{Broker, Pace, Room};
 use clap::{Args, Subcommand};
 use client::Drain;
 use serde_json::{Value, json};
@@ -9,10 +11,9 @@ use serde_json::{Value, json};
 use super::drain::{self, DrainArgs};
 use super::look::Look;
 use super::named;
-use crate::args::Format;
 use crate::bar::size;
 use crate::commands::topic::ClusterArgs;
-use crate::output;
+use crate::output::{self, dash};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BrokerCommand {
@@ -60,6 +61,15 @@ fn state(broker: &Broker, replicas: usize) -> String {
     words.collect::<Vec<_>>().join(",")
 }
 
+/// DescribeLogDirs names no file system: directories that tell the same size and the same free bytes are taken to share one.
+fn free_bytes(rooms: impl IntoIterator<Item = Room>) -> Option<u64> {
+    let distinct: BTreeSet<_> = rooms.into_iter().map(|room| (room.total, room.free)).collect();
+    distinct
+        .into_iter()
+        .map(|(_, free)| free)
+        .reduce(u64::saturating_add)
+}
+
 async fn list(args: ClusterArgs) -> anyhow::Result<()> {
     let look = Look::at(&args.connect.client().await?).await?;
     let sizes = look.facts.sizes();
@@ -70,41 +80,35 @@ async fn list(args: ClusterArgs) -> anyhow::Result<()> {
         let leaders = look.held_by(id).filter(|it| it.leader == Some(broker.id)).count();
         let bytes = look.held_by(id).filter_map(|it| sizes.get(&it.name).copied());
         let bytes = bytes.fold(0, u64::saturating_add);
-        let free = broker.dirs.iter().filter_map(|dir| Some(dir.room?.free));
-        let free = free.reduce(u64::saturating_add);
+        let free = free_bytes(broker.dirs.iter().filter_map(|dir| dir.room));
         let sync_us = look.told.get(&id).and_then(|said| said.sync_time_us);
         let state = state(broker, replicas);
         all.push(json!({
             "id": id, "address": address, "rack": node.broker.rack, "state": state, "replicas": replicas,
             "leaders": leaders, "bytes": bytes, "free_bytes": free, "sync_us": sync_us,
         }));
-        let or_none = |cell: Option<String>| cell.unwrap_or_else(|| "-".to_owned());
         rows.push(vec![
             id.to_string(),
             address,
-            or_none(node.broker.rack.clone()),
+            dash(node.broker.rack.as_ref()),
             state,
             replicas.to_string(),
             leaders.to_string(),
             size(bytes),
-            or_none(free.map(size)),
-            or_none(sync_us.map(|us| format!("{}.{} ms", us / 1000, us % 1000 / 100))),
+            dash(free.map(size)),
+            dash(sync_us.map(|us| format!("{}.{} ms", us / 1000, us % 1000 / 100))),
         ]);
     }
     let columns = [
         "ID", "ADDRESS", "RACK", "STATE", "REPLICAS", "LEADERS", "SIZE", "FREE", "SYNC",
     ];
     let balancer = look.balancer();
-    output::found(
+    let page = output::table(&columns, rows) + &output::harmless(&balancer) + "\n";
+    output::either(
         args.output,
-        &columns,
-        rows,
+        &page,
         &json!({ "brokers": all, "balancer": balancer }),
-    )?;
-    match args.output {
-        Format::Table => output::line(&output::harmless(&balancer)),
-        Format::Json => Ok(()),
-    }
+    )
 }
 
 async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
@@ -132,4 +136,16 @@ async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
         false => format!("broker {id} is removed"),
     };
     output::done(args.cluster.output, &sentence, &json!({ "removed": id }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_free_on_one_file_system_counts_once() {
+        let room = |total, free| Room { total, free };
+        assert_eq!(free_bytes([room(100, 40), room(100, 7), room(100, 40)]), Some(47));
+        assert_eq!(free_bytes([]), None);
+    }
 }
