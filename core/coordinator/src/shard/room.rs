@@ -7,8 +7,8 @@ use crate::consumer::ConsumerGroup;
 use crate::group::Group;
 use crate::ledger::Ledger;
 
-/// What a consumer group takes by itself, about: unlike a classic one it stays in the room without members.
-const CONSUMER_GROUP_BYTES: usize = 2 << 10;
+/// What a group takes by itself, about, that unlike a classic one stays in the room without members.
+pub(super) const GROUP_BYTES: usize = 2 << 10;
 
 /// A group of any kind.
 pub(crate) trait Occupant {
@@ -42,7 +42,7 @@ impl Occupant for ConsumerGroup {
     }
 
     fn held_bytes(&self) -> usize {
-        CONSUMER_GROUP_BYTES + self.id.len() + ConsumerGroup::held_bytes(self)
+        GROUP_BYTES + self.id.len() + ConsumerGroup::held_bytes(self)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::members::check_name;
+use super::room::GROUP_BYTES;
 use super::{Context, Decision, GroupShard, Occupant, Recorded, Step};
 use crate::consumer::ConsumerHeartbeat;
 use crate::error::GroupError;
@@ -25,7 +26,7 @@ impl Occupant for StreamsGroup {
     }
 
     fn held_bytes(&self) -> usize {
-        StreamsGroup::held_bytes(self)
+        GROUP_BYTES + self.id.len() + StreamsGroup::held_bytes(self)
     }
 }
 

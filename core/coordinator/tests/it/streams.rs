@@ -530,6 +530,14 @@ fn members_that_are_out_at_once_go_in_batches_that_any_log_takes() {
 }
 
 #[test]
+fn a_group_without_members_counts_for_more_than_its_topology() {
+    let mut host = host(1);
+    host.ask(join("a")).unwrap();
+    host.tells(beat("a", -1), "-1");
+    assert!(host.shard.held_bytes() > 2_048);
+}
+
+#[test]
 fn an_older_epoch_commits_only_for_tasks_it_has_had_since() {
     let mut host = host(2);
     host.tells(join("a"), "2 [A0 A1]");
