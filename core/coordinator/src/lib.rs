@@ -24,11 +24,13 @@ mod group;
 mod ledger;
 mod machine;
 mod record;
+mod recorded;
 mod request;
 mod shard;
 mod share;
 mod share_state;
 mod streams;
+mod tally;
 mod time;
 mod transaction;
 mod watch;
@@ -37,14 +39,15 @@ pub use batch::{EncodeBatchError, Passed, encode_batch, encode_write};
 pub use catalog::{Catalog, Matches, Timing, TopicShape};
 pub use config::{GroupConfig, MigrationPolicy};
 pub use consumer::{
-    Assignor, ClassicOffer, ConsumerFact, ConsumerHeartbeat, DescribedConsumer, DescribedConsumerGroup,
-    GroupEpoch, Holding, MemberState, Membership, PartitionId, Partitions, Plan, Planning, Resolved, Sight,
-    Subscriber, TargetEpoch, TopicNames, Viewer, by_topic,
+    Assignor, ClassicOffer, ConsumerFact, ConsumerHeartbeat, ConsumerOwn, DescribedConsumer,
+    DescribedConsumerGroup, GroupEpoch, Membership, PartitionId, Partitions, Plan, Planning, Resolved, Sight,
+    Subscriber, TopicNames, Viewer, by_topic,
 };
 pub use error::{GroupError, NoUpgrade, WriteError};
 pub use ledger::GroupType;
 pub use machine::{Machine, Outcome};
 pub use record::{DecodeRecordError, GroupMember, GroupMetadata, OffsetCommit, Record, RecordBytes};
+pub use recorded::{Fact, HeldPartitions, Holding, MemberState, TargetEpoch};
 pub use request::{
     Answer, CommitOffsets, DeleteOffsets, DescribedGroup, DescribedMember, FetchOffsets, FetchedOffset,
     FetchedTopic, GivenOffset, GroupFilter, GroupStanding, Heartbeat, JoinGroup, JoinRefused, Joined,

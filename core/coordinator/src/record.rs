@@ -154,22 +154,24 @@ impl Record {
         )
     }
 
-    /// The group of which this is the last tombstone, unless that is a classic one.
-    pub(crate) fn ends_group(&self) -> Option<&Arc<str>> {
+    /// Whether this is the last tombstone of a group that is not classic.
+    pub(crate) fn ends_group(&self) -> bool {
         match self {
-            Record::Consumer {
-                group,
-                fact: ConsumerFact::Epoch(None),
-            }
-            | Record::Share {
-                group,
-                fact: ShareFact::Epoch(None),
-            }
-            | Record::Streams {
-                group,
-                fact: StreamsFact::Epoch(None),
-            } => Some(group),
-            _ => None,
+            Record::Consumer { fact, .. } => matches!(fact, ConsumerFact::Epoch(None)),
+            Record::Share { fact, .. } => matches!(fact, ShareFact::Epoch(None)),
+            Record::Streams { fact, .. } => matches!(fact, StreamsFact::Epoch(None)),
+            Record::Group { .. } | Record::Offset { .. } => false,
+        }
+    }
+
+    /// The group that it is of.
+    pub(crate) fn group(&self) -> &Arc<str> {
+        match self {
+            Record::Group { group, .. }
+            | Record::Offset { group, .. }
+            | Record::Consumer { group, .. }
+            | Record::Share { group, .. }
+            | Record::Streams { group, .. } => group,
         }
     }
 
@@ -236,8 +238,7 @@ impl Record {
             }
             kind @ 10..=15 => share::record::decode(kind, key, value),
             kind @ 17..=23 => streams::record::decode(kind, key, value),
-            kind => consumer::record::decode(kind, key, value)?
-                .ok_or(DecodeRecordError::Unknown { kind, version: -1 }),
+            kind => consumer::record::decode(kind, key, value),
         }
     }
 }

@@ -12,12 +12,13 @@ use wire::internal::consumer_protocol::{
 use wire::internal::to_versioned_bytes;
 use wire::{Message, Reader};
 
-use super::{ClassicOffer, ConsumerGroup, Holding, MemberState, Partitions, Subscriber, by_topic};
+use super::{ClassicOffer, ConsumerGroup, Partitions, Subscriber, by_topic};
 use crate::catalog::Catalog;
 use crate::config::{GroupConfig, MigrationPolicy};
 use crate::error::GroupError;
 use crate::group::CONSUMER;
 use crate::record::{shared, text};
+use crate::recorded::{Holding, MemberState};
 use crate::request::{Heartbeat, JoinGroup, Joined, LeavingMember, LeftMember, Newcomers, SyncGroup, Synced};
 use crate::shard::Context;
 
@@ -97,7 +98,7 @@ impl ConsumerGroup {
     ) -> Result<Joined, GroupError> {
         // They must have one in common for the day that they are among themselves again.
         let mut offered = request.protocols.iter();
-        let fits = offered.any(|it| self.index.protocols.of(&it.name) == self.index.classic);
+        let fits = offered.any(|it| self.own.index.protocols.of(&it.name) == self.own.index.classic);
         if !fits
             || &*request.protocol_type != CONSUMER
             || context.config.migration == MigrationPolicy::Disabled
@@ -135,7 +136,8 @@ impl ConsumerGroup {
         let protocol = member.protocol();
         self.subscribe(context, (&former, id), member)?;
         self.plan(context);
-        let holding = self.reconcile(context, id, self.facts.holding(id).epoch, Some(&owned));
+        self.reconcile(context, id, self.facts.holding(id).epoch, Some(&owned));
+        let holding = self.facts.holding(id);
         if holding.revoking.is_empty() {
             self.watch.discharge(id);
         }
@@ -204,7 +206,7 @@ impl ConsumerGroup {
         let id = &request.member;
         let (_, holding) = self.classic_member(id, request.instance.as_deref(), request.generation)?;
         self.expect(id, context.now, context.config);
-        let is_to_be_had = |it| holding.assigned.contains_key(it) || self.index.owners.of(it) == 0;
+        let is_to_be_had = |it| holding.assigned.contains_key(it) || self.own.index.owners.of(it) == 0;
         let target = self.facts.target(id);
         let can_move = match holding.state {
             MemberState::Stable => false,

@@ -1,12 +1,14 @@
 //! What the log says of a consumer group: one [`ConsumerFact`] a record, and their sum.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::{SharedMap, Uuid};
 
-use super::subscriptions::Subscriptions;
 use crate::config::GroupConfig;
+use crate::recorded::{
+    ENTRY_BYTES, Fact, FactOf, Facts, HeldPartitions, Holding, Kind, Member, RecordedGroup, put,
+};
 use crate::request::Protocol;
 
 /// A topic's id and an index.
@@ -15,9 +17,6 @@ pub type PartitionId = (Uuid, i32);
 pub type Partitions = BTreeSet<PartitionId>;
 /// Names of topics.
 pub type TopicNames = BTreeSet<Arc<str>>;
-
-/// About what an entry of a set takes in memory, beside its text.
-pub(crate) const ENTRY_BYTES: usize = 48;
 
 /// What a member has said of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -51,49 +50,13 @@ pub struct ClassicOffer {
     pub protocols: Vec<Protocol>,
 }
 
-/// How far a member is on the way to its target.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum MemberState {
-    /// It has the target of its epoch.
-    #[default]
-    Stable = 0,
-    /// It has partitions to give up before it gets a new epoch.
-    UnrevokedPartitions = 1,
-    /// Others still have partitions of its target.
-    UnreleasedPartitions = 2,
-}
-
-/// What a member has now.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Holding {
-    /// The member's epoch.
-    pub epoch: i32,
-    /// The one it still goes by if an answer was lost.
-    pub previous_epoch: i32,
-    /// How far it is.
-    pub state: MemberState,
-    /// Its partitions, each with the epoch since which it has had it (KIP-1251).
-    pub assigned: BTreeMap<PartitionId, i32>,
-    /// Those it was told to give up, likewise.
-    pub revoking: BTreeMap<PartitionId, i32>,
-}
-
 /// The epoch of the group: it rises with whatever calls for another assignment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupEpoch {
     /// The epoch.
     pub epoch: i32,
     /// Of ids and sizes of the topics that were assigned last.
     pub topics_hash: i64,
-}
-
-/// The group epoch that the targets were computed for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TargetEpoch {
-    /// The epoch.
-    pub epoch: i32,
-    /// When, by the wall clock.
-    pub timestamp_ms: i64,
 }
 
 /// What a regular expression matched.
@@ -107,60 +70,46 @@ pub struct Resolved {
     pub timestamp_ms: i64,
 }
 
-/// One record of a consumer group; `None` removes.
+/// One record of a consumer group.
+pub type ConsumerFact = Fact<GroupEpoch, Subscriber, Partitions, HeldPartitions, ConsumerOwn>;
+
+/// A record that only consumer groups have; `None` removes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConsumerFact {
-    /// The group's epoch.
-    Epoch(Option<GroupEpoch>),
-    /// That of its targets.
-    TargetEpoch(Option<TargetEpoch>),
-    /// A member, by its id.
-    Member(Arc<str>, Option<Arc<Subscriber>>),
-    /// What a member shall have.
-    Target(Arc<str>, Option<Arc<Partitions>>),
-    /// What a member has.
-    Holding(Arc<str>, Option<Arc<Holding>>),
+pub enum ConsumerOwn {
     /// A regular expression that members subscribe to.
     Pattern(Arc<str>, Option<Arc<Resolved>>),
     /// What Apache Kafka 4.0 wrote in place of the hash. It says nothing here, and goes with its group.
     Topics(Option<()>),
 }
 
-/// The sum of a group's records. Compaction may leave them in any order, so no part counts on another. Clones share
-/// their content.
+/// The kind of consumer groups, and the sum of what only they record.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Facts {
-    pub(crate) epoch: Option<GroupEpoch>,
-    pub(crate) target_epoch: Option<TargetEpoch>,
-    pub(crate) members: SharedMap<Arc<str>, Arc<Subscriber>>,
-    pub(crate) targets: SharedMap<Arc<str>, Arc<Partitions>>,
-    pub(crate) holdings: SharedMap<Arc<str>, Arc<Holding>>,
-    pub(crate) patterns: SharedMap<Arc<str>, Arc<Resolved>>,
-    /// The sets of names that `members` point to.
-    pub(crate) subscriptions: Subscriptions,
-    topics: Option<()>,
-    /// About what all that takes in memory.
-    pub(crate) bytes: usize,
+pub(crate) struct Consumers {
+    pub(super) patterns: SharedMap<Arc<str>, Arc<Resolved>>,
+    pub(super) topics: Option<()>,
 }
 
-impl Facts {
-    pub(crate) fn apply(&mut self, fact: ConsumerFact) {
+/// A kind whose members subscribe to topics and are given partitions.
+pub(crate) trait Subscribing:
+    Kind<Epoch = GroupEpoch, Member = Subscriber, Target = Partitions, Held = HeldPartitions>
+{
+}
+
+impl<K: Subscribing> Facts<K> {
+    /// Adds a fact to the sum. One that is its kind's own comes back.
+    pub(crate) fn apply_common(&mut self, fact: FactOf<K>) -> Option<K::Own> {
         let bytes = &mut self.bytes;
         match fact {
-            ConsumerFact::Epoch(epoch) => self.epoch = epoch,
-            ConsumerFact::TargetEpoch(epoch) => self.target_epoch = epoch,
-            ConsumerFact::Topics(topics) => self.topics = topics,
-            ConsumerFact::Member(id, it) => self.put_member(id, it),
-            ConsumerFact::Target(id, it) => {
-                put(&mut self.targets, bytes, id, it, |it| it.len() * ENTRY_BYTES)
-            }
-            ConsumerFact::Holding(id, it) => put(&mut self.holdings, bytes, id, it, |it| {
+            Fact::Epoch(epoch) => self.epoch = epoch,
+            Fact::TargetEpoch(epoch) => self.target_epoch = epoch,
+            Fact::Member(id, it) => self.put_member(id, it),
+            Fact::Target(id, it) => put(&mut self.targets, bytes, id, it, |it| it.len() * ENTRY_BYTES),
+            Fact::Holding(id, it) => put(&mut self.holdings, bytes, id, it, |it| {
                 (it.assigned.len() + it.revoking.len()) * ENTRY_BYTES
             }),
-            ConsumerFact::Pattern(text, it) => {
-                put(&mut self.patterns, bytes, text, it, |it| names_bytes(&it.topics))
-            }
+            Fact::Own(own) => return Some(own),
         }
+        None
     }
 
     fn put_member(&mut self, id: Arc<str>, mut member: Option<Arc<Subscriber>>) {
@@ -208,76 +157,23 @@ impl Facts {
             .circles(self.members.iter().map(|(_, it)| &**it))
     }
 
-    /// Whether no record is left.
-    pub(crate) fn is_vacant(&self) -> bool {
-        self.epoch.is_none() && self.target_epoch.is_none() && self.topics.is_none() && self.bytes == 0
-    }
-
-    /// Groups begin at 1: 0 is the epoch of those who join.
-    pub(crate) fn group_epoch(&self) -> i32 {
-        self.epoch.map_or(1, |it| it.epoch)
-    }
-
-    pub(crate) fn assignment_epoch(&self) -> i32 {
-        self.target_epoch.map_or(1, |it| it.epoch)
-    }
-
     pub(crate) fn topics_hash(&self) -> i64 {
         self.epoch.map_or(0, |it| it.topics_hash)
     }
-
-    pub(crate) fn holding(&self, member: &str) -> Arc<Holding> {
-        self.holdings.get(member).cloned().unwrap_or_default()
-    }
-
-    pub(crate) fn target(&self, member: &str) -> Arc<Partitions> {
-        self.targets.get(member).cloned().unwrap_or_default()
-    }
-
-    /// What removes the group, in the order that Apache Kafka's loader insists on.
-    pub(crate) fn tombstones(&self) -> Vec<ConsumerFact> {
-        let mut all = Vec::new();
-        all.extend(
-            self.holdings
-                .iter()
-                .map(|(id, _)| ConsumerFact::Holding(id.clone(), None)),
-        );
-        all.extend(
-            self.targets
-                .iter()
-                .map(|(id, _)| ConsumerFact::Target(id.clone(), None)),
-        );
-        all.push(ConsumerFact::TargetEpoch(None));
-        all.extend(
-            self.members
-                .iter()
-                .map(|(id, _)| ConsumerFact::Member(id.clone(), None)),
-        );
-        all.extend(
-            self.patterns
-                .iter()
-                .map(|(text, _)| ConsumerFact::Pattern(text.clone(), None)),
-        );
-        all.extend(self.topics.map(|()| ConsumerFact::Topics(None)));
-        all.push(ConsumerFact::Epoch(None));
-        all
-    }
 }
 
-pub(crate) fn put<V>(
-    map: &mut SharedMap<Arc<str>, Arc<V>>,
-    bytes: &mut usize,
-    key: Arc<str>,
-    value: Option<Arc<V>>,
-    weigh: impl Fn(&V) -> usize,
-) {
-    let fixed = 8 * ENTRY_BYTES + key.len();
-    let weight = |value: &Option<Arc<V>>| value.as_ref().map_or(0, |value| fixed + weigh(value));
-    *bytes += weight(&value);
-    *bytes -= weight(&match value {
-        Some(value) => map.insert(key, value),
-        None => map.remove(&key).map(|(_, value)| value),
-    });
+impl<K: Subscribing> RecordedGroup<K> {
+    pub(crate) fn set_epoch(&mut self, epoch: i32, topics_hash: i64) {
+        self.record(Fact::Epoch(Some(GroupEpoch { epoch, topics_hash })));
+    }
+
+    /// Another assignment of the same topics is called for.
+    pub(crate) fn next_epoch(&mut self) {
+        self.set_epoch(
+            self.facts.group_epoch().saturating_add(1),
+            self.facts.topics_hash(),
+        );
+    }
 }
 
 pub(crate) fn names_bytes(names: &TopicNames) -> usize {
@@ -304,6 +200,20 @@ impl Subscriber {
 
     pub(crate) fn protocols(&self) -> &[Protocol] {
         self.classic.as_ref().map_or(&[], |offer| &offer.protocols)
+    }
+}
+
+impl Member for Subscriber {
+    fn instance(&self) -> Option<&Arc<str>> {
+        self.instance.as_ref()
+    }
+
+    fn rebalance_timeout_ms(&self) -> i32 {
+        self.rebalance_timeout_ms
+    }
+
+    fn classic(&self) -> Option<&ClassicOffer> {
+        self.classic.as_ref()
     }
 }
 

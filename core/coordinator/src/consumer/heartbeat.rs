@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
-use super::{ConsumerFact, ConsumerGroup, Holding, MemberState, Partitions, Subscriber, TopicNames, Viewer};
+use super::{ConsumerFact, ConsumerGroup, Partitions, Subscriber, TopicNames, Viewer};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
+use crate::recorded::{Holding, MemberState};
 use crate::shard::Context;
 
 /// How soon a member comes again that waits for something. At the usual interval every step of a rebalance would take seconds.
@@ -104,7 +105,8 @@ impl ConsumerGroup {
         }
         self.plan(context);
         let before = self.facts.holding(id);
-        let holding = self.reconcile(context, id, request.epoch, request.owned.as_ref());
+        self.reconcile(context, id, request.epoch, request.owned.as_ref());
+        let holding = self.facts.holding(id);
         let is_news = !Arc::ptr_eq(&before, &holding) && before.assigned != holding.assigned;
         let tells = is_news || request.epoch != before.epoch || request.is_full();
         Ok(Membership {
@@ -118,7 +120,7 @@ impl ConsumerGroup {
         let usual = config.catalog.timing(&self.id).heartbeat_interval_ms;
         let waits = holding.state == MemberState::UnreleasedPartitions || self.awaits_plan();
         // Amid a change of protocol Apache Kafka's tests insist on the usual interval.
-        if waits && self.index.classic == 0 {
+        if waits && self.own.index.classic == 0 {
             return usual.min(impatient_ms(self.members()));
         }
         usual
@@ -141,11 +143,6 @@ impl ConsumerGroup {
             return Ok(former);
         }
         Err(GroupError::UnreleasedInstance)
-    }
-
-    pub(super) fn place_of(&self, member: &Arc<str>, instance: Option<&str>) -> Arc<str> {
-        let former = instance.and_then(|instance| self.index.instances.get(instance));
-        former.unwrap_or(member).clone()
     }
 
     fn judge_epoch(&self, request: &ConsumerHeartbeat) -> Result<(), GroupError> {
@@ -193,7 +190,7 @@ impl ConsumerGroup {
             self.seat((former, id), member);
             self.drop_unused_patterns();
             if reassigns {
-                self.raise_epoch();
+                self.next_epoch();
             }
         }
         self.expect(id, context.now, context.config);
@@ -219,7 +216,7 @@ impl ConsumerGroup {
             assigned: held.assigned.keys().map(|partition| (*partition, 0)).collect(),
             ..Holding::default()
         };
-        self.record(ConsumerFact::Holding(id.clone(), Some(Arc::new(holding))));
+        self.set_holding(id, holding);
         self.watch.discharge(id);
     }
 
@@ -233,7 +230,7 @@ impl ConsumerGroup {
         let config = context.config;
         let free = self.free_bytes(context);
         let is_crowded = before.is_none() && (free == 0 || self.members() >= config.max_consumer_members);
-        let patterns = &self.index.patterns;
+        let patterns = &self.own.index.patterns;
         let brings_pattern = !member.pattern.is_empty() && patterns.of(&member.pattern) == 0;
         if is_crowded
             || !self.facts.has_room(before, member, free)

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use model::SharedMap;
 
-use super::facts::{ENTRY_BYTES, Resolved, TopicNames};
+use super::facts::{Resolved, TopicNames};
 use crate::catalog::{Catalog, Matches};
+use crate::recorded::ENTRY_BYTES;
 
 /// See the module.
 pub(super) struct Matching {

@@ -7,13 +7,14 @@ use bytes::Bytes;
 use wire::internal::consumer_protocol::ConsumerProtocolAssignment;
 
 use super::classic::{by_id, embedded};
-use super::{ConsumerFact, ConsumerGroup, Holding, MemberState, Partitions, TargetEpoch};
+use super::{ConsumerFact, ConsumerGroup, Partitions};
 use crate::catalog::Catalog;
 use crate::config::GroupConfig;
 use crate::config::MigrationPolicy::{Bidirectional, Downgrade, Upgrade};
 use crate::error::{GroupError, NoUpgrade};
 use crate::group::{CONSUMER, Group};
 use crate::record::{GroupMember, GroupMetadata};
+use crate::recorded::{Holding, MemberState};
 use crate::shard::Context;
 
 /// The partitions in what a leader handed out.
@@ -47,7 +48,8 @@ impl ConsumerGroup {
             return Err(NoUpgrade::TooLarge.into());
         }
         let epoch = classic.generation.max(1);
-        let mut group = ConsumerGroup::found(classic.id.clone(), epoch);
+        let mut group = ConsumerGroup::found(classic.id.clone());
+        group.set_epoch(epoch, 0);
         let (mut members, mut taken) = (Vec::new(), Partitions::new());
         for (id, mut member, assignment) in classic.subscribers() {
             let owned = member.read_offer(catalog).ok_or(NoUpgrade::Malformed)?;
@@ -67,13 +69,10 @@ impl ConsumerGroup {
                 ..Holding::default()
             };
             group.record(ConsumerFact::Target(id.clone(), Some(Arc::new(held))));
-            group.record(ConsumerFact::Holding(id.clone(), Some(Arc::new(holding))));
+            group.set_holding(id, holding);
             group.expect(id, context.now, config);
         }
-        group.record(ConsumerFact::TargetEpoch(Some(TargetEpoch {
-            epoch,
-            timestamp_ms: 0,
-        })));
+        group.set_target_epoch(epoch, 0);
         Ok(group)
     }
 
@@ -81,12 +80,12 @@ impl ConsumerGroup {
     pub(crate) fn downgraded<T>(&self, context: &mut Context<'_, T>) -> Option<(Group<T>, GroupMetadata)> {
         let (config, count) = (context.config, self.members());
         let is_allowed = matches!(config.migration, Downgrade | Bidirectional) && count <= config.max_members;
-        if !is_allowed || self.index.classic < count {
+        if !is_allowed || self.own.index.classic < count {
             return None;
         }
         let (leader, first) = self.facts.members.iter().next()?;
         let mut names = first.protocols().iter().map(|it| &it.name);
-        let protocol = names.find(|name| self.index.protocols.of(name) == count)?;
+        let protocol = names.find(|name| self.own.index.protocols.of(name) == count)?;
         let members = self.facts.members.iter().map(|(id, member)| {
             let offer = member.classic.as_ref()?;
             Some(GroupMember {

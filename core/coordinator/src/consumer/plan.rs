@@ -5,14 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::assignor::{Assignor, Candidate, Pool};
-use super::facts::{ENTRY_BYTES, names_bytes};
+use super::facts::names_bytes;
 use super::matching::Matching;
 use super::viewers::{Seen, Viewer, Viewers};
 use super::{
-    ConsumerFact, ConsumerGroup, Facts, GroupEpoch, Partitions, Resolved, TargetEpoch, TopicNames, by_readers,
+    ConsumerFact, ConsumerGroup, ConsumerOwn, Consumers, GroupEpoch, Partitions, Resolved, TopicNames,
+    by_readers,
 };
 use crate::catalog::{Catalog, TopicShape};
 use crate::config::GroupConfig;
+use crate::recorded::{ENTRY_BYTES, Fact, Facts};
 use crate::shard::{Context, Happening};
 
 /// Up to so many members, subscriptions and partitions together, assigning takes about a millisecond.
@@ -23,7 +25,7 @@ pub(crate) const FULL_MS: i32 = 30_000;
 
 /// What a group remembers of its plans.
 #[derive(Debug, Default)]
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     /// The catalog's version that the last one saw.
     version: Option<i64>,
     /// The one with which all recorded patterns were matched. Unlike that, it stays when a pattern is added.
@@ -39,7 +41,7 @@ pub(super) struct Schedule {
 pub struct Planning {
     group: Arc<str>,
     ticket: Arc<()>,
-    facts: Facts,
+    facts: Facts<Consumers>,
     assignor: Assignor,
     catalog: Arc<dyn Catalog>,
     /// The catalog's version before anything was looked up: what changes from then on leads to another plan.
@@ -65,7 +67,8 @@ impl Plan {
         let then: usize = self.targets.iter().flatten().map(Partitions::len).sum();
         let now: usize = facts.targets.iter().map(|(_, target)| target.len()).sum();
         let matched: usize = self.patterns.values().map(names_bytes).sum();
-        let known: usize = facts.patterns.iter().map(|(_, it)| names_bytes(&it.topics)).sum();
+        let known = facts.own.patterns.iter();
+        let known: usize = known.map(|(_, it)| names_bytes(&it.topics)).sum();
         then.saturating_sub(now) * 2 * ENTRY_BYTES + matched.saturating_sub(known)
     }
 
@@ -101,6 +104,7 @@ impl Planning {
         });
         let is_as_before = |(pattern, topics): (&Arc<str>, &TopicNames)| {
             facts
+                .own
                 .patterns
                 .get(pattern)
                 .map_or(topics.is_empty(), |before| before.topics == *topics)
@@ -183,7 +187,7 @@ impl ConsumerGroup {
     /// Has the patterns matched again, if a member may see other topics than it did.
     pub(super) fn note_viewer(&mut self, id: &Arc<str>, viewer: &Viewer) {
         if let Some(member) = self.facts.members.get(id)
-            && self.viewers.note(id, &member.pattern, viewer)
+            && self.own.viewers.note(id, &member.pattern, viewer)
         {
             self.schedule.version = None;
             self.schedule.matched_version = None;
@@ -193,7 +197,7 @@ impl ConsumerGroup {
     /// Has the targets computed, if they may be out of date and their time has come.
     pub(super) fn plan<T>(&mut self, context: &mut Context<'_, T>) {
         let catalog = &context.config.catalog;
-        let is_matched = self.index.patterns.0.len() <= self.facts.patterns.len();
+        let is_matched = self.own.index.patterns.0.len() <= self.facts.own.patterns.len();
         self.schedule
             .version
             .take_if(|seen| *seen != catalog.version() || !is_matched);
@@ -216,15 +220,15 @@ impl ConsumerGroup {
     pub(crate) fn planning(&self, config: &GroupConfig) -> Option<Planning> {
         let (ticket, version) = (self.schedule.ticket.clone()?, config.catalog.version());
         let is_current = self.schedule.matched_version == Some(version);
-        let known = Some(&self.facts.patterns).filter(|_| is_current);
-        let patterns = self.index.patterns.0.keys().cloned().collect();
+        let known = Some(&self.facts.own.patterns).filter(|_| is_current);
+        let patterns = self.own.index.patterns.0.keys().cloned().collect();
         Some(Planning {
             ticket,
             group: self.id.clone(),
             facts: self.facts.clone(),
             assignor: self.assignor(config),
             catalog: config.catalog.clone(),
-            viewers: self.viewers.clone(),
+            viewers: self.own.viewers.clone(),
             version,
             matching: Matching::new(
                 patterns,
@@ -282,21 +286,18 @@ impl ConsumerGroup {
     fn record_plan<T>(&mut self, context: &mut Context<'_, T>, plan: Plan, epoch: i32) {
         let (version, timestamp_ms) = (plan.of.version, context.now.wall_ms);
         // Who sees other topics since it was begun is owed another plan.
-        self.schedule.version = Some(version).filter(|_| plan.of.viewers.changes == self.viewers.changes);
+        self.schedule.version = Some(version).filter(|_| plan.of.viewers.changes == self.own.viewers.changes);
         self.schedule.matched_version = self.schedule.version.filter(|_| plan.of.matching.is_whole());
         for (pattern, topics) in plan.patterns {
-            let is_known = self
-                .facts
-                .patterns
-                .get(&pattern)
-                .is_some_and(|it| it.topics == topics);
-            if !is_known && self.index.patterns.of(&pattern) > 0 {
+            let known = self.facts.own.patterns.get(&pattern);
+            let is_known = known.is_some_and(|it| it.topics == topics);
+            if !is_known && self.own.index.patterns.of(&pattern) > 0 {
                 let resolved = Resolved {
                     topics,
                     version,
                     timestamp_ms,
                 };
-                self.record(ConsumerFact::Pattern(pattern, Some(Arc::new(resolved))));
+                self.record(Fact::Own(ConsumerOwn::Pattern(pattern, Some(Arc::new(resolved)))));
             }
         }
         let Some(targets) = plan.targets else { return };
@@ -307,18 +308,7 @@ impl ConsumerGroup {
         if group_epoch != self.facts.epoch {
             self.record(ConsumerFact::Epoch(group_epoch));
         }
-        for ((id, member), target) in plan.of.facts.members.iter().zip(targets) {
-            let id = self.place_of(id, member.instance.as_deref());
-            let is_known = self.facts.targets.get(&id).is_some_and(|it| **it == target);
-            if !is_known && self.facts.members.contains_key(&id) {
-                self.record(ConsumerFact::Target(id, Some(Arc::new(target))));
-            }
-        }
-        self.record(ConsumerFact::TargetEpoch(Some(TargetEpoch {
-            epoch,
-            timestamp_ms,
-        })));
+        self.set_targets(context, &plan.of.facts, targets, epoch);
         self.schedule.assigned_at = Some(context.now.steady_ms);
-        context.tell(&self.id, epoch, Happening::Assigned(plan.of.facts.members.len()));
     }
 }

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{ConsumerFact, ConsumerGroup, Holding, MemberState, PartitionId, Partitions, by_topic};
+use super::{ConsumerGroup, Partitions, by_topic};
 use crate::catalog::Catalog;
-use crate::shard::{Context, Happening};
+use crate::recorded::{HeldPartitions, MemberState};
+use crate::shard::Context;
 
 impl ConsumerGroup {
     /// Brings a member as far as it can go now. It goes by `known_epoch`, and reads `owned`: or anything, if it does not say.
@@ -15,57 +16,33 @@ impl ConsumerGroup {
         id: &Arc<str>,
         known_epoch: i32,
         owned: Option<&Partitions>,
-    ) -> Arc<Holding> {
+    ) {
         let held = self.facts.holding(id);
-        let may_read = |some: &BTreeMap<PartitionId, i32>| {
+        let may_read = |some: &HeldPartitions| {
             some.keys()
                 .any(|partition| owned.is_none_or(|owned| owned.contains(partition)))
         };
         let is_there = held.state == MemberState::Stable && held.epoch == self.facts.group_epoch();
         if is_there || may_read(&held.revoking) {
-            return held;
+            return;
         }
         let wanted = self.wanted(&*context.config.catalog, id);
         let mut assigned = held.assigned.clone();
         let revoking: BTreeMap<_, _> = assigned.extract_if(.., |it, _| !wanted.contains(it)).collect();
-        self.watch.discharge(id);
-        let next = if may_read(&revoking) {
-            self.oblige(id, context.now);
-            Holding {
-                state: MemberState::UnrevokedPartitions,
-                assigned,
-                revoking,
-                ..*held
-            }
-        } else {
-            let epoch = self.facts.assignment_epoch();
-            for partition in &wanted {
-                if self.index.owners.of(partition) == 0 || held.revoking.contains_key(partition) {
-                    assigned.insert(*partition, epoch);
-                }
-            }
-            Holding {
-                epoch,
-                previous_epoch: if epoch == held.epoch {
-                    held.previous_epoch
-                } else {
-                    known_epoch
-                },
-                state: match assigned.len() == wanted.len() {
-                    true => MemberState::Stable,
-                    false => MemberState::UnreleasedPartitions,
-                },
-                assigned,
-                revoking: BTreeMap::new(),
-            }
-        };
-        if next != *held {
-            self.record(ConsumerFact::Holding(id.clone(), Some(Arc::new(next))));
-            if self.is_stable() {
-                context.tell(&self.id, self.facts.group_epoch(), Happening::Stable);
+        if may_read(&revoking) {
+            return self.revoke(context, id, assigned, revoking);
+        }
+        let epoch = self.facts.assignment_epoch();
+        for partition in &wanted {
+            if self.own.index.owners.of(partition) == 0 || held.revoking.contains_key(partition) {
+                assigned.insert(*partition, epoch);
             }
         }
-        self.facts.holding(id)
+        let state = match assigned.len() == wanted.len() {
+            true => MemberState::Stable,
+            false => MemberState::UnreleasedPartitions,
+        };
+        self.advance(context, id, known_epoch, state, assigned);
     }
 
     /// A member's target, without what it has stopped subscribing to since that was computed.
@@ -74,7 +51,7 @@ impl ConsumerGroup {
         let Some(member) = self.facts.members.get(id).filter(|_| self.is_assigning()) else {
             return Partitions::clone(&target);
         };
-        let matched = self.facts.patterns.get(&member.pattern);
+        let matched = self.facts.own.patterns.get(&member.pattern);
         let subscribes = |name: Arc<str>| {
             member.topics.contains(&name) || matched.is_some_and(|it| it.topics.contains(&name))
         };

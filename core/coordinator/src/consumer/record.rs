@@ -19,10 +19,11 @@ use wire::internal::{from_key_bytes, to_key_bytes, to_versioned_bytes};
 use wire::{EncodeError, Keyed, Message};
 
 use super::facts::{
-    ClassicOffer, ConsumerFact, GroupEpoch, Holding, MemberState, PartitionId, Partitions, Resolved,
-    Subscriber, TargetEpoch, by_topic,
+    ClassicOffer, ConsumerFact, ConsumerOwn, GroupEpoch, PartitionId, Partitions, Resolved, Subscriber,
+    by_topic,
 };
 use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text, versioned};
+use crate::recorded::{Fact, Holding, MemberState, TargetEpoch};
 use crate::request::Protocol;
 
 pub(crate) fn write(key: &impl Keyed, value: Option<impl Message>) -> Result<RecordBytes, EncodeError> {
@@ -55,29 +56,22 @@ pub(crate) fn encode(group: &Arc<str>, fact: &ConsumerFact) -> Result<RecordByte
             });
             write(&TargetEpochKey { group_id }, value)
         }
-        ConsumerFact::Topics(it) => write(&TopicsKey { group_id }, it.map(|()| TopicsValue::default())),
+        ConsumerFact::Own(ConsumerOwn::Topics(it)) => {
+            write(&TopicsKey { group_id }, it.map(|()| TopicsValue::default()))
+        }
         ConsumerFact::Member(id, it) => {
-            let member_id = text(id);
-            write(
-                &MemberKey { group_id, member_id },
-                it.as_deref().map(member_value),
-            )
+            let (member_id, value) = (text(id), it.as_deref().map(member_value));
+            write(&MemberKey { group_id, member_id }, value)
         }
         ConsumerFact::Target(id, it) => {
-            let member_id = text(id);
-            write(
-                &TargetKey { group_id, member_id },
-                it.as_deref().map(target_value),
-            )
+            let (member_id, value) = (text(id), it.as_deref().map(target_value));
+            write(&TargetKey { group_id, member_id }, value)
         }
         ConsumerFact::Holding(id, it) => {
-            let member_id = text(id);
-            write(
-                &HoldingKey { group_id, member_id },
-                it.as_deref().map(holding_value),
-            )
+            let (member_id, value) = (text(id), it.as_deref().map(holding_value));
+            write(&HoldingKey { group_id, member_id }, value)
         }
-        ConsumerFact::Pattern(pattern, it) => {
+        ConsumerFact::Own(ConsumerOwn::Pattern(pattern, it)) => {
             let key = PatternKey {
                 group_id,
                 regular_expression: text(pattern),
@@ -92,12 +86,7 @@ pub(crate) fn encode(group: &Arc<str>, fact: &ConsumerFact) -> Result<RecordByte
     }
 }
 
-/// `None` for a kind of record that is no consumer group's.
-pub(crate) fn decode(
-    kind: i16,
-    key: &Bytes,
-    value: Option<&Bytes>,
-) -> Result<Option<Record>, DecodeRecordError> {
+pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
     let (group, fact) = match kind {
         EpochKey::KEY => {
             let (key, it) = read::<EpochKey, EpochValue>(key, value)?;
@@ -117,28 +106,19 @@ pub(crate) fn decode(
         }
         TopicsKey::KEY => {
             let (key, it) = read::<TopicsKey, TopicsValue>(key, value)?;
-            (key.group_id, ConsumerFact::Topics(it.map(drop)))
+            (key.group_id, Fact::Own(ConsumerOwn::Topics(it.map(drop))))
         }
         MemberKey::KEY => {
-            let (key, it) = read::<MemberKey, _>(key, value)?;
-            (
-                key.group_id,
-                ConsumerFact::Member(shared(&key.member_id), it.map(member)),
-            )
+            let (MemberKey { group_id, member_id }, it) = read(key, value)?;
+            (group_id, Fact::Member(shared(&member_id), it.map(member)))
         }
         TargetKey::KEY => {
-            let (key, it) = read::<TargetKey, _>(key, value)?;
-            (
-                key.group_id,
-                ConsumerFact::Target(shared(&key.member_id), it.map(target)),
-            )
+            let (TargetKey { group_id, member_id }, it) = read(key, value)?;
+            (group_id, Fact::Target(shared(&member_id), it.map(target)))
         }
         HoldingKey::KEY => {
-            let (key, it) = read::<HoldingKey, _>(key, value)?;
-            (
-                key.group_id,
-                ConsumerFact::Holding(shared(&key.member_id), it.map(holding)),
-            )
+            let (HoldingKey { group_id, member_id }, it) = read(key, value)?;
+            (group_id, Fact::Holding(shared(&member_id), it.map(holding)))
         }
         PatternKey::KEY => {
             let (key, it) = read::<PatternKey, PatternValue>(key, value)?;
@@ -147,15 +127,13 @@ pub(crate) fn decode(
                 version: it.version,
                 timestamp_ms: it.timestamp,
             });
-            (
-                key.group_id,
-                ConsumerFact::Pattern(shared(&key.regular_expression), it.map(Arc::new)),
-            )
+            let pattern = ConsumerOwn::Pattern(shared(&key.regular_expression), it.map(Arc::new));
+            (key.group_id, Fact::Own(pattern))
         }
-        _ => return Ok(None),
+        _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
     };
     let group = shared(&group);
-    Ok(Some(Record::Consumer { group, fact }))
+    Ok(Record::Consumer { group, fact })
 }
 
 fn member_value(member: &Subscriber) -> MemberValue {

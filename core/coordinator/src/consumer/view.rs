@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{Assignor, ConsumerGroup, Holding, Partitions, Subscriber, TopicNames};
+use super::{Assignor, ConsumerGroup, Partitions, Subscriber, Subscribing, TopicNames};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
+use crate::recorded::{Facts, Holding};
 use crate::request::CommitOffsets;
 
 /// A consumer group as described.
@@ -35,97 +36,49 @@ pub struct DescribedConsumer {
     pub target: Arc<Partitions>,
 }
 
+impl<K: Subscribing> Facts<K> {
+    pub(crate) fn described(&self) -> Vec<DescribedConsumer> {
+        let members = self.members.iter().map(|(id, subscriber)| DescribedConsumer {
+            member: id.clone(),
+            subscriber: subscriber.clone(),
+            holding: self.holding(id),
+            target: self.target(id),
+        });
+        members.collect()
+    }
+}
+
 impl ConsumerGroup {
-    pub(super) fn is_assigning(&self) -> bool {
-        self.facts.group_epoch() > self.facts.assignment_epoch()
-    }
-
-    pub(super) fn is_stable(&self) -> bool {
-        self.index.settled.of(&self.facts.group_epoch()) == self.members()
-    }
-
-    /// The state's name, as Kafka spells it.
-    pub(crate) fn state(&self) -> &'static str {
-        match self.members() {
-            0 => "Empty",
-            _ if self.is_assigning() => "Assigning",
-            _ if self.is_stable() => "Stable",
-            _ => "Reconciling",
-        }
-    }
-
     pub(crate) fn describe(&self, config: &GroupConfig) -> DescribedConsumerGroup {
-        let members = self
-            .facts
-            .members
-            .iter()
-            .map(|(id, subscriber)| DescribedConsumer {
-                member: id.clone(),
-                subscriber: subscriber.clone(),
-                holding: self.facts.holding(id),
-                target: self.facts.target(id),
-            });
         DescribedConsumerGroup {
             state: self.state(),
             epoch: self.facts.group_epoch(),
             assignment_epoch: self.facts.assignment_epoch(),
             assignor: self.assignor(config),
-            members: members.collect(),
+            members: self.facts.described(),
         }
     }
 
     /// What members read; `None` while a pattern has not been matched yet.
     pub(crate) fn subscribed_topics(&self) -> Option<TopicNames> {
         let mut topics = TopicNames::new();
-        for pattern in self.index.patterns.0.keys() {
-            topics.extend(self.facts.patterns.get(pattern)?.topics.iter().cloned());
+        for pattern in self.own.index.patterns.0.keys() {
+            topics.extend(self.facts.own.patterns.get(pattern)?.topics.iter().cloned());
         }
         topics.extend(self.facts.subscriptions.names().cloned());
         Some(topics)
     }
 
-    /// A commit may have been sent before the member heard of its newest epoch: that does no harm to partitions which it has
-    /// had all the time since (KIP-1251).
+    /// Whether somebody may commit these offsets.
     pub(crate) fn judge_commit(
         &self,
         request: &CommitOffsets,
         in_transaction: bool,
     ) -> Result<(), GroupError> {
-        let is_nobody = request.member.is_empty() && request.instance.is_none();
-        if request.generation < 0 && (self.members() == 0 || in_transaction && is_nobody) {
-            return Ok(());
-        }
-        let member = self.identify(&request.member, None)?;
-        if member.classic.is_none() && !request.knows_member_epochs {
-            return Err(GroupError::CommitTooOld);
-        }
-        let holding = self.facts.holding(&request.member);
-        let has_had = |partition| {
-            let since = holding
-                .assigned
-                .get(&partition)
-                .or(holding.revoking.get(&partition));
-            since.is_some_and(|since| (*since..holding.epoch).contains(&request.generation))
-        };
-        let mut partitions = request.offsets.iter().map(|it| (it.topic_id, it.partition));
-        if request.generation == holding.epoch || partitions.all(has_had) {
-            return Ok(());
-        }
-        Err(stale(&member))
-    }
-
-    /// Whether a member may fetch offsets.
-    pub(crate) fn judge_fetch(&self, id: &str, epoch: i32) -> Result<(), GroupError> {
-        let member = self.identify(id, None)?;
-        (epoch == self.facts.holding(id).epoch)
-            .then_some(())
-            .ok_or(stale(&member))
-    }
-}
-
-fn stale(member: &Subscriber) -> GroupError {
-    match member.classic {
-        Some(_) => GroupError::IllegalGeneration,
-        None => GroupError::StaleMemberEpoch,
+        self.judge_offsets(request, in_transaction, |held, offset| {
+            let partition = (offset.topic_id, offset.partition);
+            let since = held.assigned.get(&partition).or(held.revoking.get(&partition));
+            since.copied()
+        })
     }
 }

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use model::SharedMap;
 
-use super::{Facts, TopicNames, fnv};
+use super::{Consumers, TopicNames, fnv};
+use crate::recorded::Facts;
 
 /// What the rules of access let somebody see. Never asked under a shard's lock.
 pub trait Sight: Debug + Send + Sync {
@@ -66,13 +67,17 @@ impl Viewers {
     }
 
     /// Leaves of what each pattern has matched the topics that any of its members sees, and yields who sees which.
-    pub(super) fn narrow(&self, facts: &Facts, matched: &mut BTreeMap<Arc<str>, TopicNames>) -> Seen {
+    pub(super) fn narrow(
+        &self,
+        facts: &Facts<Consumers>,
+        matched: &mut BTreeMap<Arc<str>, TopicNames>,
+    ) -> Seen {
         let mut seen = Seen::default();
         for (pattern, alike) in self.by_pattern(facts) {
             let Some(all) = matched.get_mut(pattern) else {
                 continue;
             };
-            let before = facts.patterns.get(pattern);
+            let before = facts.own.patterns.get(pattern);
             let (mut any, mut views) = (TopicNames::new(), Vec::new());
             for (who, (viewer, places)) in alike {
                 let sees = |name: &&Arc<str>| match viewer {
@@ -96,7 +101,7 @@ impl Viewers {
     }
 
     /// The members of each pattern, by who they are: the rules are asked once for a thousand that are the same.
-    fn by_pattern<'a>(&'a self, facts: &'a Facts) -> BTreeMap<&'a str, Alike<'a>> {
+    fn by_pattern<'a>(&'a self, facts: &'a Facts<Consumers>) -> BTreeMap<&'a str, Alike<'a>> {
         let mut all = BTreeMap::<&str, Alike<'_>>::new();
         for (place, (id, member)) in facts.members.iter().enumerate() {
             let viewer = self.by_member.get(id).map(|(_, viewer)| viewer);

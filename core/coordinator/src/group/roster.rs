@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::GroupError;
+use crate::recorded::judge_instance;
 use crate::request::{JoinedMember, Protocol};
 
 /// A member. What the log does not keep (deadlines, parked answers, the protocols that were not chosen) starts anew
@@ -184,15 +185,9 @@ impl<T> Roster<T> {
             .any(|protocol| self.supported.get(&protocol.name).copied().unwrap_or(0) == self.members.len())
     }
 
-    /// Who a request claims to be from, checked (KIP-345: a static member's older incarnation is fenced).
+    /// Who a request claims to be from, checked.
     pub(crate) fn identify(&self, member: &str, instance: Option<&str>) -> Result<(), GroupError> {
-        if let Some(instance) = instance {
-            match self.instances.get(instance) {
-                None => return Err(GroupError::UnknownMember),
-                Some(present) if &**present != member => return Err(GroupError::FencedInstance),
-                Some(_) => {}
-            }
-        }
+        judge_instance(&self.instances, member, instance)?;
         if self.contains(member) {
             Ok(())
         } else {

@@ -10,11 +10,12 @@ use std::sync::Arc;
 pub use group_type::GroupType;
 pub(crate) use offsets::{CommittedOffset, RetentionFrom};
 
-use crate::consumer::Facts;
+use crate::consumer::Consumers;
 use crate::record::{GroupMetadata, Record};
+use crate::recorded::Facts;
 use crate::shard::Marker;
-use crate::share::ShareFacts;
-use crate::streams;
+use crate::share::Shares;
+use crate::streams::Streams;
 
 /// What the log knows of one group.
 #[derive(Debug, Default, PartialEq)]
@@ -22,11 +23,11 @@ pub(crate) struct LedgerGroup {
     /// The classic group of that name.
     pub(crate) classic: Option<GroupMetadata>,
     /// The consumer group of that name.
-    pub(crate) consumer: Option<Box<Facts>>,
+    pub(crate) consumer: Option<Box<Facts<Consumers>>>,
     /// The share group of that name.
-    pub(crate) share: Option<Box<ShareFacts>>,
+    pub(crate) share: Option<Box<Facts<Shares>>>,
     /// The streams group of that name.
-    pub(crate) streams: Option<Box<streams::Facts>>,
+    pub(crate) streams: Option<Box<Facts<Streams>>>,
     /// Topic to partition to offset.
     pub(crate) offsets: BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>,
     /// Partitions whose offset an open transaction may set, with those transactions' producers (rule 140).
@@ -62,6 +63,27 @@ fn pending_weight(place: &OffsetPlace, offset: &CommittedOffset) -> usize {
 }
 
 impl LedgerGroup {
+    /// Takes a record of the group itself; one of an offset is the ledger's to take.
+    pub(crate) fn apply(&mut self, record: Record) {
+        match record {
+            Record::Group { metadata, .. } => self.classic = metadata,
+            Record::Consumer { fact, .. } => Facts::<Consumers>::apply_to(&mut self.consumer, fact),
+            Record::Share { fact, .. } => Facts::<Shares>::apply_to(&mut self.share, fact),
+            Record::Streams { fact, .. } => Facts::<Streams>::apply_to(&mut self.streams, fact),
+            Record::Offset { .. } => {}
+        }
+    }
+
+    pub(crate) fn without_offsets(&self) -> LedgerGroup {
+        LedgerGroup {
+            classic: self.classic.clone(),
+            consumer: self.consumer.clone(),
+            share: self.share.clone(),
+            streams: self.streams.clone(),
+            ..LedgerGroup::default()
+        }
+    }
+
     fn is_vacant(&self) -> bool {
         self.classic.is_none()
             && self.consumer.is_none()
@@ -104,51 +126,27 @@ impl Ledger {
         self.groups.get(group)?.offsets.get(topic)?.get(partition)
     }
 
-    /// Takes one committed record. `offset` is its place in the partition; `producer` is set where the record belongs
+    /// Takes one committed record. `record_offset` is its place in the partition; `producer` is set where the record belongs
     /// to a transaction, whose marker decides about it later.
-    pub(crate) fn apply(&mut self, offset: i64, producer: Option<i64>, record: Record) {
-        match record {
-            Record::Group { group, metadata } => self.entry(group, |entry| entry.classic = metadata),
-            Record::Consumer { group, fact } => self.entry(group, |entry| {
-                entry.consumer.get_or_insert_default().apply(fact);
-                entry.consumer.take_if(|facts| facts.is_vacant());
-            }),
-            Record::Share { group, fact } => self.entry(group, |entry| {
-                entry.share.get_or_insert_default().apply(fact);
-                entry.share.take_if(|facts| facts.is_vacant());
-            }),
-            Record::Streams { group, fact } => self.entry(group, |entry| {
-                entry.streams.get_or_insert_default().apply(fact);
-                entry.streams.take_if(|facts| facts.is_vacant());
-            }),
-            Record::Offset {
-                group,
-                topic,
-                partition,
-                commit,
-            } => {
-                let place = (group, topic, partition);
-                match (commit, producer) {
-                    (Some(commit), None) => self.put(
-                        place,
-                        CommittedOffset {
-                            commit,
-                            record_offset: offset,
-                        },
-                    ),
-                    (Some(commit), Some(producer)) => {
-                        self.hold(
-                            producer,
-                            place,
-                            CommittedOffset {
-                                commit,
-                                record_offset: offset,
-                            },
-                        );
-                    }
-                    (None, _) => self.remove(place),
-                }
-            }
+    pub(crate) fn apply(&mut self, record_offset: i64, producer: Option<i64>, record: Record) {
+        let Record::Offset {
+            group,
+            topic,
+            partition,
+            commit,
+        } = record
+        else {
+            return self.entry(record.group().clone(), |entry| entry.apply(record));
+        };
+        let place = (group, topic, partition);
+        let offset = commit.map(|commit| CommittedOffset {
+            commit,
+            record_offset,
+        });
+        match (offset, producer) {
+            (Some(offset), None) => self.put(place, offset),
+            (Some(offset), Some(producer)) => self.hold(producer, place, offset),
+            (None, _) => self.remove(place),
         }
     }
 
@@ -187,11 +185,7 @@ impl Ledger {
 
     /// An offset committed after the transaction's record, but before its marker, is the newer one.
     fn put_if_newer(&mut self, place: OffsetPlace, offset: CommittedOffset) {
-        let (group, topic, partition) = &place;
-        let present = self
-            .groups
-            .get(group)
-            .and_then(|entry| entry.offsets.get(topic)?.get(partition));
+        let present = self.offset(&place);
         if present.is_none_or(|present| present.record_offset < offset.record_offset) {
             self.put(place, offset);
         }

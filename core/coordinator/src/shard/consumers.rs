@@ -7,8 +7,11 @@ use super::{Completion, Context, Decision, GroupEvent, GroupShard, Happening, Pr
 use crate::consumer::{ConsumerGroup, ConsumerHeartbeat, DescribedConsumerGroup, Membership, Plan, Planning};
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
+use crate::ledger::LedgerGroup;
 use crate::record::Record;
 use crate::request::Answer;
+use crate::share::ShareGroup;
+use crate::streams::StreamsGroup;
 use crate::time::Now;
 
 impl<T> GroupShard<T> {
@@ -77,13 +80,17 @@ impl<T> GroupShard<T> {
         };
         let mut group = match self.room.get(id).filter(|classic| classic.members() > 0) {
             Some(classic) => ConsumerGroup::upgraded(context, classic)?,
-            None => ConsumerGroup::found(Arc::clone(id), 1),
+            None => {
+                let mut group = ConsumerGroup::found(Arc::clone(id));
+                group.set_epoch(1, 0);
+                group
+            }
         };
         let membership = group.heartbeat(context, request)?;
         if let Some(mut classic) = self.room.remove(id) {
             classic.dissolve(context, GroupError::RebalanceInProgress);
         }
-        context.write_first(id, group.take_records());
+        context.write_first(id, std::mem::take(&mut group.unwritten));
         self.consumers.insert(group);
         Ok(membership)
     }
@@ -96,29 +103,27 @@ impl<T> GroupShard<T> {
         decision: &mut Decision<T>,
         act: impl FnOnce(&mut ConsumerGroup, &mut Context<'_, T>) -> R,
     ) -> Option<R> {
-        let free_bytes = self.free_bytes();
-        let group = self.consumers.get_mut(id)?;
-        let context = &mut Context {
-            now,
-            config: &self.config,
-            free_bytes,
-            decision,
-        };
-        let result = act(group, context);
-        let mut records = group.take_records();
-        if !records.is_empty() {
-            if let Some((classic, metadata)) = group.downgraded(context) {
-                records.extend(group.tombstones());
-                records.push(Record::Group {
+        let mut successor = None;
+        let act = |group: &mut ConsumerGroup, context: &mut Context<'_, T>| {
+            let result = act(group, context);
+            if !group.unwritten.is_empty()
+                && let Some((classic, metadata)) = group.downgraded(context)
+            {
+                let tombstones = group.tombstones();
+                group.unwritten.extend(tombstones);
+                group.unwritten.push(Record::Group {
                     group: Arc::clone(id),
                     metadata: Some(metadata),
                 });
-                self.room.insert(classic);
+                successor = Some(classic);
             }
-            context.write(id, records, Completion::Told(Vec::new()));
+            result
+        };
+        let result = self.with_recorded(now, id, decision, |it| (&mut it.consumers, &it.config), act);
+        if let Some(classic) = successor {
+            self.room.insert(classic);
         }
-        self.consumers.arm(id);
-        Some(result)
+        result
     }
 
     /// Answers once all is committed that the group has decided until now.
@@ -173,24 +178,29 @@ impl<T> GroupShard<T> {
 
     /// Makes a group anew, of whichever kind, from the ledger and the writes that the log has.
     fn reseat(&mut self, now: Now, id: &Arc<str>) {
-        self.reseat_shares(now, id);
-        self.reseat_streams(now, id);
-        let failed = self.consumers.remove(id);
-        let entry = self.ledger.group(id);
-        let mut classic = entry.and_then(|entry| entry.classic.as_ref());
-        let mut facts = entry.and_then(|entry| entry.consumer.clone()).unwrap_or_default();
-        for record in self.flights.records() {
-            match record {
-                Record::Consumer { group, fact } if group == id => facts.apply(fact.clone()),
-                Record::Group { group, metadata } if group == id => classic = metadata.as_ref(),
-                _ => {}
-            }
+        let committed = self.ledger.group(id).map(LedgerGroup::without_offsets);
+        let mut entry = committed.unwrap_or_default();
+        for record in self.flights.records().filter(|it| it.group() == id) {
+            entry.apply(record.clone());
         }
-        if !facts.is_vacant() {
-            let mut group = ConsumerGroup::restore(Arc::clone(id), &facts, now, &self.config);
-            group.succeed(&failed.unwrap_or_default(), now);
+        let failed = self.shares.remove(id).unwrap_or_default();
+        if let Some(facts) = &entry.share {
+            let mut group = ShareGroup::restore(Arc::clone(id), facts, now, &self.config);
+            group.succeed(failed, now);
+            self.shares.insert(group);
+        }
+        let failed = self.streams.remove(id).unwrap_or_default();
+        if let Some(facts) = &entry.streams {
+            let mut group = StreamsGroup::restore(Arc::clone(id), facts, now, &self.config);
+            group.succeed(failed, now);
+            self.streams.insert(group);
+        }
+        let failed = self.consumers.remove(id).unwrap_or_default();
+        if let Some(facts) = &entry.consumer {
+            let mut group = ConsumerGroup::restore(Arc::clone(id), facts, now, &self.config);
+            group.succeed(&failed, now);
             self.consumers.insert(group);
-        } else if let Some(metadata) = classic {
+        } else if let Some(metadata) = &entry.classic {
             self.room.insert(Group::restore(Arc::clone(id), metadata, now));
         }
     }

@@ -21,9 +21,9 @@ use wire::records::{ControlRecordType, EndTransactionMarker};
 
 use expiry::Doomed;
 use flight::Flights;
-pub(crate) use recorded::Recorded;
+use recorded::Recorded;
 use removal::Removals;
-pub(crate) use room::Occupant;
+
 use room::Room;
 pub(crate) use step::{Completion, Context, Decision, Proposal};
 pub use step::{GroupEvent, Happening, Step, Write};
@@ -308,8 +308,8 @@ impl<T> GroupShard<T> {
             }
         }
         for record in decision.writes.iter().flat_map(|write| &write.records) {
-            if let Some(group) = record.ends_group() {
-                self.unseat(group);
+            if record.ends_group() {
+                self.unseat(record.group());
             }
         }
         let flights = &mut self.flights;

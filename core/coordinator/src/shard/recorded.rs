@@ -6,48 +6,42 @@ use std::sync::Arc;
 use super::room::{Occupant, Room};
 use super::{Completion, Context, Decision, GroupShard, Step};
 use crate::config::GroupConfig;
-use crate::consumer::ConsumerGroup;
 use crate::error::GroupError;
 use crate::ledger::GroupType;
 use crate::record::Record;
+use crate::recorded::{Kind, RecordedGroup};
 use crate::request::Answer;
 use crate::time::Now;
 
-/// A group that changes by recording.
-pub(crate) trait Recorded: Occupant {
+/// A group that is not classic, whatever its kind.
+pub(super) trait Recorded: Occupant {
     fn group_type(&self) -> GroupType;
     fn members(&self) -> usize;
     /// The name of its state.
     fn state(&self) -> &'static str;
     /// The records that remove it.
     fn tombstones(&self) -> Vec<Record>;
-    /// What was recorded since this was last asked for.
-    fn take_records(&mut self) -> Vec<Record>;
 }
 
-impl Recorded for ConsumerGroup {
+impl<K: Kind> Recorded for RecordedGroup<K> {
     fn group_type(&self) -> GroupType {
-        GroupType::Consumer
+        K::TYPE
     }
 
     fn members(&self) -> usize {
-        ConsumerGroup::members(self)
+        RecordedGroup::members(self)
     }
 
     fn state(&self) -> &'static str {
-        ConsumerGroup::state(self)
+        RecordedGroup::state(self)
     }
 
     fn tombstones(&self) -> Vec<Record> {
-        ConsumerGroup::tombstones(self).collect()
-    }
-
-    fn take_records(&mut self) -> Vec<Record> {
-        ConsumerGroup::take_records(self)
+        RecordedGroup::tombstones(self)
     }
 }
 
-impl<G: Recorded> Room<G> {
+impl<K: Kind> Room<RecordedGroup<K>> {
     fn recorded(&self, id: &str) -> Option<&dyn Recorded> {
         Some(self.get(id)?)
     }
@@ -104,13 +98,13 @@ impl<T> GroupShard<T> {
     }
 
     /// Lets a group act, and has written what it recorded. `None` where the room has no such group.
-    pub(super) fn with_recorded<G: Recorded, R>(
+    pub(super) fn with_recorded<K: Kind, R>(
         &mut self,
         now: Now,
         id: &Arc<str>,
         decision: &mut Decision<T>,
-        room: impl FnOnce(&mut Self) -> (&mut Room<G>, &GroupConfig),
-        act: impl FnOnce(&mut G, &mut Context<'_, T>) -> R,
+        room: impl FnOnce(&mut Self) -> (&mut Room<RecordedGroup<K>>, &GroupConfig),
+        act: impl FnOnce(&mut RecordedGroup<K>, &mut Context<'_, T>) -> R,
     ) -> Option<R> {
         let free_bytes = self.free_bytes();
         let (room, config) = room(self);
@@ -122,7 +116,7 @@ impl<T> GroupShard<T> {
             decision,
         };
         let result = act(group, context);
-        let records = group.take_records();
+        let records = std::mem::take(&mut group.unwritten);
         if !records.is_empty() {
             context.write(id, records, Completion::Told(Vec::new()));
         }

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::consumer::ConsumerGroup;
 use crate::group::Group;
 use crate::ledger::Ledger;
+use crate::recorded::{Kind, RecordedGroup};
 
 /// What a group takes by itself, about, that unlike a classic one stays in the room without members.
-pub(super) const GROUP_BYTES: usize = 2 << 10;
+const GROUP_BYTES: usize = 2 << 10;
 
 /// A group of any kind.
 pub(crate) trait Occupant {
@@ -32,7 +32,7 @@ impl<T> Occupant for Group<T> {
     }
 }
 
-impl Occupant for ConsumerGroup {
+impl<K: Kind> Occupant for RecordedGroup<K> {
     fn id(&self) -> &Arc<str> {
         &self.id
     }
@@ -42,7 +42,7 @@ impl Occupant for ConsumerGroup {
     }
 
     fn held_bytes(&self) -> usize {
-        GROUP_BYTES + self.id.len() + ConsumerGroup::held_bytes(self)
+        GROUP_BYTES + self.id.len() + self.bytes()
     }
 }
 

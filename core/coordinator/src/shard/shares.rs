@@ -8,10 +8,9 @@ use std::sync::Arc;
 use model::Uuid;
 
 use super::members::check_name;
-use super::{Context, Decision, GroupShard, Recorded as _, Step};
+use super::{Context, Decision, GroupShard, Step};
 use crate::consumer::PartitionId;
 use crate::error::GroupError;
-use crate::record::Record;
 use crate::request::Answer;
 use crate::share::{DescribedShareGroup, Errand, Setback, ShareGroup, ShareHeartbeat};
 use crate::time::Now;
@@ -131,25 +130,6 @@ impl<T> GroupShard<T> {
         }
     }
 
-    /// Makes the share group of a name anew, if there is one, from the ledger and the writes that the log has.
-    pub(super) fn reseat_shares(&mut self, now: Now, id: &Arc<str>) {
-        let failed = self.shares.remove(id);
-        let committed = self.ledger.group(id).and_then(|entry| entry.share.clone());
-        let mut facts = committed.unwrap_or_default();
-        for record in self.flights.records() {
-            if let Record::Share { group, fact } = record
-                && group == id
-            {
-                facts.apply(fact.clone());
-            }
-        }
-        if !facts.is_vacant() {
-            let mut group = ShareGroup::restore(Arc::clone(id), &facts, now, &self.config);
-            group.succeed(failed.unwrap_or_default(), now);
-            self.shares.insert(group);
-        }
-    }
-
     pub(super) fn with_shares<R>(
         &mut self,
         now: Now,
@@ -198,7 +178,7 @@ impl<T> GroupShard<T> {
             decision,
         };
         let result = act(&mut group, context);
-        let records = group.take_records();
+        let records = std::mem::take(&mut group.unwritten);
         if !records.is_empty() {
             context.write_first(id, records);
             self.shares.insert(group);

@@ -1,56 +1,17 @@
-//! Streams groups in their shard: how they come, and how they are rebuilt.
+//! Streams groups in their shard: how they come, and how they are assigned.
 
 use std::sync::Arc;
 
 use super::members::check_name;
-use super::room::GROUP_BYTES;
-use super::{Context, Decision, GroupShard, Occupant, Recorded, Step};
+use super::{Context, Decision, GroupShard, Step};
 use crate::consumer::ConsumerHeartbeat;
 use crate::error::GroupError;
-use crate::ledger::GroupType;
-use crate::record::Record;
 use crate::request::Answer;
 use crate::streams::{
     DescribeTopology, DescribedStreamsGroup, StreamsGroup, StreamsHeartbeat, StreamsMembership, StreamsPlan,
     StreamsPlanning,
 };
 use crate::time::Now;
-
-impl Occupant for StreamsGroup {
-    fn id(&self) -> &Arc<str> {
-        &self.id
-    }
-
-    fn wake(&self) -> Option<i64> {
-        self.watch.wake
-    }
-
-    fn held_bytes(&self) -> usize {
-        GROUP_BYTES + self.id.len() + StreamsGroup::held_bytes(self)
-    }
-}
-
-impl Recorded for StreamsGroup {
-    fn group_type(&self) -> GroupType {
-        GroupType::Streams
-    }
-
-    fn members(&self) -> usize {
-        StreamsGroup::members(self)
-    }
-
-    fn state(&self) -> &'static str {
-        StreamsGroup::state(self)
-    }
-
-    fn tombstones(&self) -> Vec<Record> {
-        StreamsGroup::tombstones(self)
-    }
-
-    fn take_records(&mut self) -> Vec<Record> {
-        StreamsGroup::take_records(self)
-    }
-}
 
 impl<T> GroupShard<T> {
     /// Decides on a StreamsGroupHeartbeat.
@@ -126,7 +87,7 @@ impl<T> GroupShard<T> {
         if let Some(mut classic) = self.room.remove(id) {
             classic.dissolve(context, GroupError::InconsistentProtocol);
         }
-        context.write_first(id, group.take_records());
+        context.write_first(id, std::mem::take(&mut group.unwritten));
         self.streams.insert(group);
         Ok(membership)
     }
@@ -145,24 +106,5 @@ impl<T> GroupShard<T> {
             |shard| (&mut shard.streams, &shard.config),
             act,
         )
-    }
-
-    /// Makes a streams group anew from the ledger and the writes that the log has, if those know of one.
-    pub(super) fn reseat_streams(&mut self, now: Now, id: &Arc<str>) {
-        let failed = self.streams.remove(id);
-        let written = self.ledger.group(id).and_then(|entry| entry.streams.clone());
-        let mut facts = written.unwrap_or_default();
-        for record in self.flights.records() {
-            if let Record::Streams { group, fact } = record
-                && group == id
-            {
-                facts.apply(fact.clone());
-            }
-        }
-        if !facts.is_vacant() {
-            let mut group = StreamsGroup::restore(Arc::clone(id), &facts, now, &self.config);
-            group.succeed(failed.unwrap_or_default(), now);
-            self.streams.insert(group);
-        }
     }
 }

@@ -14,7 +14,7 @@ use super::{ShareFact, ShareGroup, StatePartitions};
 use crate::catalog::Catalog;
 use crate::consumer::{PartitionId, Partitions};
 use crate::error::GroupError;
-use crate::shard::{Context, Happening, Recorded as _};
+use crate::shard::{Context, Happening};
 use crate::share_state::NOT_BEGUN;
 
 /// Between two calls for an errand; after each one that fails twice that, up to half a minute.
@@ -62,7 +62,7 @@ pub(super) struct Errands {
 impl ShareGroup {
     pub(super) fn set_partitions(&mut self, next: StatePartitions) {
         if next != *self.facts.partitions() {
-            self.record(ShareFact::Partitions(Some(Arc::new(next))));
+            self.record(ShareFact::Own(Some(Arc::new(next))));
         }
     }
 
@@ -86,11 +86,11 @@ impl ShareGroup {
 
     /// Whether partitions are about to have state, as far as anybody knows.
     pub(super) fn awaits_state(&self) -> bool {
-        self.errands.failures == 0 && self.has_errand()
+        self.own.errands.failures == 0 && self.has_errand()
     }
 
     fn is_busy(&self) -> bool {
-        self.errands.ticket.strong_count() > 0
+        self.own.errands.ticket.strong_count() > 0
     }
 
     /// Tells the host if there is an errand to fetch, and sees to it that it is told again should nothing come of that.
@@ -98,12 +98,16 @@ impl ShareGroup {
         if !self.has_errand() {
             return;
         }
-        let next_call = self.errands.next_call.filter(|at| *at > context.now.steady_ms);
+        let next_call = self
+            .own
+            .errands
+            .next_call
+            .filter(|at| *at > context.now.steady_ms);
         if next_call.is_none() && !self.is_busy() {
             context.tell(&self.id, self.epoch(), Happening::ErrandDue);
         }
         let next_call = next_call.unwrap_or(context.now.after(PAUSE_MS));
-        self.errands.next_call = Some(next_call);
+        self.own.errands.next_call = Some(next_call);
         self.watch.wake_by(next_call);
     }
 
@@ -112,7 +116,7 @@ impl ShareGroup {
             return None;
         }
         let ticket = Arc::new(());
-        self.errands.ticket = Arc::downgrade(&ticket);
+        self.own.errands.ticket = Arc::downgrade(&ticket);
         Some(Errand {
             group: self.id.clone(),
             state_epoch: self.epoch(),
@@ -202,7 +206,7 @@ impl ShareGroup {
             add(&mut next.initializing, &name, partition);
         }
         // Leaders that remember the old state are fenced by this.
-        self.set_epoch(self.epoch().saturating_add(1), self.facts.roster.topics_hash());
+        self.next_epoch();
         self.set_partitions(next);
         Ok(self.send(offsets, Partitions::new()))
     }
@@ -231,7 +235,7 @@ impl ShareGroup {
 
     /// Whether this is the errand under way.
     pub(crate) fn awaits(&self, errand: &Errand) -> bool {
-        self.errands.ticket.ptr_eq(&Arc::downgrade(&errand.ticket))
+        self.own.errands.ticket.ptr_eq(&Arc::downgrade(&errand.ticket))
     }
 
     /// Takes in what came of an errand: it was done but for these partitions.
@@ -256,13 +260,13 @@ impl ShareGroup {
         // An earlier group of this name has left state, by a request that came after its deletion. Nothing says how late an
         // epoch it has; doubling passes it in a few attempts.
         if setbacks.values().any(|it| *it == Setback::Fenced) && self.epoch() <= EPOCH_LEAP_MAX / 2 {
-            self.set_epoch(self.epoch().saturating_mul(2), self.facts.roster.topics_hash());
+            self.set_epoch(self.epoch().saturating_mul(2), self.facts.topics_hash());
         }
-        let failures = self.errands.failures;
-        self.errands = Errands::default();
+        let failures = self.own.errands.failures;
+        self.own.errands = Errands::default();
         if !setbacks.is_empty() {
-            self.errands.failures = failures.saturating_add(1);
-            self.errands.next_call = Some(context.now.after(PAUSE_MS << failures.min(PAUSE_DOUBLINGS)));
+            self.own.errands.failures = failures.saturating_add(1);
+            self.own.errands.next_call = Some(context.now.after(PAUSE_MS << failures.min(PAUSE_DOUBLINGS)));
         }
         self.schedule.version = None;
         self.call_for_errand(context);

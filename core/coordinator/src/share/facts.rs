@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use model::Uuid;
 
-use crate::consumer::{
-    ConsumerFact, ENTRY_BYTES, Facts, GroupEpoch, Holding, PartitionId, Partitions, Subscriber, TargetEpoch,
-};
+use crate::consumer::{GroupEpoch, PartitionId, Partitions, Subscriber};
+use crate::recorded::{ENTRY_BYTES, Fact, Facts, HeldPartitions};
 
 /// Some partitions of a topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,72 +68,17 @@ pub(super) fn add(topics: &mut StateTopics, name: &Arc<str>, (topic, index): Par
     topic.partitions.insert(index);
 }
 
-/// One record of a share group; `None` removes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ShareFact {
-    /// The group's epoch.
-    Epoch(Option<GroupEpoch>),
-    /// That of its targets.
-    TargetEpoch(Option<TargetEpoch>),
-    /// A member, by its id: rack, client and topics.
-    Member(Arc<str>, Option<Arc<Subscriber>>),
-    /// What a member shall have.
-    Target(Arc<str>, Option<Arc<Partitions>>),
-    /// What a member has: its epochs, and its partitions without any.
-    Holding(Arc<str>, Option<Arc<Holding>>),
-    /// Which partitions have state.
-    Partitions(Option<Arc<StatePartitions>>),
-}
+/// One record of a share group: a consumer group's with less in it. Its own says which partitions have state.
+pub type ShareFact = Fact<GroupEpoch, Subscriber, Partitions, HeldPartitions, Option<Arc<StatePartitions>>>;
 
-/// The sum of a group's records. Clones share their content.
+/// The kind of share groups, and what only they record.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct ShareFacts {
-    /// Epochs and members, which are a consumer group's with less in them.
-    pub(super) roster: Facts,
-    partitions: Option<Arc<StatePartitions>>,
-    partitions_bytes: usize,
+pub(crate) struct Shares {
+    pub(super) partitions: Option<Arc<StatePartitions>>,
 }
 
-impl ShareFacts {
-    pub(crate) fn apply(&mut self, fact: ShareFact) {
-        let fact = match fact {
-            ShareFact::Epoch(it) => ConsumerFact::Epoch(it),
-            ShareFact::TargetEpoch(it) => ConsumerFact::TargetEpoch(it),
-            ShareFact::Member(id, it) => ConsumerFact::Member(id, it),
-            ShareFact::Target(id, it) => ConsumerFact::Target(id, it),
-            ShareFact::Holding(id, it) => ConsumerFact::Holding(id, it),
-            ShareFact::Partitions(it) => {
-                self.partitions_bytes = it.as_deref().map_or(0, StatePartitions::bytes);
-                self.partitions = it;
-                return;
-            }
-        };
-        self.roster.apply(fact);
-    }
-
-    /// Whether no record is left.
-    pub(crate) fn is_vacant(&self) -> bool {
-        self.roster.is_vacant() && self.partitions.is_none()
-    }
-
+impl Facts<Shares> {
     pub(super) fn partitions(&self) -> Arc<StatePartitions> {
-        self.partitions.clone().unwrap_or_default()
-    }
-
-    pub(super) fn bytes(&self) -> usize {
-        self.roster.bytes + self.partitions_bytes
-    }
-
-    /// What removes the group, in the order that Apache Kafka's loader insists on.
-    pub(super) fn tombstones(&self) -> Vec<ShareFact> {
-        let own = |fact| match fact {
-            ConsumerFact::Epoch(_) => vec![ShareFact::Partitions(None), ShareFact::Epoch(None)],
-            ConsumerFact::TargetEpoch(_) => vec![ShareFact::TargetEpoch(None)],
-            ConsumerFact::Member(id, _) => vec![ShareFact::Member(id, None)],
-            ConsumerFact::Target(id, _) => vec![ShareFact::Target(id, None)],
-            ConsumerFact::Holding(id, _) => vec![ShareFact::Holding(id, None)],
-            ConsumerFact::Pattern(..) | ConsumerFact::Topics(_) => Vec::new(),
-        };
-        self.roster.tombstones().into_iter().flat_map(own).collect()
+        self.own.partitions.clone().unwrap_or_default()
     }
 }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use super::{ShareFact, ShareGroup};
 use crate::config::GroupConfig;
-use crate::consumer::{Holding, Membership, Subscriber, TopicNames, by_topic, impatient_ms};
+use crate::consumer::{Membership, Subscriber, TopicNames, by_topic, impatient_ms};
 use crate::error::GroupError;
-use crate::shard::{Context, Recorded as _};
+use crate::recorded::Holding;
+use crate::shard::Context;
 
 /// A member joins, is alive, or leaves. What is `None` is as it was.
 #[derive(Clone, Debug, Default)]
@@ -52,13 +53,14 @@ impl ShareGroup {
         request: &ShareHeartbeat,
     ) -> Result<Membership, GroupError> {
         let id = &request.member;
-        let before = self.facts.roster.members.get(id).cloned();
-        let held = self.facts.roster.holding(id);
+        let before = self.facts.members.get(id).cloned();
+        let held = self.facts.holding(id);
         if request.epoch != ShareHeartbeat::JOINS && before.is_none() {
             return Err(GroupError::UnknownMember);
         }
         if request.epoch < ShareHeartbeat::JOINS {
-            self.go_on_without(context, std::slice::from_ref(id));
+            self.erase(id);
+            self.go_on_without(context);
             return Ok(Membership {
                 epoch: request.epoch,
                 heartbeat_interval_ms: 0,
@@ -69,57 +71,54 @@ impl ShareGroup {
             return Err(GroupError::FencedMemberEpoch);
         }
         let member = request.update(before.as_deref().cloned().unwrap_or_default());
-        let member = self.facts.roster.sharing(member);
+        let member = self.facts.sharing(member);
         let resubscribes = before.as_ref().is_none_or(|it| it.topics != member.topics);
         if before.as_deref() != Some(&member) {
             self.judge_room(context, before.as_deref(), &member)?;
             self.record(ShareFact::Member(id.clone(), Some(Arc::new(member))));
         }
-        self.expect(id, context.now, context.config);
+        let timing = context.config.catalog.share_timing(&self.id);
+        self.watch
+            .expect(id, context.now.after(timing.session_timeout_ms));
         match resubscribes {
             true => self.regroup(context),
             false => self.follow_topics(context),
         }
         self.assign(context);
         self.call_for_errand(context);
-        if resubscribes || held.epoch != self.facts.roster.assignment_epoch() {
+        if resubscribes || held.epoch != self.facts.assignment_epoch() {
             self.hand_over(context.config, request);
         }
-        let holding = self.facts.roster.holding(id);
+        let holding = self.facts.holding(id);
         let is_news = !Arc::ptr_eq(&held, &holding) && held.assigned != holding.assigned;
         // One that has missed an answer may have missed its partitions with it.
         let tells = is_news || request.epoch != held.epoch || request.topics.is_some();
         Ok(Membership {
             epoch: holding.epoch,
-            heartbeat_interval_ms: self.interval_ms(context.config),
+            heartbeat_interval_ms: self.interval_ms(timing.heartbeat_interval_ms),
             assignment: tells.then(|| holding.assigned.keys().copied().collect()),
         })
     }
 
     /// A member has its target, without what it has stopped subscribing to since that was computed.
     fn hand_over(&mut self, config: &GroupConfig, request: &ShareHeartbeat) {
-        let roster = &self.facts.roster;
-        let member = roster.members.get(&request.member);
+        let member = self.facts.members.get(&request.member);
         let subscribes = |name: Arc<str>| member.is_some_and(|it| it.topics.contains(&name));
-        let assigned = by_topic(&*roster.target(&request.member))
+        let assigned = by_topic(&*self.facts.target(&request.member))
             .into_iter()
             .filter(|(topic, _)| config.catalog.name(*topic).is_some_and(subscribes))
             .flat_map(|(topic, indexes)| indexes.into_iter().map(move |index| ((topic, index), 0)));
         let holding = Holding {
-            epoch: roster.assignment_epoch(),
+            epoch: self.facts.assignment_epoch(),
             previous_epoch: request.epoch,
             assigned: assigned.collect(),
             ..Holding::default()
         };
-        self.record(ShareFact::Holding(
-            request.member.clone(),
-            Some(Arc::new(holding)),
-        ));
+        self.set_holding(&request.member, holding);
     }
 
     /// At the usual interval a new member would wait seconds for state that is there in milliseconds.
-    fn interval_ms(&self, config: &GroupConfig) -> i32 {
-        let usual = config.catalog.share_timing(&self.id).heartbeat_interval_ms;
+    fn interval_ms(&self, usual: i32) -> i32 {
         match self.awaits_assignment() || self.awaits_state() {
             true => usual.min(impatient_ms(self.members())),
             false => usual,
@@ -128,10 +127,10 @@ impl ShareGroup {
 
     /// Whether a member's subscription would bring the group beyond its names. Members that name the same share one set.
     fn names_too_many(&self, before: Option<&Subscriber>, member: &Subscriber) -> bool {
-        if self.facts.roster.subscriptions.find(&member.topics).is_some() {
+        if self.facts.subscriptions.find(&member.topics).is_some() {
             return false;
         }
-        let others = self.facts.roster.members.iter().map(|(_, it)| &**it);
+        let others = self.facts.members.iter().map(|(_, it)| &**it);
         let others = others.filter(|it| before.is_none_or(|before| !std::ptr::eq(*it, before)));
         let sets: BTreeMap<_, _> = others.map(|it| (Arc::as_ptr(&it.topics), &it.topics)).collect();
         let names: usize = sets.values().map(|it| it.len()).sum();
@@ -148,10 +147,7 @@ impl ShareGroup {
         let free = self.free_bytes(context);
         let is_crowded =
             before.is_none() && (free == 0 || self.members() >= context.config.max_share_members);
-        if is_crowded
-            || self.names_too_many(before, member)
-            || !self.facts.roster.has_room(before, member, free)
-        {
+        if is_crowded || self.names_too_many(before, member) || !self.facts.has_room(before, member, free) {
             return Err(GroupError::GroupFull);
         }
         Ok(())

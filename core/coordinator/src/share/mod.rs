@@ -14,17 +14,17 @@ pub(crate) mod record;
 use std::sync::Arc;
 
 pub use errands::{Errand, Setback};
-pub(crate) use facts::ShareFacts;
+pub(crate) use facts::Shares;
 pub use facts::{ShareFact, StatePartitions, StateTopic, StateTopics};
 pub use heartbeat::ShareHeartbeat;
 
 use crate::config::GroupConfig;
-use crate::consumer::{DescribedConsumer, GroupEpoch};
+use crate::consumer::{DescribedConsumer, GroupEpoch, Partitions, Subscriber, Subscribing};
 use crate::ledger::GroupType;
 use crate::record::Record;
-use crate::shard::{Context, Happening, Occupant, Recorded};
+use crate::recorded::{Facts, HeldPartitions, Kind, RecordedGroup};
+use crate::shard::{Context, Happening};
 use crate::time::Now;
-use crate::watch::Watch;
 
 /// What clients call the one way in which share groups are assigned.
 pub const SHARE_ASSIGNOR: &str = "simple";
@@ -45,30 +45,67 @@ pub struct DescribedShareGroup {
 }
 
 /// See the module.
+pub(crate) type ShareGroup = RecordedGroup<Shares>;
+
+/// What a share group has beside its facts.
 #[derive(Debug, Default)]
-pub(crate) struct ShareGroup {
-    id: Arc<str>,
-    facts: ShareFacts,
-    watch: Watch,
-    schedule: plan::Schedule,
+pub(crate) struct State {
     errands: errands::Errands,
-    /// What the decision at hand has recorded.
-    unwritten: Vec<Record>,
+}
+
+impl Subscribing for Shares {}
+
+impl Kind for Shares {
+    type Epoch = GroupEpoch;
+    type Member = Subscriber;
+    type Target = Partitions;
+    type Held = HeldPartitions;
+    type Own = Option<Arc<StatePartitions>>;
+    type Schedule = plan::Schedule;
+    type State = State;
+
+    const TYPE: GroupType = GroupType::Share;
+
+    fn record(group: Arc<str>, fact: ShareFact) -> Record {
+        Record::Share { group, fact }
+    }
+
+    fn number(epoch: &GroupEpoch) -> i32 {
+        epoch.epoch
+    }
+
+    fn apply(facts: &mut Facts<Shares>, fact: ShareFact) {
+        if let Some(partitions) = facts.apply_common(fact) {
+            facts.bytes += partitions.as_deref().map_or(0, StatePartitions::bytes);
+            facts.bytes -= facts.own.partitions.as_deref().map_or(0, StatePartitions::bytes);
+            facts.own.partitions = partitions;
+        }
+    }
+
+    fn change(group: &mut ShareGroup, fact: ShareFact) {
+        let sets = &group.facts.subscriptions;
+        let is_new = matches!(&fact, ShareFact::Member(_, Some(it)) if sets.find(&it.topics).is_none());
+        let before = sets.len();
+        Shares::apply(&mut group.facts, fact);
+        if is_new || group.facts.subscriptions.len() != before {
+            group.schedule.version = None;
+        }
+    }
+
+    fn tombstones(&self) -> Vec<Self::Own> {
+        vec![None]
+    }
+
+    fn own_state(_: &Facts<Shares>) -> Option<&'static str> {
+        Some("Stable")
+    }
 }
 
 impl ShareGroup {
     /// A group as its records have it. Everybody's time starts now, and what was begun with its state is taken up.
-    pub(crate) fn restore(id: Arc<str>, facts: &ShareFacts, now: Now, config: &GroupConfig) -> ShareGroup {
-        let mut group = ShareGroup {
-            id,
-            facts: facts.clone(),
-            ..ShareGroup::default()
-        };
-        let members = facts.roster.members.iter().map(|(id, _)| id);
-        // Also where the member's own record was lost to damage: the rest goes when its session ends.
-        for id in members.chain(facts.roster.holdings.iter().map(|(id, _)| id)) {
-            group.expect(id, now, config);
-        }
+    pub(crate) fn restore(id: Arc<str>, facts: &Facts<Shares>, now: Now, config: &GroupConfig) -> Self {
+        let session_timeout_ms = config.catalog.share_timing(&id).session_timeout_ms;
+        let mut group = ShareGroup::of_facts(id, facts, now, session_timeout_ms);
         if group.has_errand() {
             group.watch.wake_by(now.steady_ms);
         }
@@ -78,60 +115,17 @@ impl ShareGroup {
     /// The same in place of one whose write failed. Who was silent gets no more time by that, and an errand under way goes on.
     pub(crate) fn succeed(&mut self, failed: ShareGroup, now: Now) {
         self.watch.succeed(&failed.watch);
-        self.errands = failed.errands;
+        self.own.errands = failed.own.errands;
         // Not at once: the log has just refused.
         self.watch.wake = Some(now.after(errands::PAUSE_MS));
     }
 
-    /// A group that the log does not have yet.
-    pub(crate) fn found(id: Arc<str>) -> ShareGroup {
-        ShareGroup {
-            id,
-            ..ShareGroup::default()
-        }
-    }
-
-    /// Changes the group, and has that written.
-    fn record(&mut self, fact: ShareFact) {
-        let sets = &self.facts.roster.subscriptions;
-        let is_new = matches!(&fact, ShareFact::Member(_, Some(it)) if sets.find(&it.topics).is_none());
-        let before = sets.len();
-        self.facts.apply(fact.clone());
-        if is_new || self.facts.roster.subscriptions.len() != before {
-            self.schedule.version = None;
-        }
-        let group = Arc::clone(&self.id);
-        self.unwritten.push(Record::Share { group, fact });
-    }
-
     fn epoch(&self) -> i32 {
-        self.facts.roster.group_epoch()
+        self.facts.group_epoch()
     }
 
-    fn set_epoch(&mut self, epoch: i32, topics_hash: i64) {
-        self.record(ShareFact::Epoch(Some(GroupEpoch { epoch, topics_hash })));
-    }
-
-    /// What it may still take.
-    fn free_bytes<T>(&self, context: &Context<'_, T>) -> usize {
-        let own = context.config.max_group_bytes.saturating_sub(self.held_bytes());
-        own.min(context.free_bytes)
-    }
-
-    /// A member was heard of.
-    fn expect(&mut self, id: &Arc<str>, now: Now, config: &GroupConfig) {
-        let at = now.after(config.catalog.share_timing(&self.id).session_timeout_ms);
-        self.watch.expect(id, at);
-    }
-
-    /// Removes members, each by its records in the order that Apache Kafka's loader insists on.
-    fn go_on_without<T>(&mut self, context: &mut Context<'_, T>, gone: &[Arc<str>]) {
-        for id in gone {
-            self.record(ShareFact::Holding(id.clone(), None));
-            self.record(ShareFact::Target(id.clone(), None));
-            self.record(ShareFact::Member(id.clone(), None));
-            self.watch.forget(id);
-        }
+    /// Members were erased.
+    fn go_on_without<T>(&mut self, context: &mut Context<'_, T>) {
         self.regroup(context);
         if self.members() == 0 {
             context.tell(&self.id, self.epoch(), Happening::Empty);
@@ -140,74 +134,19 @@ impl ShareGroup {
 
     /// Does what is due, and sets when to look again.
     pub(crate) fn tick<T>(&mut self, context: &mut Context<'_, T>) {
-        let expired = self.watch.expire(context.now);
-        for id in &expired {
-            context.tell(&self.id, self.epoch(), Happening::Expired(id.clone()));
-        }
-        if !expired.is_empty() {
-            self.go_on_without(context, &expired);
+        if self.expire(context) {
+            self.go_on_without(context);
         }
         self.call_for_errand(context);
     }
 
     pub(crate) fn describe(&self) -> DescribedShareGroup {
-        let roster = &self.facts.roster;
-        let members = roster.members.iter().map(|(id, subscriber)| DescribedConsumer {
-            member: id.clone(),
-            subscriber: subscriber.clone(),
-            holding: roster.holding(id),
-            target: roster.target(id),
-        });
         DescribedShareGroup {
             state: self.state(),
             epoch: self.epoch(),
-            assignment_epoch: roster.assignment_epoch(),
-            members: members.collect(),
+            assignment_epoch: self.facts.assignment_epoch(),
+            members: self.facts.described(),
             partitions: self.facts.partitions(),
         }
-    }
-}
-
-impl Occupant for ShareGroup {
-    fn id(&self) -> &Arc<str> {
-        &self.id
-    }
-
-    fn wake(&self) -> Option<i64> {
-        self.watch.wake
-    }
-
-    /// Share groups never expire, so one that has nothing counts too.
-    fn held_bytes(&self) -> usize {
-        2 * size_of::<ShareGroup>() + self.id.len() + self.facts.bytes()
-    }
-}
-
-impl Recorded for ShareGroup {
-    fn group_type(&self) -> GroupType {
-        GroupType::Share
-    }
-
-    fn members(&self) -> usize {
-        self.facts.roster.members.len()
-    }
-
-    fn state(&self) -> &'static str {
-        match self.members() {
-            0 => "Empty",
-            _ => "Stable",
-        }
-    }
-
-    fn tombstones(&self) -> Vec<Record> {
-        let record = |fact| Record::Share {
-            group: Arc::clone(&self.id),
-            fact,
-        };
-        self.facts.tombstones().into_iter().map(record).collect()
-    }
-
-    fn take_records(&mut self) -> Vec<Record> {
-        std::mem::take(&mut self.unwritten)
     }
 }

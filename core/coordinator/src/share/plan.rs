@@ -6,15 +6,16 @@ use std::sync::Arc;
 
 use super::assignor::{self, Pool};
 use super::facts::add;
-use super::{ShareFact, ShareGroup, StatePartitions};
+use super::{ShareGroup, StatePartitions};
 use crate::catalog::{Catalog, TopicShape};
 use crate::config::GroupConfig;
-use crate::consumer::{ENTRY_BYTES, FULL_MS, Partitions, TargetEpoch, by_readers, hash};
-use crate::shard::{Context, Happening, Recorded as _};
+use crate::consumer::{FULL_MS, Partitions, by_readers, hash};
+use crate::recorded::ENTRY_BYTES;
+use crate::shard::{Context, Happening};
 
 /// What a group remembers of its looks at the topics, and of its assignments.
 #[derive(Debug, Default)]
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     /// The catalog's version at the last look; `None` where another is called for.
     pub(super) version: Option<i64>,
     /// Before this the targets stay, by the steady clock.
@@ -31,7 +32,7 @@ impl ShareGroup {
     /// Members or subscriptions have changed. Who subscribes as others do costs no look at the topics.
     pub(super) fn regroup<T>(&mut self, context: &mut Context<'_, T>) {
         if self.schedule.version == Some(context.config.catalog.version()) && !self.schedule.lacks_state {
-            return self.set_epoch(self.epoch().saturating_add(1), self.facts.roster.topics_hash());
+            return self.next_epoch();
         }
         let topics = self.survey(&*context.config.catalog);
         self.set_epoch(self.epoch().saturating_add(1), sum(&topics));
@@ -44,7 +45,7 @@ impl ShareGroup {
             return;
         }
         let topics = self.survey(&*context.config.catalog);
-        if sum(&topics) != self.facts.roster.topics_hash() || self.leaves_out(&topics) {
+        if sum(&topics) != self.facts.topics_hash() || self.leaves_out(&topics) {
             self.set_epoch(self.epoch().saturating_add(1), sum(&topics));
         }
         self.claim(context, &topics);
@@ -54,7 +55,7 @@ impl ShareGroup {
     fn survey(&mut self, catalog: &dyn Catalog) -> BTreeMap<Arc<str>, TopicShape> {
         // First, so that what changes from here on leads to another look.
         self.schedule.version = Some(catalog.version());
-        let names: BTreeSet<&Arc<str>> = self.facts.roster.subscriptions.names().collect();
+        let names: BTreeSet<&Arc<str>> = self.facts.subscriptions.names().collect();
         let found = |name: &Arc<str>| Some((name.clone(), catalog.topic(name)?));
         names.into_iter().filter_map(found).collect()
     }
@@ -64,7 +65,7 @@ impl ShareGroup {
         if self.is_assigning() {
             return false;
         }
-        let targets = self.facts.roster.targets.iter();
+        let targets = self.facts.targets.iter();
         let assigned: Partitions = targets.flat_map(|(_, target)| target.iter().copied()).collect();
         let partitions = self.facts.partitions();
         topics.values().any(|topic| {
@@ -110,10 +111,6 @@ impl ShareGroup {
         left.min(self.free_bytes(context) / (9 * ENTRY_BYTES))
     }
 
-    fn is_assigning(&self) -> bool {
-        self.epoch() > self.facts.roster.assignment_epoch()
-    }
-
     /// Whether other targets are about to come.
     pub(super) fn awaits_assignment(&self) -> bool {
         self.is_assigning() && !self.schedule.is_full
@@ -130,8 +127,8 @@ impl ShareGroup {
         if !self.is_assigning() || is_early {
             return;
         }
-        let roster = self.facts.roster.clone();
-        let before: Vec<_> = roster.members.iter().map(|(id, _)| roster.target(id)).collect();
+        let facts = self.facts.clone();
+        let before: Vec<_> = facts.members.iter().map(|(id, _)| facts.target(id)).collect();
         let pools = self.pools(&*context.config.catalog);
         let had: usize = before.iter().map(|target| target.len()).sum();
         let seats: usize = pools.iter().map(Pool::seats).sum();
@@ -141,15 +138,7 @@ impl ShareGroup {
             self.schedule.next_assignment = Some(now.after(FULL_MS));
             return context.tell(&self.id, self.epoch(), Happening::NotAssigned);
         }
-        for ((id, _), target) in roster.members.iter().zip(assignor::assign(&before, &pools)) {
-            if roster.targets.get(id).is_none_or(|it| **it != target) {
-                self.record(ShareFact::Target(id.clone(), Some(Arc::new(target))));
-            }
-        }
-        self.record(ShareFact::TargetEpoch(Some(TargetEpoch {
-            epoch: self.epoch(),
-            timestamp_ms: now.wall_ms,
-        })));
+        self.set_targets(context, &facts, assignor::assign(&before, &pools), self.epoch());
         let interval_ms = context
             .config
             .catalog
@@ -157,7 +146,6 @@ impl ShareGroup {
             .assignment_interval_ms;
         self.schedule.next_assignment = Some(now.after(interval_ms));
         self.schedule.had_seats = seats > 0;
-        context.tell(&self.id, self.epoch(), Happening::Assigned(self.members()));
     }
 
     /// The partitions that have state, by who subscribes to them. A thousand members with the same topics cost no more than one.
@@ -168,7 +156,7 @@ impl ShareGroup {
             let indexes = partitions.initialized.get(&topic)?.partitions.iter();
             Some(indexes.map(move |index| (topic, *index)))
         };
-        let pools = by_readers(self.facts.roster.circles(), ready).into_iter();
+        let pools = by_readers(self.facts.circles(), ready).into_iter();
         let pools = pools.map(|(circles, topics)| {
             let mut partitions: Vec<_> = topics.into_iter().flatten().collect();
             partitions.sort_unstable();

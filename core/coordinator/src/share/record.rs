@@ -19,8 +19,9 @@ use wire::{EncodeError, Keyed};
 use super::facts::add;
 use super::{ShareFact, StatePartitions, StateTopics};
 use crate::consumer::record::{read, write};
-use crate::consumer::{GroupEpoch, Holding, Partitions, Subscriber, TargetEpoch, by_topic};
+use crate::consumer::{GroupEpoch, Partitions, Subscriber, by_topic};
 use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text};
+use crate::recorded::{Fact, Holding, TargetEpoch};
 
 pub(crate) fn encode(group: &Arc<str>, fact: &ShareFact) -> Result<RecordBytes, EncodeError> {
     let group_id = text(group);
@@ -40,27 +41,18 @@ pub(crate) fn encode(group: &Arc<str>, fact: &ShareFact) -> Result<RecordBytes, 
             write(&TargetEpochKey { group_id }, value)
         }
         ShareFact::Member(id, it) => {
-            let member_id = text(id);
-            write(
-                &MemberKey { group_id, member_id },
-                it.as_deref().map(member_value),
-            )
+            let (member_id, value) = (text(id), it.as_deref().map(member_value));
+            write(&MemberKey { group_id, member_id }, value)
         }
         ShareFact::Target(id, it) => {
-            let member_id = text(id);
-            write(
-                &TargetKey { group_id, member_id },
-                it.as_deref().map(target_value),
-            )
+            let (member_id, value) = (text(id), it.as_deref().map(target_value));
+            write(&TargetKey { group_id, member_id }, value)
         }
         ShareFact::Holding(id, it) => {
-            let member_id = text(id);
-            write(
-                &HoldingKey { group_id, member_id },
-                it.as_deref().map(holding_value),
-            )
+            let (member_id, value) = (text(id), it.as_deref().map(holding_value));
+            write(&HoldingKey { group_id, member_id }, value)
         }
-        ShareFact::Partitions(it) => write(&PartitionsKey { group_id }, it.as_deref().map(partitions_value)),
+        ShareFact::Own(it) => write(&PartitionsKey { group_id }, it.as_deref().map(partitions_value)),
     }
 }
 
@@ -84,29 +76,20 @@ pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Re
             (key.group_id, ShareFact::TargetEpoch(it))
         }
         MemberKey::KEY => {
-            let (key, it) = read::<MemberKey, _>(key, value)?;
-            (
-                key.group_id,
-                ShareFact::Member(shared(&key.member_id), it.map(member)),
-            )
+            let (MemberKey { group_id, member_id }, it) = read(key, value)?;
+            (group_id, Fact::Member(shared(&member_id), it.map(member)))
         }
         TargetKey::KEY => {
-            let (key, it) = read::<TargetKey, _>(key, value)?;
-            (
-                key.group_id,
-                ShareFact::Target(shared(&key.member_id), it.map(target)),
-            )
+            let (TargetKey { group_id, member_id }, it) = read(key, value)?;
+            (group_id, Fact::Target(shared(&member_id), it.map(target)))
         }
         HoldingKey::KEY => {
-            let (key, it) = read::<HoldingKey, _>(key, value)?;
-            (
-                key.group_id,
-                ShareFact::Holding(shared(&key.member_id), it.map(holding)),
-            )
+            let (HoldingKey { group_id, member_id }, it) = read(key, value)?;
+            (group_id, Fact::Holding(shared(&member_id), it.map(holding)))
         }
         PartitionsKey::KEY => {
             let (key, it) = read::<PartitionsKey, _>(key, value)?;
-            (key.group_id, ShareFact::Partitions(it.map(partitions)))
+            (key.group_id, ShareFact::Own(it.map(partitions)))
         }
         _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
     };

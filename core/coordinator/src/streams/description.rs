@@ -44,14 +44,15 @@ impl StreamsGroup {
     pub(super) fn wants_description<T>(&mut self, context: &Context<'_, T>, id: &str) -> bool {
         let runs = self.facts.members.get(id).map(|it| it.topology_epoch);
         let wants = context.config.keeps_topology_descriptions
-            && self.description.kept.is_none()
+            && self.own.description.kept.is_none()
             && self
+                .own
                 .description
                 .next_asking
                 .is_none_or(|at| at <= context.now.steady_ms)
-            && runs == self.facts.topology.as_ref().map(|it| it.epoch);
+            && runs == self.facts.own.topology.as_ref().map(|it| it.epoch);
         if wants {
-            self.description.next_asking = Some(context.now.after(ASK_AGAIN_MS));
+            self.own.description.next_asking = Some(context.now.after(ASK_AGAIN_MS));
         }
         wants
     }
@@ -62,18 +63,18 @@ impl StreamsGroup {
         request: DescribeTopology,
     ) -> Result<(), GroupError> {
         self.identify(&request.member, None)?;
-        let runs = self.facts.topology.as_ref().map(|it| it.epoch);
+        let runs = self.facts.own.topology.as_ref().map(|it| it.epoch);
         if runs != Some(request.topology_epoch) {
             return Err(GroupError::OtherTopologyEpoch(
                 request.topology_epoch,
                 runs.unwrap_or(-1),
             ));
         }
-        let free = self.free_bytes(context) + self.description.bytes();
+        let free = self.free_bytes(context) + self.own.description.bytes();
         if request.description.len() > free.min(GroupConfig::MAX_MEMBER_BYTES) {
             return Err(GroupError::GroupFull);
         }
-        self.description.kept = Some(request.description);
+        self.own.description.kept = Some(request.description);
         Ok(())
     }
 }

@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::SharedMap;
-
 use super::topology::{Pairs, Topology, pairs_bytes};
-use crate::consumer::{ENTRY_BYTES, MemberState, TargetEpoch, put};
+use crate::recorded::{ENTRY_BYTES, Fact, Holding, Member};
 
 /// The id of a subtopology, and a partition of what that reads.
 pub type TaskId = (Arc<str>, i32);
@@ -77,19 +75,7 @@ pub struct Worker {
 }
 
 /// What a member has now.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Workload {
-    /// The member's epoch.
-    pub epoch: i32,
-    /// The one it still goes by if an answer was lost.
-    pub previous_epoch: i32,
-    /// How far it is.
-    pub state: MemberState,
-    /// Its tasks.
-    pub assigned: HeldTasks,
-    /// Those it was told to give up. An active one may be assigned as a standby meanwhile.
-    pub revoking: HeldTasks,
-}
+pub type Workload = Holding<HeldTasks>;
 
 /// The epoch of the group, and what it stands for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,95 +105,13 @@ impl Default for StreamsEpoch {
     }
 }
 
-/// One record of a streams group; `None` removes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StreamsFact {
-    /// The group's epoch.
-    Epoch(Option<Arc<StreamsEpoch>>),
-    /// That of its targets.
-    TargetEpoch(Option<TargetEpoch>),
-    /// What it runs.
-    Topology(Option<Arc<Topology>>),
-    /// A member, by its id.
-    Member(Arc<str>, Option<Arc<Worker>>),
-    /// What a member shall have.
-    Target(Arc<str>, Option<Arc<Tasks>>),
-    /// What a member has.
-    Workload(Arc<str>, Option<Arc<Workload>>),
-}
+/// One record of a streams group. Its own says what it runs.
+pub type StreamsFact = Fact<Arc<StreamsEpoch>, Worker, Tasks, HeldTasks, Option<Arc<Topology>>>;
 
-/// The sum of a group's records. Compaction may leave them in any order, so no part counts on another. Clones share
-/// their content.
+/// The kind of streams groups, and what only they record.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Facts {
-    pub(super) epoch: Option<Arc<StreamsEpoch>>,
-    pub(super) target_epoch: Option<TargetEpoch>,
+pub(crate) struct Streams {
     pub(super) topology: Option<Arc<Topology>>,
-    pub(super) members: SharedMap<Arc<str>, Arc<Worker>>,
-    pub(super) targets: SharedMap<Arc<str>, Arc<Tasks>>,
-    pub(super) workloads: SharedMap<Arc<str>, Arc<Workload>>,
-    /// About what all that takes in memory.
-    pub(super) bytes: usize,
-}
-
-impl Facts {
-    pub(crate) fn apply(&mut self, fact: StreamsFact) {
-        let bytes = &mut self.bytes;
-        match fact {
-            StreamsFact::Epoch(epoch) => self.epoch = epoch,
-            StreamsFact::TargetEpoch(epoch) => self.target_epoch = epoch,
-            StreamsFact::Topology(topology) => {
-                *bytes += topology.as_deref().map_or(0, topology_bytes);
-                *bytes -= self.topology.as_deref().map_or(0, topology_bytes);
-                self.topology = topology;
-            }
-            StreamsFact::Member(id, it) => put(&mut self.members, bytes, id, it, Worker::bytes),
-            StreamsFact::Target(id, it) => put(&mut self.targets, bytes, id, it, |it| it.len() * TASK_BYTES),
-            StreamsFact::Workload(id, it) => put(&mut self.workloads, bytes, id, it, Workload::bytes),
-        }
-    }
-
-    /// Whether no record is left.
-    pub(crate) fn is_vacant(&self) -> bool {
-        self.epoch.is_none() && self.target_epoch.is_none() && self.bytes == 0
-    }
-
-    pub(super) fn group_epoch(&self) -> i32 {
-        self.epoch.as_ref().map_or(1, |it| it.epoch)
-    }
-
-    pub(super) fn assignment_epoch(&self) -> i32 {
-        self.target_epoch.map_or(1, |it| it.epoch)
-    }
-
-    pub(super) fn workload(&self, member: &str) -> Arc<Workload> {
-        self.workloads.get(member).cloned().unwrap_or_default()
-    }
-
-    pub(super) fn target(&self, member: &str) -> Arc<Tasks> {
-        self.targets.get(member).cloned().unwrap_or_default()
-    }
-
-    /// What removes the group, in the order that Apache Kafka's loader insists on.
-    pub(super) fn tombstones(&self) -> Vec<StreamsFact> {
-        let workloads = self.workloads.iter();
-        let mut all: Vec<_> = workloads
-            .map(|(id, _)| StreamsFact::Workload(id.clone(), None))
-            .collect();
-        all.extend(
-            self.targets
-                .iter()
-                .map(|(id, _)| StreamsFact::Target(id.clone(), None)),
-        );
-        all.push(StreamsFact::TargetEpoch(None));
-        all.extend(
-            self.members
-                .iter()
-                .map(|(id, _)| StreamsFact::Member(id.clone(), None)),
-        );
-        all.extend([StreamsFact::Topology(None), StreamsFact::Epoch(None)]);
-        all
-    }
 }
 
 /// With the layout that its group keeps of it.
@@ -227,6 +131,16 @@ impl Worker {
     }
 }
 
+impl Member for Worker {
+    fn instance(&self) -> Option<&Arc<str>> {
+        self.instance.as_ref()
+    }
+
+    fn rebalance_timeout_ms(&self) -> i32 {
+        self.rebalance_timeout_ms
+    }
+}
+
 impl Workload {
     /// The tasks it is to run.
     pub fn tasks(&self) -> impl Iterator<Item = (&TaskId, &Role)> {
@@ -234,7 +148,7 @@ impl Workload {
     }
 
     /// With what the group's index has of it.
-    fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         (self.assigned.len() + self.revoking.len()) * 3 * TASK_BYTES
     }
 

@@ -114,7 +114,7 @@ impl StreamsGroup {
             self.raise_epoch(present);
         }
         self.plan(context, &settings);
-        let before = self.facts.workload(id);
+        let before = self.facts.holding(id);
         self.reconcile(context, id, request.epoch, request.owned.as_ref());
         Ok(self.reply(context, request, &before, &settings))
     }
@@ -123,14 +123,14 @@ impl StreamsGroup {
     fn judge_join(&self, request: &StreamsHeartbeat) -> Result<Arc<str>, GroupError> {
         let former = self.place_of(&request.member, request.instance.as_deref());
         if former != request.member {
-            if self.facts.workload(&former).epoch != PAUSES {
+            if self.facts.holding(&former).epoch != PAUSES {
                 return Err(GroupError::UnreleasedInstance);
             }
             if self.facts.members.contains_key(&request.member) {
                 return Err(GroupError::FencedInstance);
             }
         }
-        match (&self.facts.topology, &request.topology) {
+        match (&self.facts.own.topology, &request.topology) {
             (_, None) => Err(GroupError::OtherTopology),
             (Some(ours), Some(theirs)) if theirs.epoch >= ours.epoch && theirs != ours => {
                 Err(GroupError::OtherTopology)
@@ -141,7 +141,7 @@ impl StreamsGroup {
 
     fn judge_member(&mut self, config: &GroupConfig, request: &StreamsHeartbeat) -> Result<(), GroupError> {
         self.identify(&request.member, request.instance.as_deref())?;
-        let held = self.facts.workload(&request.member);
+        let held = self.facts.holding(&request.member);
         let is_its_own = |(task, role): (&TaskId, &Role)| match role {
             Role::Active => held.active_since(task).is_some(),
             Role::Standby | Role::Warmup => held.has(task),
@@ -191,7 +191,7 @@ impl StreamsGroup {
         let brought = request
             .topology
             .as_deref()
-            .filter(|_| self.facts.topology.is_none());
+            .filter(|_| self.facts.own.topology.is_none());
         let bytes = request.member.len() + member.bytes();
         let growth = bytes.saturating_sub(before.map_or(0, |it| request.member.len() + it.bytes()));
         if is_crowded
@@ -205,8 +205,8 @@ impl StreamsGroup {
 
     /// The first member brings the topology, and after one that finds the group empty others are waited for.
     fn open<T>(&mut self, context: &Context<'_, T>, request: &StreamsHeartbeat, settings: &StreamsSettings) {
-        if self.facts.topology.is_none() && request.topology.is_some() {
-            self.record(StreamsFact::Topology(request.topology.clone()));
+        if self.facts.own.topology.is_none() && request.topology.is_some() {
+            self.record(StreamsFact::Own(request.topology.clone()));
         }
         if self.members() == 0 {
             let at = context.now.after(settings.initial_delay_ms);
@@ -226,27 +226,28 @@ impl StreamsGroup {
         if former == id && !has_moved {
             return self.record(member);
         }
-        let (target, held) = (self.facts.target(former), self.facts.workload(former));
+        let (target, held) = (self.facts.target(former), self.facts.holding(former));
         self.erase(former);
         self.record(member);
         self.record(StreamsFact::Target(id.clone(), Some(target)));
         // It may be back in another process, where another thread has some of its tasks by now.
         let mut held = at_rest(&held, JOINS);
         held.assigned
-            .retain(|task, _| self.index.in_process(task, &process) == 0);
-        self.record(StreamsFact::Workload(id.clone(), Some(Arc::new(held))));
+            .retain(|task, _| self.own.index.in_process(task, &process) == 0);
+        self.set_holding(id, held);
     }
 
     fn note_shutdown(&mut self, request: &StreamsHeartbeat) {
         if request.shuts_down {
-            self.shutdown.get_or_insert_with(|| request.member.clone());
+            self.own.shutdown.get_or_insert_with(|| request.member.clone());
         }
     }
 
     /// An application is down when none of its members runs. Static ones are still in the group then, and may start again.
     pub(super) fn end_shutdown(&mut self) {
-        let workloads = &self.facts.workloads;
-        self.shutdown
+        let workloads = &self.facts.holdings;
+        self.own
+            .shutdown
             .take_if(|_| workloads.iter().all(|(_, it)| it.epoch == PAUSES));
     }
 
@@ -259,8 +260,8 @@ impl StreamsGroup {
         self.identify(id, request.instance.as_deref())?;
         self.note_shutdown(request);
         if request.epoch == PAUSES && request.instance.is_some() {
-            let held = at_rest(&self.facts.workload(id), PAUSES);
-            self.record(StreamsFact::Workload(id.clone(), Some(Arc::new(held))));
+            let held = at_rest(&self.facts.holding(id), PAUSES);
+            self.set_holding(id, held);
             self.watch.discharge(id);
             self.end_shutdown();
         } else {

@@ -1,18 +1,15 @@
 //! What follows from the facts of a streams group, so that a heartbeat costs no walk over all members.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::facts::{Facts, Role, TaskId, Worker, Workload};
-use crate::consumer::{MemberState, Tally, fnv};
+use super::facts::{Role, Streams, TaskId, Worker, Workload};
+use crate::consumer::fnv;
+use crate::recorded::Facts;
+use crate::tally::Tally;
 
 /// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    /// `group.instance.id` to member id.
-    pub(super) instances: BTreeMap<Arc<str>, Arc<str>>,
-    /// Epochs of members that are stable.
-    pub(super) settled: Tally<i32>,
     /// The sum of hashes of who answers queries for what.
     pub(super) endpoints_hash: i64,
     /// A task, and a member that may be processing it.
@@ -22,20 +19,12 @@ pub(super) struct Index {
 }
 
 impl Index {
-    /// Counts all of a member in or out.
-    pub(super) fn count(&mut self, facts: &Facts, id: &Arc<str>, change: isize) {
-        let member = facts.members.get(id).cloned().unwrap_or_default();
-        match &member.instance {
-            Some(instance) if change > 0 => drop(self.instances.insert(instance.clone(), id.clone())),
-            Some(instance) => drop(self.instances.remove(instance)),
-            None => {}
-        }
-        let Some(held) = facts.workloads.get(id) else {
+    /// Counts what a member has in or out.
+    pub(super) fn count(&mut self, facts: &Facts<Streams>, id: &Arc<str>, change: isize) {
+        let Some(held) = facts.holdings.get(id) else {
             return;
         };
-        if held.state == MemberState::Stable {
-            self.settled.add(&held.epoch, change);
-        }
+        let member = facts.members.get(id).cloned().unwrap_or_default();
         let only_revoking = held
             .revoking
             .keys()

@@ -24,10 +24,11 @@ use std::sync::Arc;
 use model::SharedMap;
 
 pub use description::DescribeTopology;
-pub(crate) use facts::Facts;
+pub(crate) use facts::Streams;
 pub use facts::{
     Endpoint, HeldTasks, Role, StreamsEpoch, StreamsFact, TaskId, Tasks, Worker, Workload, by_subtopology,
 };
+use facts::{TASK_BYTES, topology_bytes};
 pub use heartbeat::StreamsHeartbeat;
 pub use layout::Layout;
 pub use plan::{StreamsPlan, StreamsPlanning};
@@ -39,12 +40,11 @@ pub use view::{DescribedStreamsGroup, DescribedWorker};
 
 use crate::catalog::Timing;
 use crate::config::GroupConfig;
-use crate::consumer::TargetEpoch;
-use crate::error::GroupError;
+use crate::ledger::GroupType;
 use crate::record::Record;
+use crate::recorded::{Fact, Facts, Kind, RecordedGroup, put};
 use crate::shard::{Context, Happening};
 use crate::time::Now;
-use crate::watch::Watch;
 
 /// After a member has gone or a write has failed, the group is looked at so soon.
 const SOON_MS: i32 = 1_000;
@@ -97,13 +97,12 @@ impl StreamsSettings {
 }
 
 /// See the module.
+pub(crate) type StreamsGroup = RecordedGroup<Streams>;
+
+/// What a streams group has beside its facts.
 #[derive(Debug, Default)]
-pub(crate) struct StreamsGroup {
-    pub(crate) id: Arc<str>,
-    facts: Facts,
+pub(crate) struct State {
     index: index::Index,
-    pub(crate) watch: Watch,
-    schedule: plan::Schedule,
     layout: Arc<Layout>,
     /// The catalog's version that the layout is of.
     laid_out_at: Option<i64>,
@@ -113,33 +112,77 @@ pub(crate) struct StreamsGroup {
     description: description::Description,
     /// Who asked for the application to end. All are told until none of them runs.
     shutdown: Option<Arc<str>>,
-    /// What the decision at hand has recorded.
-    unwritten: Vec<Record>,
 }
 
-impl StreamsGroup {
-    /// A group that the log does not have yet.
-    pub(crate) fn found(id: Arc<str>) -> StreamsGroup {
-        StreamsGroup {
-            id,
-            ..StreamsGroup::default()
+impl Kind for Streams {
+    type Epoch = Arc<StreamsEpoch>;
+    type Member = Worker;
+    type Target = Tasks;
+    type Held = HeldTasks;
+    type Own = Option<Arc<Topology>>;
+    type Schedule = plan::Schedule;
+    type State = State;
+
+    const TYPE: GroupType = GroupType::Streams;
+
+    fn record(group: Arc<str>, fact: StreamsFact) -> Record {
+        Record::Streams { group, fact }
+    }
+
+    fn number(epoch: &Arc<StreamsEpoch>) -> i32 {
+        epoch.epoch
+    }
+
+    fn apply(facts: &mut Facts<Streams>, fact: StreamsFact) {
+        let bytes = &mut facts.bytes;
+        match fact {
+            Fact::Epoch(epoch) => facts.epoch = epoch,
+            Fact::TargetEpoch(epoch) => facts.target_epoch = epoch,
+            Fact::Member(id, it) => put(&mut facts.members, bytes, id, it, Worker::bytes),
+            Fact::Target(id, it) => put(&mut facts.targets, bytes, id, it, |it| it.len() * TASK_BYTES),
+            Fact::Holding(id, it) => put(&mut facts.holdings, bytes, id, it, Workload::bytes),
+            Fact::Own(topology) => {
+                *bytes += topology.as_deref().map_or(0, topology_bytes);
+                *bytes -= facts.own.topology.as_deref().map_or(0, topology_bytes);
+                facts.own.topology = topology;
+            }
         }
     }
 
+    fn change(group: &mut StreamsGroup, fact: StreamsFact) {
+        let (Fact::Member(id, _) | Fact::Holding(id, _)) = &fact else {
+            return Streams::apply(&mut group.facts, fact);
+        };
+        let id = id.clone();
+        if matches!(fact, Fact::Member(_, None)) {
+            group.forget_progress(&id);
+        }
+        group.own.index.count(&group.facts, &id, -1);
+        Streams::apply(&mut group.facts, fact);
+        group.own.index.count(&group.facts, &id, 1);
+    }
+
+    fn tombstones(&self) -> Vec<Self::Own> {
+        vec![None]
+    }
+
+    fn own_state(facts: &Facts<Streams>) -> Option<&'static str> {
+        let is_ready = facts.epoch.as_ref().is_some_and(|it| it.ready_topology >= 0);
+        (!is_ready).then_some("NotReady")
+    }
+
+    fn own_bytes(own: &State) -> usize {
+        own.progress_bytes + own.description.bytes()
+    }
+}
+
+impl StreamsGroup {
     /// A group as its records have it. Everybody's time starts now.
-    pub(crate) fn restore(id: Arc<str>, facts: &Facts, now: Now, config: &GroupConfig) -> StreamsGroup {
-        let silent_until = now.after(config.catalog.streams(&id).timing.session_timeout_ms);
-        let mut group = StreamsGroup::found(id);
-        group.facts = facts.clone();
-        // Also where the member's own record was lost to damage: the rest goes when its session ends.
-        let holders = facts.workloads.iter().map(|(id, _)| id);
-        let nameless = holders.filter(|id| !facts.members.contains_key(*id));
-        for id in facts.members.iter().map(|(id, _)| id).chain(nameless) {
-            group.index.count(facts, id, 1);
-            group.watch.expect(id, silent_until);
-            if !facts.workload(id).revoking.is_empty() {
-                group.oblige(id, now);
-            }
+    pub(crate) fn restore(id: Arc<str>, facts: &Facts<Streams>, now: Now, config: &GroupConfig) -> Self {
+        let session_timeout_ms = config.catalog.streams(&id).timing.session_timeout_ms;
+        let mut group = StreamsGroup::of_facts(id, facts, now, session_timeout_ms);
+        for (id, _) in facts.holdings.iter() {
+            group.own.index.count(facts, id, 1);
         }
         group.schedule.assigned_at = now.steady_ms;
         group.layout(config);
@@ -151,80 +194,31 @@ impl StreamsGroup {
         self.watch.succeed(&failed.watch);
         self.schedule.not_before = Some((now.after(SOON_MS), "a write that failed"));
         self.watch.wake_by(now.after(SOON_MS));
-        self.shutdown = failed.shutdown.filter(|_| self.members() > 0);
-        (self.progress, self.read) = (failed.progress, failed.read);
+        self.own.shutdown = failed.own.shutdown.filter(|_| self.members() > 0);
+        (self.own.progress, self.own.read) = (failed.own.progress, failed.own.read);
         let members = &self.facts.members;
-        self.progress.retain(|id, _| members.contains_key(id));
-        self.progress_bytes = self.progress.iter().map(|(_, it)| it.bytes()).sum();
-    }
-
-    /// Changes the group, and has that written.
-    fn record(&mut self, fact: StreamsFact) {
-        let member = match &fact {
-            StreamsFact::Member(id, _) | StreamsFact::Workload(id, _) => Some(id),
-            _ => None,
-        };
-        if let Some(id) = member {
-            self.index.count(&self.facts, id, -1);
-        }
-        self.facts.apply(fact.clone());
-        if let Some(id) = member {
-            self.index.count(&self.facts, id, 1);
-        }
-        let group = Arc::clone(&self.id);
-        self.unwritten.push(Record::Streams { group, fact });
-    }
-
-    /// What was recorded since this was last asked for.
-    pub(crate) fn take_records(&mut self) -> Vec<Record> {
-        std::mem::take(&mut self.unwritten)
-    }
-
-    /// The records that remove the group.
-    pub(crate) fn tombstones(&self) -> Vec<Record> {
-        let record = |fact| Record::Streams {
-            group: Arc::clone(&self.id),
-            fact,
-        };
-        self.facts.tombstones().into_iter().map(record).collect()
-    }
-
-    pub(crate) fn members(&self) -> usize {
-        self.facts.members.len()
-    }
-
-    /// What the members say and are assigned, in bytes.
-    pub(crate) fn held_bytes(&self) -> usize {
-        self.facts.bytes + self.progress_bytes + self.description.bytes()
-    }
-
-    /// What it may still take.
-    fn free_bytes<T>(&self, context: &Context<'_, T>) -> usize {
-        let free = context.config.max_group_bytes.saturating_sub(self.held_bytes());
-        free.min(context.free_bytes)
+        self.own.progress.retain(|id, _| members.contains_key(id));
+        self.own.progress_bytes = self.own.progress.iter().map(|(_, it)| it.bytes()).sum();
     }
 
     /// The topology over the topics as they are now.
     fn layout(&mut self, config: &GroupConfig) -> Arc<Layout> {
         // First, so that what changes from here on leads to another layout.
         let version = Some(config.catalog.version());
-        if let Some(topology) = &self.facts.topology
-            && self.laid_out_at != version
+        if let Some(topology) = &self.facts.own.topology
+            && self.own.laid_out_at != version
         {
-            self.layout = Arc::new(Layout::of(topology, &*config.catalog));
-            self.laid_out_at = version;
+            self.own.layout = Arc::new(Layout::of(topology, &*config.catalog));
+            self.own.laid_out_at = version;
         }
-        self.layout.clone()
+        self.own.layout.clone()
     }
 
     /// What the group's epoch should stand for.
     fn present(&mut self, config: &GroupConfig, settings: &StreamsSettings) -> StreamsEpoch {
         let layout = self.layout(config);
-        let ready = self
-            .facts
-            .topology
-            .as_ref()
-            .filter(|_| layout.hindrance.is_none());
+        let topology = self.facts.own.topology.as_ref();
+        let ready = topology.filter(|_| layout.hindrance.is_none());
         StreamsEpoch {
             epoch: self.facts.group_epoch(),
             topics_hash: layout.topics_hash,
@@ -237,37 +231,8 @@ impl StreamsGroup {
     /// Another assignment is called for.
     fn raise_epoch(&mut self, present: StreamsEpoch) {
         let epoch = present.epoch.saturating_add(1);
-        self.record(StreamsFact::Epoch(Some(Arc::new(StreamsEpoch {
-            epoch,
-            ..present
-        }))));
-    }
-
-    /// Who a request claims to be from, checked.
-    fn identify(&self, member: &str, instance: Option<&str>) -> Result<(), GroupError> {
-        if let Some(instance) = instance {
-            let present = self.index.instances.get(instance);
-            if **present.ok_or(GroupError::UnknownMember)? != *member {
-                return Err(GroupError::FencedInstance);
-            }
-        }
-        let is_known = self.facts.members.contains_key(member);
-        is_known.then_some(()).ok_or(GroupError::UnknownMember)
-    }
-
-    /// The member that has a `group.instance.id` now, or else this one.
-    fn place_of(&self, member: &Arc<str>, instance: Option<&str>) -> Arc<str> {
-        let former = instance.and_then(|instance| self.index.instances.get(instance));
-        former.unwrap_or(member).clone()
-    }
-
-    /// Removes the records of a member, in the order that Apache Kafka's loader insists on.
-    fn erase(&mut self, id: &Arc<str>) {
-        self.record(StreamsFact::Workload(id.clone(), None));
-        self.record(StreamsFact::Target(id.clone(), None));
-        self.record(StreamsFact::Member(id.clone(), None));
-        self.watch.forget(id);
-        self.forget_progress(id);
+        let next = Arc::new(StreamsEpoch { epoch, ..present });
+        self.record(StreamsFact::Epoch(Some(next)));
     }
 
     /// Members were erased: what they had is for the others.
@@ -278,33 +243,18 @@ impl StreamsGroup {
         if self.members() > 0 {
             return self.watch.wake_by(context.now.after(SOON_MS));
         }
-        let (epoch, timestamp_ms) = (self.facts.group_epoch(), 0);
-        self.record(StreamsFact::TargetEpoch(Some(TargetEpoch {
-            epoch,
-            timestamp_ms,
-        })));
-        (self.shutdown, self.read) = Default::default();
+        let epoch = self.facts.group_epoch();
+        self.set_target_epoch(epoch, 0);
+        (self.own.shutdown, self.own.read) = Default::default();
         context.tell(&self.id, epoch, Happening::Empty);
-    }
-
-    /// A member has its rebalance time-out to give tasks up, counted from when it was told first.
-    fn oblige(&mut self, id: &str, now: Now) {
-        if let Some(member) = self.facts.members.get(id) {
-            self.watch.oblige(id, now.after(member.rebalance_timeout_ms));
-        }
     }
 
     /// Does what is due, and sets when to look again.
     pub(crate) fn tick<T>(&mut self, context: &mut Context<'_, T>) {
-        let expired = self.watch.expire(context.now);
-        if expired.is_empty() {
-            let settings = context.config.catalog.streams(&self.id);
-            return self.plan(context, &settings);
+        if self.expire(context) {
+            return self.go_on_without(context);
         }
-        for id in expired {
-            self.erase(&id);
-            context.tell(&self.id, self.facts.group_epoch(), Happening::Expired(id));
-        }
-        self.go_on_without(context);
+        let settings = context.config.catalog.streams(&self.id);
+        self.plan(context, &settings);
     }
 }

@@ -10,17 +10,18 @@ use std::sync::Arc;
 use model::SharedMap;
 
 use super::assignor::{Candidate, Placement, assign, targets};
-use super::facts::{Facts, Role, StreamsFact, TASK_BYTES, TaskId, Tasks};
+use super::facts::{Role, Streams, TASK_BYTES, TaskId, Tasks};
 use super::layout::Layout;
 use super::progress::{Progress, Read};
 use super::{StreamsGroup, StreamsSettings};
 use crate::config::GroupConfig;
-use crate::consumer::{FULL_MS, SMALL, TargetEpoch};
+use crate::consumer::{FULL_MS, SMALL};
+use crate::recorded::Facts;
 use crate::shard::{Context, Happening};
 
 /// What a group remembers of its plans.
 #[derive(Debug, Default)]
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     /// No plan is made before this, by the steady clock; and why.
     pub(super) not_before: Option<(i64, &'static str)>,
     /// When the targets were last computed, or loaded.
@@ -46,7 +47,7 @@ impl Schedule {
 pub struct StreamsPlanning {
     group: Arc<str>,
     ticket: Arc<()>,
-    facts: Facts,
+    facts: Facts<Streams>,
     layout: Arc<Layout>,
     progress: SharedMap<Arc<str>, Progress>,
     read: Read,
@@ -95,7 +96,7 @@ impl StreamsPlanning {
         let ids: Vec<&Arc<str>> = self.facts.members.iter().map(|(id, _)| id).collect();
         let mut cold = Vec::new();
         for (owner, id) in ids.iter().enumerate() {
-            let workload = self.facts.workload(id);
+            let workload = self.facts.holding(id);
             for (task, _) in workload.tasks().filter(|(_, role)| **role == Role::Active) {
                 let Some(heir) = tasks
                     .get(task)
@@ -133,8 +134,11 @@ impl StreamsPlanning {
 }
 
 /// Each subtopology that can run: its id, how many tasks it has, and whether they have state.
-fn parts<'a>(facts: &'a Facts, layout: &'a Layout) -> impl Iterator<Item = (&'a Arc<str>, i32, bool)> {
-    let parts = facts.topology.iter().flat_map(|it| &it.subtopologies);
+fn parts<'a>(
+    facts: &'a Facts<Streams>,
+    layout: &'a Layout,
+) -> impl Iterator<Item = (&'a Arc<str>, i32, bool)> {
+    let parts = facts.own.topology.iter().flat_map(|it| &it.subtopologies);
     parts.filter_map(|(id, part)| Some((id, *layout.tasks.get(id)?, !part.changelogs.is_empty())))
 }
 
@@ -162,7 +166,7 @@ impl StreamsGroup {
             return context.tell(&self.id, self.facts.group_epoch(), Happening::NotAssigned);
         }
         self.schedule.ticket = Some(Arc::new(()));
-        let is_small = tasks + self.members() + self.progress_bytes / TASK_BYTES <= SMALL;
+        let is_small = tasks + self.members() + self.own.progress_bytes / TASK_BYTES <= SMALL;
         match self.planning(context.config).filter(|_| is_small) {
             Some(planning) => self.planned(context, planning.run()),
             None => context.tell(&self.id, self.facts.group_epoch(), Happening::PlanningDue),
@@ -175,9 +179,9 @@ impl StreamsGroup {
             ticket: self.schedule.ticket.clone()?,
             group: self.id.clone(),
             facts: self.facts.clone(),
-            layout: self.layout.clone(),
-            progress: self.progress.clone(),
-            read: self.read.clone(),
+            layout: self.own.layout.clone(),
+            progress: self.own.progress.clone(),
+            read: self.own.read.clone(),
             settings: config.catalog.streams(&self.id),
         })
     }
@@ -196,24 +200,12 @@ impl StreamsGroup {
         if epoch <= self.facts.assignment_epoch() {
             return;
         }
-        for ((id, member), target) in plan.of.facts.members.iter().zip(plan.targets) {
-            let id = self.place_of(id, member.instance.as_deref());
-            let is_known = self.facts.targets.get(&id).is_some_and(|it| **it == target);
-            if !is_known && self.facts.members.contains_key(&id) {
-                self.record(StreamsFact::Target(id, Some(Arc::new(target))));
-            }
-        }
+        self.set_targets(context, &plan.of.facts, plan.targets, epoch);
         self.schedule.assigned_at = context.now.steady_ms;
-        let timestamp_ms = context.now.wall_ms;
-        self.record(StreamsFact::TargetEpoch(Some(TargetEpoch {
-            epoch,
-            timestamp_ms,
-        })));
         // Nothing was assigned while topics were missing, so there is nothing to be spared.
         if !plan.of.layout.tasks.is_empty() {
             let next = context.now.after(plan.of.settings.timing.assignment_interval_ms);
             self.schedule.not_before = Some((next, "the configured assignment interval"));
         }
-        context.tell(&self.id, epoch, Happening::Assigned(plan.of.facts.members.len()));
     }
 }

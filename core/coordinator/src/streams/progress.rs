@@ -67,28 +67,28 @@ impl StreamsGroup {
         };
         let bytes = progress.bytes();
         if bytes <= GroupConfig::MAX_MEMBER_BYTES.min(free + before.bytes()) {
-            self.progress_bytes += bytes;
-            self.progress.insert(id.clone(), progress);
+            self.own.progress_bytes += bytes;
+            self.own.progress.insert(id.clone(), progress);
         }
     }
 
     pub(super) fn forget_progress(&mut self, id: &str) -> Option<Progress> {
-        let (_, progress) = self.progress.remove(id)?;
-        self.progress_bytes -= progress.bytes();
+        let (_, progress) = self.own.progress.remove(id)?;
+        self.own.progress_bytes -= progress.bytes();
         Some(progress)
     }
 
     /// A commit was let through.
     pub(crate) fn note_commit(&mut self, request: &CommitOffsets) {
         for offset in &request.offsets {
-            let Some(id) = self.layout.readers.get(&offset.topic) else {
+            let Some(id) = self.own.layout.readers.get(&offset.topic) else {
                 continue;
             };
             let task = (id.clone(), offset.partition);
-            if let Some(read) = self.read.get_mut(&task) {
+            if let Some(read) = self.own.read.get_mut(&task) {
                 *read = offset.offset.max(*read);
-            } else if self.index.owner(&task).is_some() {
-                self.read.insert(task, offset.offset);
+            } else if self.own.index.owner(&task).is_some() {
+                self.own.read.insert(task, offset.offset);
             }
         }
     }
@@ -96,16 +96,16 @@ impl StreamsGroup {
     /// Whether a member is to take over a task that it was warming up. One that never finds out how much it lacks gets the
     /// task cold, when it has twice had its time to say so.
     pub(super) fn takes_over(&mut self, id: &str, now: Now, settings: &StreamsSettings) -> bool {
-        let (target, progress) = (self.facts.target(id), self.progress.get(id));
+        let (target, progress) = (self.facts.target(id), self.own.progress.get(id));
         let patience_ms = 2 * i64::from(settings.task_offset_interval_ms);
         let is_overdue = now.steady_ms - self.schedule.assigned_at > patience_ms;
         let mut warming = target.iter().filter(|(_, role)| **role == Role::Warmup);
         warming.any(|(task, _)| {
             if is_overdue {
-                self.read.remove(task);
+                self.own.read.remove(task);
             }
             settings.warmups == 0
-                || progress.is_none_or(|it| !it.is_cold(task, &self.read, settings.acceptable_lag))
+                || progress.is_none_or(|it| !it.is_cold(task, &self.own.read, settings.acceptable_lag))
         })
     }
 }

@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use super::StreamsGroup;
-use super::facts::{HeldTasks, Role, StreamsFact, TaskId, Tasks, Workload, roles};
-use crate::consumer::MemberState;
-use crate::shard::{Context, Happening};
+use super::facts::{HeldTasks, Role, TaskId, Tasks, Workload, roles};
+use crate::recorded::MemberState;
+use crate::shard::Context;
 
 /// Whether a member may still run any of these. It runs `owned`: or anything, if it does not say.
 fn may_run(revoking: &HeldTasks, owned: Option<&Tasks>) -> bool {
@@ -26,49 +26,23 @@ impl StreamsGroup {
         id: &Arc<str>,
         known_epoch: i32,
         owned: Option<&Tasks>,
-    ) -> Arc<Workload> {
-        let held = self.facts.workload(id);
+    ) {
+        let held = self.facts.holding(id);
         let is_there = held.state == MemberState::Stable && held.epoch == self.facts.assignment_epoch();
         if is_there || may_run(&held.revoking, owned) {
-            return held;
+            return;
         }
         let target = self.facts.target(id);
         let (assigned, revoking) = part_with(&held.assigned, &target);
-        self.watch.discharge(id);
-        let next = if may_run(&revoking, owned) {
-            self.oblige(id, context.now);
-            Workload {
-                state: MemberState::UnrevokedPartitions,
-                assigned,
-                revoking,
-                ..*held
-            }
-        } else {
-            let epoch = self.facts.assignment_epoch();
-            let assigned = self.take_up(id, &held, assigned, &target);
-            let has_all = roles(&assigned).eq(target.iter());
-            Workload {
-                epoch,
-                previous_epoch: if epoch == held.epoch {
-                    held.previous_epoch
-                } else {
-                    known_epoch
-                },
-                state: match has_all {
-                    true => MemberState::Stable,
-                    false => MemberState::UnreleasedPartitions,
-                },
-                assigned,
-                revoking: HeldTasks::new(),
-            }
-        };
-        if next != *held {
-            self.record(StreamsFact::Workload(id.clone(), Some(Arc::new(next))));
-            if self.state() == "Stable" {
-                context.tell(&self.id, self.facts.group_epoch(), Happening::Stable);
-            }
+        if may_run(&revoking, owned) {
+            return self.revoke(context, id, assigned, revoking);
         }
-        self.facts.workload(id)
+        let assigned = self.take_up(id, &held, assigned, &target);
+        let state = match roles(&assigned).eq(target.iter()) {
+            true => MemberState::Stable,
+            false => MemberState::UnreleasedPartitions,
+        };
+        self.advance(context, id, known_epoch, state, assigned);
     }
 
     /// Adds what of its target a member can have now.
@@ -80,8 +54,9 @@ impl StreamsGroup {
             .map(|it| it.process.clone())
             .unwrap_or_default();
         let is_free = |task: &TaskId, role: Role| {
-            let is_beside = self.index.in_process(task, &process) > usize::from(held.has(task));
-            let runs_elsewhere = role == Role::Active && self.index.owner(task).is_some_and(|it| **it != *id);
+            let is_beside = self.own.index.in_process(task, &process) > usize::from(held.has(task));
+            let runs_elsewhere =
+                role == Role::Active && self.own.index.owner(task).is_some_and(|it| **it != *id);
             !is_beside && !runs_elsewhere
         };
         for (task, role) in target {

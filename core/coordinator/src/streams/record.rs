@@ -22,8 +22,8 @@ use super::facts::{
 };
 use super::topology::{Copartitioned, InternalTopic, Pairs, Subtopology, Topology};
 use crate::consumer::record::{read, write};
-use crate::consumer::{MemberState, TargetEpoch};
 use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text};
+use crate::recorded::{Fact, MemberState, TargetEpoch};
 
 pub(crate) fn encode(group: &Arc<str>, fact: &StreamsFact) -> Result<RecordBytes, EncodeError> {
     let group_id = text(group);
@@ -36,7 +36,7 @@ pub(crate) fn encode(group: &Arc<str>, fact: &StreamsFact) -> Result<RecordBytes
             });
             write(&TargetEpochKey { group_id }, value)
         }
-        StreamsFact::Topology(it) => write(&TopologyKey { group_id }, it.as_deref().map(topology_value)),
+        StreamsFact::Own(it) => write(&TopologyKey { group_id }, it.as_deref().map(topology_value)),
         StreamsFact::Member(id, it) => {
             let (member_id, value) = (text(id), it.as_deref().map(member_value));
             write(&MemberKey { group_id, member_id }, value)
@@ -45,7 +45,7 @@ pub(crate) fn encode(group: &Arc<str>, fact: &StreamsFact) -> Result<RecordBytes
             let (member_id, value) = (text(id), it.as_deref().map(target_value));
             write(&TargetKey { group_id, member_id }, value)
         }
-        StreamsFact::Workload(id, it) => {
+        StreamsFact::Holding(id, it) => {
             let (member_id, value) = (text(id), it.as_deref().map(workload_value));
             write(&WorkloadKey { group_id, member_id }, value)
         }
@@ -68,7 +68,7 @@ pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Re
         }
         TopologyKey::KEY => {
             let (key, it) = read::<TopologyKey, _>(key, value)?;
-            (key.group_id, StreamsFact::Topology(it.map(topology)))
+            (key.group_id, StreamsFact::Own(it.map(topology)))
         }
         MemberKey::KEY => {
             let (MemberKey { group_id, member_id }, it) = read(key, value)?;
@@ -80,10 +80,7 @@ pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Re
         }
         WorkloadKey::KEY => {
             let (WorkloadKey { group_id, member_id }, it) = read(key, value)?;
-            (
-                group_id,
-                StreamsFact::Workload(shared(&member_id), it.map(workload)),
-            )
+            (group_id, Fact::Holding(shared(&member_id), it.map(workload)))
         }
         _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
     };

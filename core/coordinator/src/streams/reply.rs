@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::SharedMap;
-
 use super::facts::{Endpoint, Role, Tasks, Worker, Workload};
 use super::heartbeat::StreamsHeartbeat;
 use super::layout::Layout;
@@ -12,7 +10,8 @@ use super::status::Status;
 use super::topology::Topology;
 use super::{StreamsGroup, StreamsSettings};
 use crate::config::GroupConfig;
-use crate::consumer::{MemberState, impatient_ms};
+use crate::consumer::impatient_ms;
+use crate::recorded::{ByMember, MemberState};
 use crate::shard::Context;
 
 /// The answer to a heartbeat. To one that left only the epoch means something.
@@ -43,8 +42,8 @@ pub struct StreamsMembership {
 /// Members that answer interactive queries, as they were at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoints {
-    members: SharedMap<Arc<str>, Arc<Worker>>,
-    workloads: SharedMap<Arc<str>, Arc<Workload>>,
+    members: ByMember<Worker>,
+    workloads: ByMember<Workload>,
     topology: Arc<Topology>,
     layout: Arc<Layout>,
 }
@@ -84,7 +83,7 @@ impl StreamsGroup {
         before: &Arc<Workload>,
         settings: &StreamsSettings,
     ) -> StreamsMembership {
-        let held = self.facts.workload(&request.member);
+        let held = self.facts.holding(&request.member);
         let is_news = !Arc::ptr_eq(before, &held) && before.tasks().ne(held.tasks());
         // A client says what it runs after an error: the answer that it lacks may have had news.
         let differs = request
@@ -93,7 +92,7 @@ impl StreamsGroup {
             .is_some_and(|owned| owned.iter().ne(held.tasks()));
         let tells = is_news || differs || request.epoch != before.epoch || request.topology.is_some();
         // Each step of each member changes the endpoints, and they are as large as the group.
-        let waits = self.members() > GroupConfig::MAX_MEMBERS_TOLD_EACH_STEP && self.state() != "Stable";
+        let waits = self.members() > GroupConfig::MAX_MEMBERS_TOLD_EACH_STEP && !self.is_stable();
         let endpoints_epoch = match waits {
             true => request.endpoints_epoch,
             false => self.endpoints_epoch(),
@@ -107,7 +106,7 @@ impl StreamsGroup {
             statuses: self.statuses(&request.member, settings),
             endpoints_epoch,
             endpoints: (endpoints_epoch != request.endpoints_epoch).then(|| self.endpoints()),
-            layout: self.layout.clone(),
+            layout: self.own.layout.clone(),
             is_to_describe: self.wants_description(context, &request.member),
         }
     }
@@ -115,7 +114,7 @@ impl StreamsGroup {
     fn interval_ms(&self, steady_ms: i64, held: &Workload, settings: &StreamsSettings) -> i32 {
         let usual = settings.timing.heartbeat_interval_ms;
         // Clients give missing source topics two intervals to appear.
-        if self.layout.hindrance.is_some() {
+        if self.own.layout.hindrance.is_some() {
             return usual;
         }
         let wait_ms = match held.state {
@@ -131,15 +130,15 @@ impl StreamsGroup {
         let Some(member) = self.facts.members.get(id) else {
             return all;
         };
-        let topology_epoch = self.facts.topology.as_ref().map_or(0, |it| it.epoch);
+        let topology_epoch = self.facts.own.topology.as_ref().map_or(0, |it| it.epoch);
         if member.topology_epoch < topology_epoch {
             all.push(Status::StaleTopology(member.topology_epoch, topology_epoch));
         }
         if self.is_assigning() {
             all.push(Status::AssignmentDelayed(self.schedule.delay()));
         }
-        all.extend(self.layout.hindrance.clone());
-        all.extend(self.shutdown.clone().map(Status::ShutdownApplication));
+        all.extend(self.own.layout.hindrance.clone());
+        all.extend(self.own.shutdown.clone().map(Status::ShutdownApplication));
         let lacks = |key: &&Arc<str>| member.tags.iter().all(|(it, _)| it != *key);
         let lacking: Vec<&str> = settings.rack_tags.iter().filter(lacks).map(|it| &**it).collect();
         if !lacking.is_empty() {
@@ -150,19 +149,19 @@ impl StreamsGroup {
 
     /// A hash, not a counter: clients only bring it back, and so it means the same to the next coordinator.
     fn endpoints_epoch(&self) -> i32 {
-        if self.index.endpoints_hash == 0 {
+        if self.own.index.endpoints_hash == 0 {
             return 0;
         }
-        let hash = self.index.endpoints_hash ^ self.layout.topics_hash;
+        let hash = self.own.index.endpoints_hash ^ self.own.layout.topics_hash;
         ((hash ^ hash >> 32) as i32 & i32::MAX).max(1)
     }
 
     fn endpoints(&self) -> Endpoints {
         Endpoints {
             members: self.facts.members.clone(),
-            workloads: self.facts.workloads.clone(),
-            topology: self.facts.topology.clone().unwrap_or_default(),
-            layout: self.layout.clone(),
+            workloads: self.facts.holdings.clone(),
+            topology: self.facts.own.topology.clone().unwrap_or_default(),
+            layout: self.own.layout.clone(),
         }
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use model::java_string_hash;
 
 use crate::config::GroupConfig;
-use crate::consumer::ENTRY_BYTES;
+use crate::recorded::ENTRY_BYTES;
 
 /// Pairs of a key and a value.
 pub type Pairs = Vec<(Arc<str>, Arc<str>)>;

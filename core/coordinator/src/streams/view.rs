@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::{Layout, Progress, StreamsGroup, Tasks, Topology, Worker, Workload};
 use crate::consumer::TopicNames;
 use crate::error::GroupError;
-use crate::request::{CommitOffsets, OffsetToCommit};
+use crate::request::CommitOffsets;
 
 /// A streams group as described.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,75 +44,40 @@ pub struct DescribedWorker {
 }
 
 impl StreamsGroup {
-    pub(super) fn is_assigning(&self) -> bool {
-        self.facts.group_epoch() > self.facts.assignment_epoch()
-    }
-
-    /// The state's name, as Kafka spells it.
-    pub(crate) fn state(&self) -> &'static str {
-        match self.members() {
-            0 => "Empty",
-            _ if self.facts.epoch.as_ref().is_none_or(|it| it.ready_topology < 0) => "NotReady",
-            _ if self.is_assigning() => "Assigning",
-            all if self.index.settled.of(&self.facts.assignment_epoch()) == all => "Stable",
-            _ => "Reconciling",
-        }
-    }
-
     pub(crate) fn describe(&self) -> DescribedStreamsGroup {
         let members = self.facts.members.iter().map(|(id, worker)| DescribedWorker {
             member: id.clone(),
             worker: worker.clone(),
-            workload: self.facts.workload(id),
+            workload: self.facts.holding(id),
             target: self.facts.target(id),
-            progress: self.progress.get(id).cloned().unwrap_or_default(),
+            progress: self.own.progress.get(id).cloned().unwrap_or_default(),
         });
         DescribedStreamsGroup {
             state: self.state(),
             epoch: self.facts.group_epoch(),
             assignment_epoch: self.facts.assignment_epoch(),
-            topology: self.facts.topology.clone().unwrap_or_default(),
-            layout: self.layout.clone(),
-            description: self.description.kept.clone(),
+            topology: self.facts.own.topology.clone().unwrap_or_default(),
+            layout: self.own.layout.clone(),
+            description: self.own.description.kept.clone(),
             members: members.collect(),
         }
     }
 
     /// What members read.
     pub(crate) fn subscribed_topics(&self) -> TopicNames {
-        let read = self.layout.readers.keys().filter(|_| self.members() > 0);
+        let read = self.own.layout.readers.keys().filter(|_| self.members() > 0);
         read.cloned().collect()
     }
 
-    /// A commit may have been sent before the member heard of its newest epoch: that does no harm to tasks which it has had
-    /// all the time since.
+    /// Whether somebody may commit these offsets.
     pub(crate) fn judge_commit(
         &self,
         request: &CommitOffsets,
         in_transaction: bool,
     ) -> Result<(), GroupError> {
-        let is_nobody = request.member.is_empty() && request.instance.is_none();
-        if request.generation < 0 && (self.members() == 0 || in_transaction && is_nobody) {
-            return Ok(());
-        }
-        self.identify(&request.member, None)?;
-        if !request.knows_member_epochs {
-            return Err(GroupError::CommitTooOld);
-        }
-        let held = self.facts.workload(&request.member);
-        let has_had = |offset: &OffsetToCommit| {
-            let reader = self.layout.readers.get(&offset.topic);
-            let since = reader.and_then(|id| held.active_since(&(id.clone(), offset.partition)));
-            since.is_some_and(|since| (since..held.epoch).contains(&request.generation))
-        };
-        let may = request.generation == held.epoch || request.offsets.iter().all(has_had);
-        may.then_some(()).ok_or(GroupError::StaleMemberEpoch)
-    }
-
-    /// Whether a member may fetch offsets.
-    pub(crate) fn judge_fetch(&self, id: &str, epoch: i32) -> Result<(), GroupError> {
-        self.identify(id, None)?;
-        let is_current = epoch == self.facts.workload(id).epoch;
-        is_current.then_some(()).ok_or(GroupError::StaleMemberEpoch)
+        self.judge_offsets(request, in_transaction, |held, offset| {
+            let reader = self.own.layout.readers.get(&offset.topic)?;
+            held.active_since(&(reader.clone(), offset.partition))
+        })
     }
 }
