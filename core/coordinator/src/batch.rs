@@ -65,33 +65,45 @@ pub(crate) fn encode_records(
     Ok(batch.build()?)
 }
 
+/// Replays a batch of a partition's log, unless it is a marker. Records of kinds that only a later Kafka knows, and records that
+/// do not follow their format, are passed over and given back, for whoever loads to tell.
+pub(crate) fn replay<R>(
+    batch: &Batch,
+    decode: impl Fn(Option<&Bytes>, Option<&Bytes>) -> Result<R, DecodeRecordError>,
+    mut load: impl FnMut(i64, R),
+) -> Result<Vec<Passed>, RecordError> {
+    let mut passed = Vec::new();
+    if batch.header().attributes.is_control() {
+        return Ok(passed);
+    }
+    // What unpacks to more than a request may have is no record of a coordinator.
+    for record in batch.records(DecompressionLimit::default())? {
+        let record = record?;
+        match decode(record.key.as_ref(), record.value.as_ref()) {
+            Ok(decoded) => load(record.offset.0, decoded),
+            Err(error) => passed.push((record.offset.0, error)),
+        }
+    }
+    Ok(passed)
+}
+
 impl<T> GroupShard<T> {
-    /// Replays a batch of the partition's log. Records of kinds that only a later Kafka knows, and records that do not
-    /// follow their format, are passed over and given back, for whoever loads to tell.
+    /// Replays a batch of the partition's log; gives back what is not understood.
     pub fn load_batch(&mut self, batch: &Batch) -> Result<Vec<Passed>, RecordError> {
         let header = batch.header();
-        let producer = header
-            .attributes
-            .is_transactional()
-            .then_some(header.producer_id.0);
-        let mut passed = Vec::new();
-        // What unpacks to more than a request may have is no record of a group.
-        for record in batch.records(DecompressionLimit::default())? {
-            let record = record?;
-            if header.attributes.is_control() {
-                let marker = match ControlRecordType::of(&record) {
-                    Some(ControlRecordType::Commit) => Marker::Commit,
-                    Some(ControlRecordType::Abort) => Marker::Abort,
-                    _ => continue,
-                };
-                self.end_transaction(header.producer_id.0, marker);
-                continue;
-            }
-            match Record::decode(record.key.as_ref(), record.value.as_ref()) {
-                Ok(decoded) => self.load(record.offset.0, producer, decoded),
-                Err(error) => passed.push((record.offset.0, error)),
+        let producer = header.producer_id.0;
+        if header.attributes.is_control() {
+            for record in batch.records(DecompressionLimit::default())? {
+                match ControlRecordType::of(&record?) {
+                    Some(ControlRecordType::Commit) => self.end_transaction(producer, Marker::Commit),
+                    Some(ControlRecordType::Abort) => self.end_transaction(producer, Marker::Abort),
+                    _ => {}
+                }
             }
         }
-        Ok(passed)
+        let producer = header.attributes.is_transactional().then_some(producer);
+        replay(batch, Record::decode, |offset, it| {
+            self.load(offset, producer, it)
+        })
     }
 }

@@ -23,6 +23,7 @@ mod error;
 mod group;
 mod ledger;
 mod machine;
+mod queue;
 mod record;
 mod recorded;
 mod request;

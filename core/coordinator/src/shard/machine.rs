@@ -50,7 +50,7 @@ impl<T> Machine<T> for GroupShard<T> {
     }
 
     fn is_withdrawn(&self, write: &Write) -> bool {
-        self.flights.find(write).is_none()
+        self.flights.queue.get(write.id).is_none()
     }
 
     fn appended(&mut self, now: Now, write: Write, first_offset: i64) -> Step<T> {

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use super::{Completion, Context, Decision, GroupShard, Proposal, Recorded, Step, refused_join};
+use super::recorded::Recorded;
+use super::{Completion, Context, Decision, GroupShard, Proposal, Step, refused_join};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
 use crate::error::GroupError;

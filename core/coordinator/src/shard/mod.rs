@@ -21,7 +21,6 @@ use wire::records::{ControlRecordType, EndTransactionMarker};
 
 use expiry::Doomed;
 use flight::Flights;
-use recorded::Recorded;
 use removal::Removals;
 
 use room::Room;
@@ -80,8 +79,6 @@ pub struct GroupShard<T> {
     /// What their offsets take.
     others_offset_bytes: usize,
     has_told_full: bool,
-    /// Everything below is committed, as far as the host has said.
-    high_watermark: i64,
     /// The offset after the last record that the ledger has.
     ledger_end: i64,
 }
@@ -103,7 +100,6 @@ impl<T> GroupShard<T> {
             others_bytes: 0,
             others_offset_bytes: 0,
             has_told_full: false,
-            high_watermark: 0,
             ledger_end: 0,
         }
     }
@@ -251,7 +247,7 @@ impl<T> GroupShard<T> {
 
     /// The host appended a write: its records begin at `first_offset`. They may be committed already.
     pub fn appended(&mut self, now: Now, write: Write, first_offset: i64) -> Step<T> {
-        self.flights.appended(&write, first_offset);
+        self.flights.queue.appended(write.id, first_offset);
         drop(write);
         self.land(now)
     }
@@ -259,7 +255,7 @@ impl<T> GroupShard<T> {
     /// The host could not append a write.
     pub fn append_failed(&mut self, now: Now, write: Write, error: WriteError) -> Step<T> {
         let mut decision = Decision::new();
-        if let Some(failed) = self.flights.failed(&write) {
+        if let Some(failed) = self.flights.failed(write.id) {
             if write.records.iter().any(Record::is_decided_ahead) {
                 self.roll_back(now, &failed.0, error, &mut decision);
             }
@@ -275,15 +271,16 @@ impl<T> GroupShard<T> {
 
     /// Everything below `high_watermark` is committed: records take effect, and answers that waited for them go out.
     pub fn committed(&mut self, now: Now, high_watermark: i64) -> Step<T> {
-        self.high_watermark = self.high_watermark.max(high_watermark);
+        self.flights.queue.committed(high_watermark);
         self.land(now)
     }
 
     fn land(&mut self, now: Now) -> Step<T> {
         let mut decision = Decision::new();
-        while let Some(arrival) = self.flights.arrive(self.high_watermark) {
+        while let Some((first_offset, arrival)) = self.flights.arrive() {
             let producer = arrival.in_transaction.map(|producer| producer.id.0);
-            for (offset, record) in arrival.records {
+            // The host has let go of them, unless a test looks on.
+            for (offset, record) in (first_offset..).zip(Arc::unwrap_or_clone(arrival.records)) {
                 self.load(offset, producer, record);
             }
             if let (Some(producer), Some(marker)) = (producer, arrival.marker) {

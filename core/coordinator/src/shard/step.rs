@@ -38,6 +38,28 @@ pub struct Write<R = Record> {
     pub(crate) id: u64,
 }
 
+impl<T, A, R, E> Step<T, A, R, E> {
+    pub(crate) fn empty() -> Self {
+        Step {
+            answers: Vec::new(),
+            writes: Vec::new(),
+            events: Vec::new(),
+        }
+    }
+}
+
+impl<R> Write<R> {
+    /// One outside of any transaction.
+    pub(crate) fn plain(id: u64, record: R) -> Write<R> {
+        Write {
+            records: Arc::new(vec![record]),
+            in_transaction: None,
+            marker: None,
+            id,
+        }
+    }
+}
+
 /// What the rules decide: a step whose writes are not under way yet.
 #[derive(Debug)]
 pub(crate) struct Decision<T> {

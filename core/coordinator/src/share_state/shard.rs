@@ -3,35 +3,28 @@
 //! A request is decided on the newest state of its share partition, so that many writes share one sync; it is answered when that
 //! state is committed. A write that the log refuses takes the later ones of its share partition along.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use model::Uuid;
-use wire::records::{Batch, DecompressionLimit, RecordError};
+use wire::records::{Batch, RecordError};
 
 use super::rules::{Kept, decide};
 use super::{
     ShareAnswer, ShareConfig, ShareKey, ShareRecord, ShareState, ShareStateError, StateBatch, StateEntry,
     StateRequest,
 };
-use crate::batch::{EncodeBatchError, Passed, encode_records};
+use crate::batch::{EncodeBatchError, Passed, encode_records, replay};
 use crate::config::GroupConfig;
 use crate::error::WriteError;
 use crate::machine::Machine;
+use crate::queue::WriteQueue;
 use crate::shard::{Step, Write};
 use crate::time::Now;
 
 type Outcome<T> = Step<T, ShareAnswer, ShareRecord, Infallible>;
-
-fn empty<T>() -> Outcome<T> {
-    Step {
-        answers: Vec::new(),
-        writes: Vec::new(),
-        events: Vec::new(),
-    }
-}
 
 /// About what a share partition takes in memory, with its place in a map.
 fn weight(key: &ShareKey, kept: Option<&Kept>) -> usize {
@@ -50,14 +43,9 @@ pub struct ShareShard<T> {
     config: ShareConfig,
     /// What is committed, each with the offset of its last snapshot.
     known: BTreeMap<ShareKey, (Kept, i64)>,
-    /// In the order they were decided, which is that of their offsets.
-    flights: VecDeque<Flight<T>>,
+    flights: WriteQueue<Flight<T>>,
     /// The last flight of each share partition that has any.
     under_way: BTreeMap<ShareKey, u64>,
-    next_flight: u64,
-    /// So many of the first have had their answers.
-    given_up: usize,
-    high_watermark: i64,
     /// The offset after the last record that is committed.
     end_offset: i64,
     next_upkeep: Option<i64>,
@@ -69,15 +57,11 @@ pub struct ShareShard<T> {
 /// A record that is decided and not committed yet.
 #[derive(Debug)]
 struct Flight<T> {
-    id: u64,
     key: ShareKey,
     becomes: Option<Kept>,
     is_snapshot: bool,
-    /// `None` until the log has it.
-    offset: Option<i64>,
     /// Who is told that state.
     waiting: Vec<T>,
-    deadline: i64,
 }
 
 impl<T> Flight<T> {
@@ -91,7 +75,7 @@ impl<T> Flight<T> {
 impl<T> ShareShard<T> {
     /// Decides on a request about a share partition.
     pub fn ask(&mut self, now: Now, key: &ShareKey, request: &StateRequest, token: T) -> Outcome<T> {
-        let mut step = empty();
+        let mut step = Step::empty();
         match self.judge(now, key, request) {
             Ok(record) => {
                 step.writes
@@ -171,31 +155,23 @@ impl<T> ShareShard<T> {
         }
     }
 
-    fn place(&self, flight: u64) -> Option<usize> {
-        self.flights.binary_search_by_key(&flight, |it| it.id).ok()
-    }
-
-    fn last_place(&self, key: &ShareKey) -> Option<usize> {
-        self.place(*self.under_way.get(key)?)
-    }
-
     fn newest(&self, key: &ShareKey) -> Option<&Kept> {
-        match self.last_place(key) {
-            Some(place) => self.flights[place].becomes.as_ref(),
+        match self.under_way.get(key).and_then(|id| self.flights.get(*id)) {
+            Some(flight) => flight.becomes.as_ref(),
             None => self.known.get(key).map(|(kept, _)| kept),
         }
     }
 
     /// Answers with the newest state: now, unless that is under way.
     fn tell(&mut self, key: &ShareKey, token: T) -> Option<(T, ShareAnswer)> {
-        match self.last_place(key) {
-            None => Some((token, Ok(state_of(self.newest(key))))),
-            Some(place) if place < self.given_up => Some((token, Err(WriteError::TimedOut.into()))),
-            Some(place) => {
-                self.flights[place].waiting.push(token);
-                None
-            }
-        }
+        let Some(last) = self.under_way.get(key) else {
+            return Some((token, Ok(state_of(self.newest(key)))));
+        };
+        let Some(flight) = self.flights.awaited(*last) else {
+            return Some((token, Err(WriteError::TimedOut.into())));
+        };
+        flight.waiting.push(token);
+        None
     }
 
     fn depart(
@@ -205,48 +181,34 @@ impl<T> ShareShard<T> {
         entry: StateEntry,
         becomes: Option<Kept>,
     ) -> Write<ShareRecord> {
-        let id = self.next_flight;
-        self.next_flight += 1;
-        self.under_way.insert(key.clone(), id);
         self.held_bytes += weight(key, becomes.as_ref());
-        self.flights.push_back(Flight {
-            id,
+        let flight = Flight {
             key: key.clone(),
             becomes,
             is_snapshot: matches!(entry, StateEntry::Snapshot(_)),
-            offset: None,
             waiting: Vec::new(),
-            deadline: now.after(self.config.write_timeout_ms),
-        });
+        };
+        let id = self
+            .flights
+            .push(flight, 1, now.after(self.config.write_timeout_ms));
+        self.under_way.insert(key.clone(), id);
         let key = key.clone();
-        Write {
-            records: Arc::new(vec![ShareRecord { key, entry }]),
-            in_transaction: None,
-            marker: None,
-            id,
-        }
+        Write::plain(id, ShareRecord { key, entry })
     }
 
     fn land(&mut self) -> Outcome<T> {
-        let mut step = empty();
-        let high_watermark = self.high_watermark;
-        let is_committed =
-            |flight: &mut Flight<T>| flight.offset.is_some_and(|offset| offset < high_watermark);
-        while let Some(flight) = self.flights.pop_front_if(is_committed) {
-            self.given_up = self.given_up.saturating_sub(1);
+        let mut step = Step::empty();
+        while let Some((offset, flight)) = self.flights.arrive() {
             self.held_bytes -= weight(&flight.key, flight.becomes.as_ref());
-            if self.under_way.get(&flight.key) == Some(&flight.id) {
+            let last = self.under_way.get(&flight.key);
+            if last.is_some_and(|id| self.flights.get(*id).is_none()) {
                 self.under_way.remove(&flight.key);
             }
             let state = state_of(flight.becomes.as_ref());
             step.answers
                 .extend(flight.waiting.into_iter().map(|token| (token, Ok(state.clone()))));
-            self.end_offset = flight.offset.map_or(self.end_offset, |offset| offset + 1);
-            self.keep(
-                flight.key,
-                flight.becomes,
-                flight.offset.filter(|_| flight.is_snapshot),
-            );
+            self.end_offset = offset + 1;
+            self.keep(flight.key, flight.becomes, flight.is_snapshot.then_some(offset));
         }
         step
     }
@@ -297,11 +259,8 @@ impl<T> Machine<T> for ShareShard<T> {
         ShareShard {
             config,
             known: BTreeMap::new(),
-            flights: VecDeque::new(),
+            flights: WriteQueue::new(),
             under_way: BTreeMap::new(),
-            next_flight: 0,
-            given_up: 0,
-            high_watermark: 0,
             end_offset: 0,
             next_upkeep: None,
             held_bytes: 0,
@@ -310,47 +269,31 @@ impl<T> Machine<T> for ShareShard<T> {
     }
 
     fn load_batch(&mut self, batch: &Batch) -> Result<Vec<Passed>, RecordError> {
-        let mut passed = Vec::new();
-        if batch.header().attributes.is_control() {
-            return Ok(passed);
-        }
-        for record in batch.records(DecompressionLimit::default())? {
-            let record = record?;
-            match ShareRecord::decode(record.key.as_ref(), record.value.as_ref()) {
-                Ok(decoded) => self.load(record.offset.0, decoded),
-                Err(error) => passed.push((record.offset.0, error)),
-            }
-        }
-        Ok(passed)
+        replay(batch, ShareRecord::decode, |offset, it| self.load(offset, it))
     }
 
     fn activate(&mut self, now: Now) -> Outcome<T> {
         self.next_upkeep = Some(now.after(self.config.cold_interval_ms));
-        empty()
+        Step::empty()
     }
 
     fn resign(&mut self) -> Vec<(T, ShareAnswer)> {
-        let before = std::mem::replace(self, ShareShard::new(self.config.clone(), 0));
-        let flights = before.flights.into_iter();
+        let mut before = std::mem::replace(self, ShareShard::new(self.config.clone(), 0));
+        let flights = before.flights.drain();
         flights
             .flat_map(|mut flight| flight.refuse(ShareStateError::NotCoordinator))
             .collect()
     }
 
     fn next_deadline(&self) -> Option<i64> {
-        let write = self.flights.get(self.given_up).map(|flight| flight.deadline);
+        let write = self.flights.next_deadline();
         write.into_iter().chain(self.next_upkeep).min()
     }
 
     fn tick(&mut self, now: Now) -> Outcome<T> {
-        let mut step = empty();
-        while let Some(late) = self
-            .flights
-            .get_mut(self.given_up)
-            .filter(|it| it.deadline <= now.steady_ms)
-        {
+        let mut step = Step::empty();
+        while let Some(late) = self.flights.expire(now.steady_ms) {
             step.answers.extend(late.refuse(WriteError::TimedOut.into()));
-            self.given_up += 1;
         }
         if self.next_upkeep.is_some_and(|at| at <= now.steady_ms) {
             self.next_upkeep = Some(now.after(self.config.cold_interval_ms));
@@ -367,47 +310,45 @@ impl<T> Machine<T> for ShareShard<T> {
     }
 
     fn is_withdrawn(&self, write: &Write<ShareRecord>) -> bool {
-        self.place(write.id).is_none()
+        self.flights.get(write.id).is_none()
     }
 
     fn appended(&mut self, _: Now, write: Write<ShareRecord>, first_offset: i64) -> Outcome<T> {
-        if let Some(place) = self.place(write.id) {
-            self.flights[place].offset = Some(first_offset);
-        }
+        self.flights.appended(write.id, first_offset);
         self.land()
     }
 
     fn append_failed(&mut self, _: Now, write: Write<ShareRecord>, error: WriteError) -> Outcome<T> {
-        let mut step = empty();
-        let Some(first) = self.place(write.id) else {
+        let mut step = Step::empty();
+        let Some(key) = self.flights.get(write.id).map(|flight| flight.key.clone()) else {
             return step;
         };
-        let key = self.flights[first].key.clone();
-        for place in (first..=self.last_place(&key).unwrap_or(first)).rev() {
-            if self.flights[place].key == key
-                && let Some(mut flight) = self.flights.remove(place)
+        let last = self.under_way.get(&key).copied().unwrap_or(write.id);
+        for id in (write.id..=last).rev() {
+            if self.flights.get(id).is_some_and(|flight| flight.key == key)
+                && let Some(mut flight) = self.flights.remove(id)
             {
-                self.given_up -= usize::from(place < self.given_up);
                 self.held_bytes -= weight(&key, flight.becomes.as_ref());
                 step.answers.extend(flight.refuse(error.into()));
             }
         }
-        match self.flights.range(..first).rfind(|flight| flight.key == key) {
-            Some(earlier) => self.under_way.insert(key, earlier.id),
+        let earlier = self.flights.before(write.id).rfind(|(_, it)| it.key == key);
+        match earlier {
+            Some((id, _)) => self.under_way.insert(key, id),
             None => self.under_way.remove(&key),
         };
         step
     }
 
     fn committed(&mut self, _: Now, high_watermark: i64) -> Outcome<T> {
-        self.high_watermark = self.high_watermark.max(high_watermark);
+        self.flights.committed(high_watermark);
         self.land()
     }
 
     fn topic_deleted(&mut self, now: Now, _: &Arc<str>, id: Uuid) -> Outcome<T> {
         Step {
             writes: self.forget_topics(now, |topic| topic == id),
-            ..empty()
+            ..Step::empty()
         }
     }
 

@@ -1,11 +1,11 @@
 //! One partition of `__transaction_state`: what is committed of each id, and the one step of it that may be under way.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use model::Uuid;
-use wire::records::{Batch, DecompressionLimit, RecordError};
+use wire::records::{Batch, RecordError};
 
 use super::parked::{Add, Parked};
 use super::rules::Verdict;
@@ -13,9 +13,10 @@ use super::{
     AddPartitions, EndTransaction, Ending, InitProducer, Transaction, TransactionAnswer, TransactionConfig,
     TransactionError, TransactionEvent, TransactionRecord, TransactionState,
 };
-use crate::batch::{EncodeBatchError, Passed, encode_records};
+use crate::batch::{EncodeBatchError, Passed, encode_records, replay};
 use crate::error::WriteError;
 use crate::machine::Machine;
+use crate::queue::WriteQueue;
 use crate::shard::{Step, Write};
 use crate::time::Now;
 
@@ -33,14 +34,10 @@ pub struct TransactionShard<T> {
     config: TransactionConfig,
     coordinator_epoch: i32,
     known: BTreeMap<Arc<str>, Transaction>,
-    /// In the order they were decided, which is that of their offsets; of one id at most one.
-    flights: VecDeque<Flight<T>>,
-    under_way: BTreeMap<Arc<str>, u64>,
+    /// Of one id at most one.
+    flights: WriteQueue<Flight<T>>,
+    under_way: BTreeSet<Arc<str>>,
     parked: Parked<T>,
-    next_flight: u64,
-    /// So many of the first have had their answer.
-    given_up: usize,
-    high_watermark: i64,
     next_check: Option<i64>,
     /// The weight of what is known and of what is under way.
     held_bytes: usize,
@@ -51,12 +48,8 @@ pub struct TransactionShard<T> {
 /// A step that is decided and not committed yet.
 #[derive(Debug)]
 struct Flight<T> {
-    id: u64,
     record: TransactionRecord,
-    /// `None` until the log has it.
-    offset: Option<i64>,
     answer_to: Vec<T>,
-    deadline: i64,
     bytes: usize,
 }
 
@@ -68,7 +61,7 @@ impl<T> TransactionShard<T> {
             Err(TransactionError::InvalidId)
         } else if !allowed.contains(&request.timeout_ms) {
             Err(TransactionError::InvalidTimeout)
-        } else if self.under_way.contains_key(&request.id) {
+        } else if self.under_way.contains(&request.id) {
             Err(TransactionError::Concurrent)
         } else {
             let cluster = self.config.catalog.transaction_version();
@@ -93,7 +86,7 @@ impl<T> TransactionShard<T> {
                 token,
                 deadline: now.after(self.config.add_patience_ms),
             };
-            let mut step = empty();
+            let mut step = Step::empty();
             self.park(now, add, &mut step);
             return step;
         }
@@ -124,7 +117,7 @@ impl<T> TransactionShard<T> {
             Ok(known) => known.completed(now.wall_ms),
             Err(error) => return self.follow(now, &ending.id, Err(error), token),
         };
-        let mut step = empty();
+        let mut step = Step::empty();
         let (begun, mut answer_to) = self.add_parked(now, &ending.id, &completed, &mut step);
         answer_to.push(token);
         let write = match begun {
@@ -170,7 +163,7 @@ impl<T> TransactionShard<T> {
 
     /// An id of which no step is under way. Until then nobody is judged: the step may change who its producer is.
     fn at_rest(&self, id: &str) -> Result<&Transaction, TransactionError> {
-        match self.under_way.contains_key(id) {
+        match self.under_way.contains(id) {
             true => Err(TransactionError::Concurrent),
             false => self.known(id),
         }
@@ -244,7 +237,7 @@ impl<T> TransactionShard<T> {
         verdict: Result<Verdict, TransactionError>,
         token: T,
     ) -> Outcome<T> {
-        let mut step = empty();
+        let mut step = Step::empty();
         match verdict {
             Ok(Verdict::Becomes(transaction)) if !self.has_room(id, &transaction) => {
                 self.refuse_as_full(token, &mut step);
@@ -296,42 +289,25 @@ impl<T> TransactionShard<T> {
         transaction: Option<Transaction>,
         answer_to: Vec<T>,
     ) -> Write<TransactionRecord> {
-        let flight = self.next_flight;
-        self.next_flight += 1;
-        self.under_way.insert(Arc::clone(id), flight);
+        self.under_way.insert(Arc::clone(id));
         let bytes = transaction.as_ref().map_or(0, |becomes| weight(id, becomes));
         self.held_bytes += bytes;
         let record = TransactionRecord {
             id: Arc::clone(id),
             transaction,
         };
-        self.flights.push_back(Flight {
-            id: flight,
+        let flight = Flight {
             record: record.clone(),
-            offset: None,
             answer_to,
-            deadline: now.after(self.config.write_timeout_ms),
             bytes,
-        });
-        Write {
-            records: Arc::new(vec![record]),
-            in_transaction: None,
-            marker: None,
-            id: flight,
-        }
-    }
-
-    fn find(&self, write: u64) -> Option<usize> {
-        self.flights.binary_search_by_key(&write, |flight| flight.id).ok()
+        };
+        let deadline = now.after(self.config.write_timeout_ms);
+        Write::plain(self.flights.push(flight, 1, deadline), record)
     }
 
     fn land(&mut self, now: Now) -> Outcome<T> {
-        let mut step = empty();
-        let high_watermark = self.high_watermark;
-        let is_committed =
-            |flight: &mut Flight<T>| flight.offset.is_some_and(|offset| offset < high_watermark);
-        while let Some(flight) = self.flights.pop_front_if(is_committed) {
-            self.given_up = self.given_up.saturating_sub(1);
+        let mut step = Step::empty();
+        while let Some((_, flight)) = self.flights.arrive() {
             self.held_bytes -= flight.bytes;
             self.under_way.remove(&flight.record.id);
             if let Some(transaction) = &flight.record.transaction {
@@ -367,7 +343,7 @@ impl<T> TransactionShard<T> {
         let cluster = self.config.catalog.transaction_version();
         let mut due = Vec::new();
         for (id, transaction) in &self.known {
-            if self.under_way.contains_key(id) {
+            if self.under_way.contains(id) {
                 continue;
             }
             let timeout_ms = i64::from(transaction.timeout_ms);
@@ -398,14 +374,6 @@ impl<T> TransactionShard<T> {
     }
 }
 
-fn empty<T>() -> Outcome<T> {
-    Step {
-        answers: Vec::new(),
-        writes: Vec::new(),
-        events: Vec::new(),
-    }
-}
-
 impl<T> Machine<T> for TransactionShard<T> {
     type Config = TransactionConfig;
     type Answer = TransactionAnswer;
@@ -417,12 +385,9 @@ impl<T> Machine<T> for TransactionShard<T> {
             config,
             coordinator_epoch,
             known: BTreeMap::new(),
-            flights: VecDeque::new(),
-            under_way: BTreeMap::new(),
+            flights: WriteQueue::new(),
+            under_way: BTreeSet::new(),
             parked: Parked::new(),
-            next_flight: 0,
-            given_up: 0,
-            high_watermark: 0,
             next_check: None,
             held_bytes: 0,
             others_bytes: 0,
@@ -431,23 +396,12 @@ impl<T> Machine<T> for TransactionShard<T> {
     }
 
     fn load_batch(&mut self, batch: &Batch) -> Result<Vec<Passed>, RecordError> {
-        let mut passed = Vec::new();
-        if batch.header().attributes.is_control() {
-            return Ok(passed);
-        }
-        for record in batch.records(DecompressionLimit::default())? {
-            let record = record?;
-            match TransactionRecord::decode(record.key.as_ref(), record.value.as_ref()) {
-                Ok(record) => self.apply(record),
-                Err(error) => passed.push((record.offset.0, error)),
-            }
-        }
-        Ok(passed)
+        replay(batch, TransactionRecord::decode, |_, record| self.apply(record))
     }
 
     /// Ends that were decided by another coordinator are carried out by this one.
     fn activate(&mut self, now: Now) -> Outcome<T> {
-        let mut step = empty();
+        let mut step = Step::empty();
         for (id, transaction) in self.known.iter().filter(|(_, known)| known.state.is_prepared()) {
             self.ended(id, transaction, &mut step);
         }
@@ -457,8 +411,7 @@ impl<T> Machine<T> for TransactionShard<T> {
 
     fn resign(&mut self) -> Vec<(T, TransactionAnswer)> {
         self.under_way.clear();
-        self.given_up = 0;
-        let waiting = self.flights.drain(..).flat_map(|flight| flight.answer_to);
+        let waiting = self.flights.drain().flat_map(|flight| flight.answer_to);
         waiting
             .chain(self.parked.expire(i64::MAX))
             .map(|token| (token, Err(TransactionError::NotCoordinator)))
@@ -466,7 +419,7 @@ impl<T> Machine<T> for TransactionShard<T> {
     }
 
     fn next_deadline(&self) -> Option<i64> {
-        let write = self.flights.get(self.given_up).map(|flight| flight.deadline);
+        let write = self.flights.next_deadline();
         [write, self.next_check, self.parked.next_deadline()]
             .into_iter()
             .flatten()
@@ -474,12 +427,8 @@ impl<T> Machine<T> for TransactionShard<T> {
     }
 
     fn tick(&mut self, now: Now) -> Outcome<T> {
-        let mut step = empty();
-        while let Some(flight) = self.flights.get_mut(self.given_up)
-            && flight.deadline <= now.steady_ms
-        {
-            // The step stays under way: it is in the log, and may still become durable.
-            self.given_up += 1;
+        let mut step = Step::empty();
+        while let Some(flight) = self.flights.expire(now.steady_ms) {
             let late = TransactionError::Write(WriteError::TimedOut);
             step.answers
                 .extend(flight.answer_to.drain(..).map(|token| (token, Err(late))));
@@ -499,19 +448,13 @@ impl<T> Machine<T> for TransactionShard<T> {
     }
 
     fn appended(&mut self, now: Now, write: Write<TransactionRecord>, first_offset: i64) -> Outcome<T> {
-        if let Some(flight) = self.find(write.id).and_then(|place| self.flights.get_mut(place)) {
-            flight.offset = Some(first_offset);
-        }
+        self.flights.appended(write.id, first_offset);
         self.land(now)
     }
 
     fn append_failed(&mut self, now: Now, write: Write<TransactionRecord>, error: WriteError) -> Outcome<T> {
         let mut step = self.land(now);
-        let Some(place) = self.find(write.id) else {
-            return step;
-        };
-        if let Some(flight) = self.flights.remove(place) {
-            self.given_up -= usize::from(place < self.given_up);
+        if let Some(flight) = self.flights.remove(write.id) {
             self.held_bytes -= flight.bytes;
             self.under_way.remove(&flight.record.id);
             let refused = |token| (token, Err(TransactionError::Write(error)));
@@ -522,7 +465,7 @@ impl<T> Machine<T> for TransactionShard<T> {
     }
 
     fn committed(&mut self, now: Now, high_watermark: i64) -> Outcome<T> {
-        self.high_watermark = self.high_watermark.max(high_watermark);
+        self.flights.committed(high_watermark);
         self.land(now)
     }
 
@@ -536,6 +479,6 @@ impl<T> Machine<T> for TransactionShard<T> {
 
     /// The host sees that there is nothing left to mark.
     fn topic_deleted(&mut self, _: Now, _: &Arc<str>, _: Uuid) -> Outcome<T> {
-        empty()
+        Step::empty()
     }
 }
