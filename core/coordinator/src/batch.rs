@@ -2,12 +2,10 @@
 
 use bytes::Bytes;
 use wire::EncodeError;
-use wire::records::{
-    Batch, BatchBuilder, BuildError, ControlRecordType, DecompressionLimit, Producer, RecordError,
-};
+use wire::records::{Batch, BatchBuilder, BuildError, DecompressionLimit, Producer, RecordError};
 
 use crate::record::{DecodeRecordError, Record, RecordBytes};
-use crate::shard::{GroupShard, Marker, Write};
+use crate::shard::Write;
 use crate::transaction::ProducerIdentity;
 
 /// Why records do not become a batch.
@@ -85,25 +83,4 @@ pub(crate) fn replay<R>(
         }
     }
     Ok(passed)
-}
-
-impl<T> GroupShard<T> {
-    /// Replays a batch of the partition's log; gives back what is not understood.
-    pub fn load_batch(&mut self, batch: &Batch) -> Result<Vec<Passed>, RecordError> {
-        let header = batch.header();
-        let producer = header.producer_id.0;
-        if header.attributes.is_control() {
-            for record in batch.records(DecompressionLimit::default())? {
-                match ControlRecordType::of(&record?) {
-                    Some(ControlRecordType::Commit) => self.end_transaction(producer, Marker::Commit),
-                    Some(ControlRecordType::Abort) => self.end_transaction(producer, Marker::Abort),
-                    _ => {}
-                }
-            }
-        }
-        let producer = header.attributes.is_transactional().then_some(producer);
-        replay(batch, Record::decode, |offset, it| {
-            self.load(offset, producer, it)
-        })
-    }
 }

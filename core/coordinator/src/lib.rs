@@ -7,11 +7,11 @@
 //! on them given:
 //!
 //! 1. `shard.join(now, request, token)` gives a [`Step`]: answers that can go out now, and [`Write`]s.
-//! 2. The host appends each write as one batch, in the order of the steps, and says [`GroupShard::appended`], or
-//!    [`GroupShard::append_failed`]. Other requests may be decided meanwhile. One that fails may take later ones along:
+//! 2. The host appends each write as one batch, in the order of the steps, and says [`Machine::appended`], or
+//!    [`Machine::append_failed`]. Other requests may be decided meanwhile. One that fails may take later ones along:
 //!    [`Machine::is_withdrawn`].
-//! 3. When the high watermark has passed, [`GroupShard::committed`] applies the records and gives the answers.
-//! 4. At [`GroupShard::next_deadline`] the host calls [`GroupShard::tick`].
+//! 3. When the high watermark has passed, [`Machine::committed`] applies the records and gives the answers.
+//! 4. At [`Machine::next_deadline`] the host calls [`Machine::tick`].
 //!
 //! What is here must not know versions of the protocol, clocks, sockets or threads.
 

@@ -102,7 +102,7 @@ impl<T> GroupShard<T> {
     /// A topic is gone: so are the offsets committed for it, in every group, those that are under way included. An offset
     /// without a topic id is taken to be of the topic that bore the name last. What a write under way is about to replace is
     /// left to it, and goes later should the log not take that write.
-    pub fn topic_deleted(&mut self, now: Now, topic: &Arc<str>, topic_id: Uuid) -> Step<T> {
+    pub(super) fn forget_topic(&mut self, now: Now, topic: &Arc<str>, topic_id: Uuid) -> Step<T> {
         let mut decision = Decision::new();
         self.forget_share_topic(now, topic_id, &mut decision);
         for (group, partitions) in self.newest_offsets_of(topic) {

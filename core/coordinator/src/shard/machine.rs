@@ -1,18 +1,22 @@
-//! The groups of a partition as their host sees them: the methods of the shard under the names that all machines have.
+//! The groups of a partition as their host sees them: how they come to life and end, and what time and the log do to them.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use model::Uuid;
-use wire::records::{Batch, RecordError};
+use wire::records::{Batch, ControlRecordType, DecompressionLimit, RecordError};
 
-use super::{GroupEvent, GroupShard, Step, Write};
-use crate::batch::{EncodeBatchError, Passed, encode_write};
+use super::{Completion, Context, Decision, GroupEvent, GroupShard, Marker, Step, Write};
+use crate::batch::{EncodeBatchError, Passed, encode_write, replay};
 use crate::config::GroupConfig;
-use crate::error::WriteError;
+use crate::consumer::ConsumerGroup;
+use crate::error::{GroupError, WriteError};
+use crate::group::Group;
 use crate::machine::Machine;
 use crate::record::Record;
 use crate::request::Answer;
+use crate::share::ShareGroup;
+use crate::streams::StreamsGroup;
 use crate::time::Now;
 
 impl<T> Machine<T> for GroupShard<T> {
@@ -26,23 +30,126 @@ impl<T> Machine<T> for GroupShard<T> {
     }
 
     fn load_batch(&mut self, batch: &Batch) -> Result<Vec<Passed>, RecordError> {
-        GroupShard::load_batch(self, batch)
+        let header = batch.header();
+        let producer = header.producer_id.0;
+        if header.attributes.is_control() {
+            for record in batch.records(DecompressionLimit::default())? {
+                match ControlRecordType::of(&record?) {
+                    Some(ControlRecordType::Commit) => self.end_transaction(producer, Marker::Commit),
+                    Some(ControlRecordType::Abort) => self.end_transaction(producer, Marker::Abort),
+                    _ => {}
+                }
+            }
+        }
+        let producer = header.attributes.is_transactional().then_some(producer);
+        replay(batch, Record::decode, |offset, it| {
+            self.load(offset, producer, it)
+        })
     }
 
+    /// The log is replayed: groups with members come to life, each member with a fresh session (rule 144). A group
+    /// larger than what is allowed now rebalances, so that members can commit before some find no place.
     fn activate(&mut self, now: Now) -> Step<T> {
-        GroupShard::activate(self, now)
+        let mut decision = Decision::new();
+        for (id, entry) in self.ledger.groups() {
+            if let Some(facts) = &entry.share {
+                self.shares
+                    .insert(ShareGroup::restore(Arc::clone(id), facts, now, &self.config));
+                continue;
+            }
+            if let Some(facts) = &entry.consumer {
+                self.consumers
+                    .insert(ConsumerGroup::restore(Arc::clone(id), facts, now, &self.config));
+                continue;
+            }
+            if let Some(facts) = &entry.streams {
+                self.streams
+                    .insert(StreamsGroup::restore(Arc::clone(id), facts, now, &self.config));
+                continue;
+            }
+            let Some(metadata) = entry
+                .classic
+                .as_ref()
+                .filter(|metadata| !metadata.members.is_empty())
+            else {
+                continue;
+            };
+            let mut group = Group::restore(Arc::clone(id), metadata, now);
+            if group.members() > self.config.max_members {
+                group.prepare_rebalance(&mut Context {
+                    now,
+                    config: &self.config,
+                    free_bytes: 0,
+                    decision: &mut decision,
+                });
+            }
+            self.room.insert(group);
+        }
+        self.schedule_sweep(now);
+        self.depart(now, decision)
     }
 
+    /// The partition is led elsewhere from now on: everybody who waits is told so, and nothing is left.
     fn resign(&mut self) -> Vec<(T, Answer)> {
-        GroupShard::resign(self)
+        let mut answers = self.flights.resign();
+        answers.extend(self.removals.resign());
+        for mut group in self.room.drain() {
+            let mut decision = Decision::new();
+            let context = &mut Context {
+                now: Now::default(),
+                config: &self.config,
+                free_bytes: 0,
+                decision: &mut decision,
+            };
+            group.dissolve(context, GroupError::NotCoordinator);
+            answers.append(&mut decision.answers);
+        }
+        *self = GroupShard::new(self.config.clone());
+        answers
     }
 
     fn next_deadline(&self) -> Option<i64> {
-        GroupShard::next_deadline(self)
+        [
+            self.room.next_alarm(),
+            self.consumers.next_alarm(),
+            self.shares.next_alarm(),
+            self.streams.next_alarm(),
+            self.flights.next_deadline(),
+            self.next_sweep,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
+    /// Does what is due: sessions, rebalances, writes that took too long, offsets past their retention.
     fn tick(&mut self, now: Now) -> Step<T> {
-        GroupShard::tick(self, now)
+        let mut decision = Decision::new();
+        for group in self.room.due(now.steady_ms) {
+            self.with_group(now, &group, &mut decision, |group, context| group.tick(context));
+        }
+        for group in self.consumers.due(now.steady_ms) {
+            self.with_consumers(now, &group, &mut decision, |group, context| group.tick(context));
+        }
+        for group in self.shares.due(now.steady_ms) {
+            self.with_shares(now, &group, &mut decision, |group, context| group.tick(context));
+        }
+        for group in self.streams.due(now.steady_ms) {
+            self.with_streams(now, &group, &mut decision, |group, context| group.tick(context));
+        }
+        while let Some(answer) = self.flights.expire_fetch(now.steady_ms) {
+            decision.answers.push(answer);
+        }
+        while let Some(expired) = self.flights.expire(now.steady_ms) {
+            self.complete(now, expired, Err(WriteError::TimedOut), &mut decision);
+        }
+        if self.next_sweep.is_some_and(|at| at <= now.steady_ms) {
+            self.schedule_sweep(now);
+            self.forget_doomed(&mut decision);
+            self.sweep(now, &mut decision);
+            self.has_told_full = false;
+        }
+        self.depart(now, decision)
     }
 
     fn encode(write: &Write, wall_ms: i64) -> Result<Bytes, EncodeBatchError> {
@@ -53,20 +160,37 @@ impl<T> Machine<T> for GroupShard<T> {
         self.flights.queue.get(write.id).is_none()
     }
 
+    /// The host appended a write: its records begin at `first_offset`. They may be committed already.
     fn appended(&mut self, now: Now, write: Write, first_offset: i64) -> Step<T> {
-        GroupShard::appended(self, now, write, first_offset)
+        self.flights.queue.appended(write.id, first_offset);
+        drop(write);
+        self.land(now)
     }
 
     fn append_failed(&mut self, now: Now, write: Write, error: WriteError) -> Step<T> {
-        GroupShard::append_failed(self, now, write, error)
+        let mut decision = Decision::new();
+        if let Some(failed) = self.flights.failed(write.id) {
+            if write.records.iter().any(Record::is_decided_ahead) {
+                self.roll_back(now, &failed.0, error, &mut decision);
+            }
+            // Tombstones that the log does not take wait for the next sweep.
+            if !matches!(failed.1, Some(Completion::Forgotten)) {
+                self.forget_doomed(&mut decision);
+            }
+            self.complete(now, failed, Err(error), &mut decision);
+        }
+        self.answer_fetches(&mut decision);
+        self.depart(now, decision)
     }
 
+    /// Everything below `high_watermark` is committed: records take effect, and answers that waited for them go out.
     fn committed(&mut self, now: Now, high_watermark: i64) -> Step<T> {
-        GroupShard::committed(self, now, high_watermark)
+        self.flights.queue.committed(high_watermark);
+        self.land(now)
     }
 
     fn topic_deleted(&mut self, now: Now, topic: &Arc<str>, id: Uuid) -> Step<T> {
-        GroupShard::topic_deleted(self, now, topic, id)
+        self.forget_topic(now, topic, id)
     }
 
     fn offset_bytes(&self) -> usize {
@@ -77,11 +201,15 @@ impl<T> Machine<T> for GroupShard<T> {
         self.others_offset_bytes = bytes;
     }
 
+    /// What the members of all groups say and are assigned, in bytes.
     fn held_bytes(&self) -> usize {
-        GroupShard::held_bytes(self)
+        self.room.held_bytes()
+            + self.consumers.held_bytes()
+            + self.shares.held_bytes()
+            + self.streams.held_bytes()
     }
 
     fn others_hold(&mut self, bytes: usize) {
-        GroupShard::others_hold(self, bytes);
+        self.others_bytes = bytes;
     }
 }

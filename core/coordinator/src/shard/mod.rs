@@ -22,7 +22,6 @@ use wire::records::{ControlRecordType, EndTransactionMarker};
 use expiry::Doomed;
 use flight::Flights;
 use removal::Removals;
-
 use room::Room;
 pub(crate) use step::{Completion, Context, Decision, Proposal};
 pub use step::{GroupEvent, Happening, Step, Write};
@@ -33,6 +32,7 @@ use crate::consumer::ConsumerGroup;
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
 use crate::ledger::Ledger;
+use crate::machine::Machine;
 use crate::record::Record;
 use crate::request::Answer;
 use crate::share::ShareGroup;
@@ -84,7 +84,7 @@ pub struct GroupShard<T> {
 }
 
 impl<T> GroupShard<T> {
-    /// A shard that knows nothing yet: load it, then [`GroupShard::activate`] it.
+    /// A shard that knows nothing yet: load it, then [`Machine::activate`] it.
     pub fn new(config: GroupConfig) -> GroupShard<T> {
         GroupShard {
             config,
@@ -115,164 +115,14 @@ impl<T> GroupShard<T> {
         self.ledger.apply_marker(producer, marker);
     }
 
-    /// The log is replayed: groups with members come to life, each member with a fresh session (rule 144). A group
-    /// larger than what is allowed now rebalances, so that members can commit before some find no place.
-    pub fn activate(&mut self, now: Now) -> Step<T> {
-        let mut decision = Decision::new();
-        for (id, entry) in self.ledger.groups() {
-            if let Some(facts) = &entry.share {
-                self.shares
-                    .insert(ShareGroup::restore(Arc::clone(id), facts, now, &self.config));
-                continue;
-            }
-            if let Some(facts) = &entry.consumer {
-                self.consumers
-                    .insert(ConsumerGroup::restore(Arc::clone(id), facts, now, &self.config));
-                continue;
-            }
-            if let Some(facts) = &entry.streams {
-                self.streams
-                    .insert(StreamsGroup::restore(Arc::clone(id), facts, now, &self.config));
-                continue;
-            }
-            let Some(metadata) = entry
-                .classic
-                .as_ref()
-                .filter(|metadata| !metadata.members.is_empty())
-            else {
-                continue;
-            };
-            let mut group = Group::restore(Arc::clone(id), metadata, now);
-            if group.members() > self.config.max_members {
-                group.prepare_rebalance(&mut Context {
-                    now,
-                    config: &self.config,
-                    free_bytes: 0,
-                    decision: &mut decision,
-                });
-            }
-            self.room.insert(group);
-        }
-        self.next_sweep = Some(
-            now.steady_ms
-                .saturating_add(self.config.offsets_retention_check_interval_ms),
-        );
-        self.depart(now, decision)
-    }
-
-    /// The partition is led elsewhere from now on: everybody who waits is told so, and nothing is left.
-    pub fn resign(&mut self) -> Vec<(T, Answer)> {
-        let mut answers = self.flights.resign();
-        answers.extend(self.removals.resign());
-        for mut group in self.room.drain() {
-            let mut decision = Decision::new();
-            let context = &mut Context {
-                now: Now::default(),
-                config: &self.config,
-                free_bytes: 0,
-                decision: &mut decision,
-            };
-            group.dissolve(context, GroupError::NotCoordinator);
-            answers.append(&mut decision.answers);
-        }
-        *self = GroupShard::new(self.config.clone());
-        answers
-    }
-
-    /// What the members of all groups say and are assigned, in bytes.
-    pub fn held_bytes(&self) -> usize {
-        self.room.held_bytes()
-            + self.consumers.held_bytes()
-            + self.shares.held_bytes()
-            + self.streams.held_bytes()
-    }
-
-    /// The other shards of the node hold so much, as of now.
-    pub fn others_hold(&mut self, bytes: usize) {
-        self.others_bytes = bytes;
+    fn schedule_sweep(&mut self, now: Now) {
+        let interval_ms = self.config.offsets_retention_check_interval_ms;
+        self.next_sweep = Some(now.steady_ms.saturating_add(interval_ms));
     }
 
     fn free_bytes(&self) -> usize {
         let held = self.held_bytes().saturating_add(self.others_bytes);
         self.config.max_node_bytes.saturating_sub(held)
-    }
-
-    /// When [`GroupShard::tick`] has something to do, by the steady clock.
-    pub fn next_deadline(&self) -> Option<i64> {
-        [
-            self.room.next_alarm(),
-            self.consumers.next_alarm(),
-            self.shares.next_alarm(),
-            self.streams.next_alarm(),
-            self.flights.next_deadline(),
-            self.next_sweep,
-        ]
-        .into_iter()
-        .flatten()
-        .min()
-    }
-
-    /// Does what is due: sessions, rebalances, writes that took too long, offsets past their retention.
-    pub fn tick(&mut self, now: Now) -> Step<T> {
-        let mut decision = Decision::new();
-        for group in self.room.due(now.steady_ms) {
-            self.with_group(now, &group, &mut decision, |group, context| group.tick(context));
-        }
-        for group in self.consumers.due(now.steady_ms) {
-            self.with_consumers(now, &group, &mut decision, |group, context| group.tick(context));
-        }
-        for group in self.shares.due(now.steady_ms) {
-            self.with_shares(now, &group, &mut decision, |group, context| group.tick(context));
-        }
-        for group in self.streams.due(now.steady_ms) {
-            self.with_streams(now, &group, &mut decision, |group, context| group.tick(context));
-        }
-        while let Some(answer) = self.flights.expire_fetch(now.steady_ms) {
-            decision.answers.push(answer);
-        }
-        while let Some(expired) = self.flights.expire(now.steady_ms) {
-            self.complete(now, expired, Err(WriteError::TimedOut), &mut decision);
-        }
-        if self.next_sweep.is_some_and(|at| at <= now.steady_ms) {
-            self.next_sweep = Some(
-                now.steady_ms
-                    .saturating_add(self.config.offsets_retention_check_interval_ms),
-            );
-            self.forget_doomed(&mut decision);
-            self.sweep(now, &mut decision);
-            self.has_told_full = false;
-        }
-        self.depart(now, decision)
-    }
-
-    /// The host appended a write: its records begin at `first_offset`. They may be committed already.
-    pub fn appended(&mut self, now: Now, write: Write, first_offset: i64) -> Step<T> {
-        self.flights.queue.appended(write.id, first_offset);
-        drop(write);
-        self.land(now)
-    }
-
-    /// The host could not append a write.
-    pub fn append_failed(&mut self, now: Now, write: Write, error: WriteError) -> Step<T> {
-        let mut decision = Decision::new();
-        if let Some(failed) = self.flights.failed(write.id) {
-            if write.records.iter().any(Record::is_decided_ahead) {
-                self.roll_back(now, &failed.0, error, &mut decision);
-            }
-            // Tombstones that the log does not take wait for the next sweep.
-            if !matches!(failed.1, Some(Completion::Forgotten)) {
-                self.forget_doomed(&mut decision);
-            }
-            self.complete(now, failed, Err(error), &mut decision);
-        }
-        self.answer_fetches(&mut decision);
-        self.depart(now, decision)
-    }
-
-    /// Everything below `high_watermark` is committed: records take effect, and answers that waited for them go out.
-    pub fn committed(&mut self, now: Now, high_watermark: i64) -> Step<T> {
-        self.flights.queue.committed(high_watermark);
-        self.land(now)
     }
 
     fn land(&mut self, now: Now) -> Step<T> {

@@ -2,7 +2,8 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use coordinator::{
-    CommitOffsets, FetchOffsets, GroupConfig, GroupShard, Now, OffsetToCommit, Stability, Write, WriteError,
+    CommitOffsets, FetchOffsets, GroupConfig, GroupShard, Machine, Now, OffsetToCommit, Stability, Write,
+    WriteError,
 };
 use model::Uuid;
 

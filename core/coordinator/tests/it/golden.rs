@@ -2,7 +2,7 @@
 //! protocol, both left by their member after it had committed offsets.
 
 use bytes::Bytes;
-use coordinator::{DecodeRecordError, GroupConfig, GroupShard, Record, encode_batch};
+use coordinator::{DecodeRecordError, GroupConfig, GroupShard, Machine, Record, encode_batch};
 use wire::records::{Batch, DecompressionLimit, batches};
 
 use crate::stage::Stage;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use coordinator::{
     Answer, CommitOffsets, FetchOffsets, GroupConfig, GroupError, GroupFilter, Heartbeat, JoinGroup,
-    LeaveGroup, LeavingMember, Newcomers, Now, OffsetToCommit, Protocol, Rejoins, Stability, Step, SyncGroup,
-    Write, WriteError,
+    LeaveGroup, LeavingMember, Machine, Newcomers, Now, OffsetToCommit, Protocol, Rejoins, Stability, Step,
+    SyncGroup, Write, WriteError,
 };
 use coordinator::{GroupShard, Record};
 use model::Uuid;

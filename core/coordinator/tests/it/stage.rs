@@ -21,7 +21,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use coordinator::{
     Answer, CommitOffsets, DeleteOffsets, FetchOffsets, FetchedTopic, GroupConfig, GroupFilter, GroupShard,
-    Heartbeat, JoinGroup, Joined, LeaveGroup, LeavingMember, Marker, Newcomers, Now, OffsetCommit,
+    Heartbeat, JoinGroup, Joined, LeaveGroup, LeavingMember, Machine, Marker, Newcomers, Now, OffsetCommit,
     OffsetToCommit, Protocol, Record, Rejoins, Stability, Step, SyncGroup, TopicToFetch, Write, WriteError,
 };
 use model::Uuid;

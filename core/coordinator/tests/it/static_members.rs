@@ -1,6 +1,6 @@
 //! Members with a `group.instance.id` (KIP-345, KIP-814; rule 143, case 42).
 
-use coordinator::{GroupConfig, Now};
+use coordinator::{GroupConfig, Machine, Now};
 
 use crate::stage::{Stage, check_with};
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use coordinator::{
     Answer, CommitOffsets, Copartitioned, DescribeTopology, Endpoint, GroupConfig, GroupError, InternalTopic,
-    InvalidTopology, OffsetToCommit, Role, Status, StreamsHeartbeat, StreamsMembership, StreamsSettings,
-    Subtopology, Tasks, Topology, WriteError,
+    InvalidTopology, Machine, OffsetToCommit, Role, Status, StreamsHeartbeat, StreamsMembership,
+    StreamsSettings, Subtopology, Tasks, Topology, WriteError,
 };
 
 use crate::consumers::{Host, SESSION_MS, letters};

@@ -1,6 +1,6 @@
 //! What happens by time alone.
 
-use coordinator::GroupConfig;
+use coordinator::{GroupConfig, Machine};
 
 use crate::stage::{Stage, check_with};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use coordinator::{GroupConfig, GroupShard, Now, Step, WriteError, encode_batch};
+use coordinator::{GroupConfig, GroupShard, Machine, Now, Step, WriteError, encode_batch};
 use model::{CONSUMER_OFFSETS, Offset, TopicPartition, Uuid, partition_for_id};
 use storage::{FirstBatch, Origin};
 use wire::records::batches;

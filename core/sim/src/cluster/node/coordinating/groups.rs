@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use coordinator::{
-    Catalog, FetchOffsets, FetchedTopic, GroupConfig, GroupShard, Happening, Now, PartitionId, Setback,
-    ShareKey, ShareStateError, StateRequest, Step, StreamsSettings, Timing, TopicShape,
+    Catalog, FetchOffsets, FetchedTopic, GroupConfig, GroupShard, Happening, Machine, Now, PartitionId,
+    Setback, ShareKey, ShareStateError, StateRequest, Step, StreamsSettings, Timing, TopicShape,
 };
 use metadata::Image;
 use model::{LeaderEpoch, SHARE_GROUP_STATE, Uuid};
