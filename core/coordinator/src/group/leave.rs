@@ -54,15 +54,15 @@ impl<T> Group<T> {
     }
 
     /// The group ends here: whoever waits is told why.
-    pub(crate) fn dissolve(&mut self, context: &mut Context<'_, T>, error: GroupError) {
+    pub(crate) fn dissolve(&mut self, answers: &mut Vec<(T, Answer)>, error: GroupError) {
         for id in self.roster.ids(|_| true) {
             if let Some(removed) = self.roster.remove(&id) {
                 let refused = JoinRefused {
                     error,
                     member: Arc::clone(&id),
                 };
-                context.answer(removed.joining, Answer::Join(Err(refused)));
-                context.answer(removed.syncing, Answer::Sync(Err(error)));
+                answers.extend(removed.joining.map(|token| (token, Answer::Join(Err(refused)))));
+                answers.extend(removed.syncing.map(|token| (token, Answer::Sync(Err(error)))));
             }
         }
     }

@@ -25,16 +25,6 @@ impl GroupType {
             GroupType::Streams => "streams",
         }
     }
-
-    /// The type of protocol that a list shows for groups that carry none themselves.
-    pub(crate) const fn protocol_type(self) -> &'static str {
-        match self {
-            GroupType::Classic => "",
-            GroupType::Consumer => "consumer",
-            GroupType::Share => "share",
-            GroupType::Streams => "streams",
-        }
-    }
 }
 
 impl fmt::Display for GroupType {

@@ -44,11 +44,8 @@ impl<T> GroupShard<T> {
     /// # Errors
     /// There is no such group, or it is of another kind.
     pub fn describe_consumers(&self, id: &str) -> Result<DescribedConsumerGroup, GroupError> {
-        let group = self
-            .consumers
-            .get(id)
-            .ok_or_else(|| self.missing(id, GroupError::NoConsumerGroup))?;
-        Ok(group.describe(&self.config))
+        let described = self.consumers.get(id).map(|it| it.describe(&self.config));
+        described.ok_or_else(|| self.missing(id, GroupError::NoConsumerGroup))
     }
 
     /// Whether there is a group of that name, of any kind.
@@ -71,13 +68,7 @@ impl<T> GroupShard<T> {
         if request.epoch != ConsumerHeartbeat::JOINS {
             return Err(self.missing(id, GroupError::NoConsumerGroup));
         }
-        let free_bytes = self.free_bytes();
-        let context = &mut Context {
-            now,
-            config: &self.config,
-            free_bytes,
-            decision,
-        };
+        let context = &mut decision.context(now, &self.config, self.free_bytes());
         let mut group = match self.room.get(id).filter(|classic| classic.members() > 0) {
             Some(classic) => ConsumerGroup::upgraded(context, classic)?,
             None => {
@@ -88,7 +79,7 @@ impl<T> GroupShard<T> {
         };
         let membership = group.heartbeat(context, request)?;
         if let Some(mut classic) = self.room.remove(id) {
-            classic.dissolve(context, GroupError::RebalanceInProgress);
+            classic.dissolve(&mut context.decision.answers, GroupError::RebalanceInProgress);
         }
         context.write_first(id, std::mem::take(&mut group.unwritten));
         self.consumers.insert(group);
@@ -162,13 +153,7 @@ impl<T> GroupShard<T> {
         decision: &mut Decision<T>,
     ) {
         if let Some(mut classic) = self.room.remove(id) {
-            let context = &mut Context {
-                now,
-                config: &self.config,
-                free_bytes: 0,
-                decision,
-            };
-            classic.dissolve(context, error.into());
+            classic.dissolve(&mut decision.answers, error.into());
         }
         while let Some(withdrawn) = self.flights.withdraw(id) {
             self.complete(now, withdrawn, Err(error), decision);

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Completion, Decision, GroupShard, Proposal, Step};
+use super::{Completion, Decision, GroupShard, Step};
 use crate::group::{Group, Phase};
 use crate::ledger::{CommittedOffset, LedgerGroup, OffsetPlace, RetentionFrom};
 use crate::record::Record;
@@ -242,13 +242,9 @@ pub(super) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i3
 }
 
 fn forget<T>(group: &Arc<str>, tombstones: Vec<Record>, decision: &mut Decision<T>) {
-    decision
-        .writes
-        .extend(in_batches(tombstones).map(|records| Proposal {
-            records,
-            group: Arc::clone(group),
-            completion: Completion::Forgotten,
-        }));
+    for records in in_batches(tombstones) {
+        decision.write(Arc::clone(group), records, Completion::Forgotten);
+    }
 }
 
 /// Tombstones as they fit into batches, in order.

@@ -40,7 +40,7 @@ impl<T> GroupShard<T> {
         for group in self.all_recorded() {
             let listed = ListedGroup {
                 group: Arc::clone(group.id()),
-                protocol_type: group.group_type().protocol_type().into(),
+                protocol_type: group.group_type().name().into(),
                 state: group.state(),
                 group_type: group.group_type(),
             };

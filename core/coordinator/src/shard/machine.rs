@@ -6,7 +6,7 @@ use bytes::Bytes;
 use model::Uuid;
 use wire::records::{Batch, ControlRecordType, DecompressionLimit, RecordError};
 
-use super::{Completion, Context, Decision, GroupEvent, GroupShard, Marker, Step, Write};
+use super::{Completion, Decision, GroupEvent, GroupShard, Marker, Step, Write};
 use crate::batch::{EncodeBatchError, Passed, encode_write, replay};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
@@ -76,12 +76,7 @@ impl<T> Machine<T> for GroupShard<T> {
             };
             let mut group = Group::restore(Arc::clone(id), metadata, now);
             if group.members() > self.config.max_members {
-                group.prepare_rebalance(&mut Context {
-                    now,
-                    config: &self.config,
-                    free_bytes: 0,
-                    decision: &mut decision,
-                });
+                group.prepare_rebalance(&mut decision.context(now, &self.config, 0));
             }
             self.room.insert(group);
         }
@@ -94,15 +89,7 @@ impl<T> Machine<T> for GroupShard<T> {
         let mut answers = self.flights.resign();
         answers.extend(self.removals.resign());
         for mut group in self.room.drain() {
-            let mut decision = Decision::new();
-            let context = &mut Context {
-                now: Now::default(),
-                config: &self.config,
-                free_bytes: 0,
-                decision: &mut decision,
-            };
-            group.dissolve(context, GroupError::NotCoordinator);
-            answers.append(&mut decision.answers);
+            group.dissolve(&mut answers, GroupError::NotCoordinator);
         }
         *self = GroupShard::new(self.config.clone());
         answers

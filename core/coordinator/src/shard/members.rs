@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::recorded::Recorded;
-use super::{Completion, Context, Decision, GroupShard, Proposal, Step, refused_join};
+use super::{Completion, Context, Decision, GroupShard, Step};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
 use crate::error::GroupError;
@@ -113,27 +113,15 @@ impl<T> GroupShard<T> {
         };
         let founding = founding_records(&id, entry, recorded, now);
         let mut decision = Decision::new();
-        group.join(
-            &mut Context {
-                now,
-                config: &self.config,
-                free_bytes: self.free_bytes(),
-                decision: &mut decision,
-            },
-            request,
-            token,
-        );
+        let context = &mut decision.context(now, &self.config, self.free_bytes());
+        group.join(context, request, token);
         if group.is_deserted() {
             return decision;
         }
         if !founding.is_empty() {
             // Who has to come back is answered when there is a group to come back to.
             let answer = decision.answers.pop_if(|_| group.generation == 0);
-            decision.writes.push(Proposal {
-                records: founding,
-                group: id,
-                completion: Completion::Founded { answer },
-            });
+            decision.write(id, founding, Completion::Founded { answer });
         }
         self.room.insert(group);
         decision
@@ -227,8 +215,8 @@ impl<T> GroupShard<T> {
 }
 
 fn refuse_join<T>(token: T, error: GroupError, member: &Arc<str>) -> Decision<T> {
-    let (token, answer) = refused_join(token, error, member);
-    Decision::answered(token, answer)
+    let member = Arc::clone(member);
+    Decision::answered(token, Answer::Join(Err(JoinRefused { error, member })))
 }
 
 /// A group's name has 1 to 1024 bytes (bad input, row 43).

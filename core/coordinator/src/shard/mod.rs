@@ -23,9 +23,9 @@ use expiry::Doomed;
 use flight::Flights;
 use removal::Removals;
 use room::Room;
+use step::refuse_all;
 pub(crate) use step::{Completion, Context, Decision, Proposal};
 pub use step::{GroupEvent, Happening, Step, Write};
-use step::{refuse_all, refused_join};
 
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
@@ -198,32 +198,18 @@ impl<T> GroupShard<T> {
                 decision.answers.extend(answer);
             }
             (Completion::Founded { answer }, Some(error)) => {
-                let refused = answer.map(|(token, _)| refused_join(token, error, &Arc::default()));
+                let refused = answer.map(|(token, answer)| (token, answer.refused(error)));
                 decision.answers.extend(refused);
                 // Once a generation was told to its members, the group goes on: the next record says all there is to say.
                 let is_new = self.room.get(&id).is_some_and(|group| group.generation == 0);
                 if is_new && let Some(mut group) = self.room.remove(&id) {
-                    group.dissolve(
-                        &mut Context {
-                            now,
-                            config: &self.config,
-                            free_bytes: 0,
-                            decision,
-                        },
-                        error,
-                    );
+                    group.dissolve(&mut decision.answers, error);
                 }
             }
             (Completion::Deserted { answer }, _) => decision.answers.extend(answer),
-            (Completion::Marked { token, .. }, error) => {
-                decision
-                    .answers
-                    .push((token, Answer::Marked(error.map_or(Ok(()), Err))));
-            }
-            (Completion::Committed { token, results, .. }, error) => {
-                decision
-                    .answers
-                    .push((token, Answer::Commit(error.map_or(Ok(results), Err))));
+            (Completion::Answered { token, answer, .. }, None) => decision.answers.push((token, answer)),
+            (Completion::Answered { token, answer, .. }, Some(error)) => {
+                decision.answers.push((token, answer.refused(error)));
             }
             (Completion::Assigned(assigned), error) => {
                 self.with_group(now, &id, decision, |group, context| match error {
@@ -261,15 +247,7 @@ impl<T> GroupShard<T> {
             return R::default();
         };
         let writes_before = decision.writes.len();
-        let result = act(
-            group,
-            &mut Context {
-                now,
-                config: &self.config,
-                free_bytes,
-                decision,
-            },
-        );
+        let result = act(group, &mut decision.context(now, &self.config, free_bytes));
         if decision.writes.len() > writes_before || self.flights.concern(id) {
             self.room.arm(id);
         } else {

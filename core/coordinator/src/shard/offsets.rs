@@ -5,7 +5,7 @@ use std::sync::Arc;
 use model::Uuid;
 use wire::records::EndTransactionMarker;
 
-use super::{Completion, Decision, GroupEvent, GroupShard, Happening, Proposal, Step};
+use super::{Completion, Decision, GroupEvent, GroupShard, Happening, Step};
 use crate::config::GroupConfig;
 use crate::error::{GroupError, WriteError};
 use crate::ledger::{CommittedOffset, LedgerGroup};
@@ -48,15 +48,13 @@ impl<T> GroupShard<T> {
         token: T,
     ) -> Step<T> {
         let mut decision = Decision::new();
-        decision.writes.push(Proposal {
-            records: Vec::new(),
-            group: Arc::default(),
-            completion: Completion::Marked {
-                token,
-                producer,
-                marker,
-            },
-        });
+        let completion = Completion::Answered {
+            token,
+            answer: Answer::Marked(Ok(())),
+            in_transaction: Some(producer),
+            marker: Some(marker),
+        };
+        decision.write(Arc::default(), Vec::new(), completion);
         self.depart(now, decision)
     }
 
@@ -108,15 +106,13 @@ impl<T> GroupShard<T> {
             return Decision::answered(token, Answer::Commit(Ok(results)));
         }
         let mut decision = Decision::new();
-        decision.writes.push(Proposal {
-            records,
-            group: request.group,
-            completion: Completion::Committed {
-                token,
-                results,
-                in_transaction,
-            },
-        });
+        let completion = Completion::Answered {
+            token,
+            answer: Answer::Commit(Ok(results)),
+            in_transaction,
+            marker: None,
+        };
+        decision.write(request.group, records, completion);
         decision
     }
 

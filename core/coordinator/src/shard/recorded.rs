@@ -109,12 +109,7 @@ impl<T> GroupShard<T> {
         let free_bytes = self.free_bytes();
         let (room, config) = room(self);
         let group = room.get_mut(id)?;
-        let context = &mut Context {
-            now,
-            config,
-            free_bytes,
-            decision,
-        };
+        let context = &mut decision.context(now, config, free_bytes);
         let result = act(group, context);
         let records = std::mem::take(&mut group.unwritten);
         if !records.is_empty() {

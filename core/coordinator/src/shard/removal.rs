@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::expiry::{in_batches, offset_tombstone};
-use super::{Completion, Decision, GroupShard, Proposal, Step};
+use super::{Completion, Decision, GroupShard, Step};
 use crate::error::GroupError;
 use crate::group::Phase;
 use crate::record::Record;
@@ -105,7 +105,7 @@ impl<T> GroupShard<T> {
                 let mut tombstones = Vec::new();
                 let mut results = Vec::new();
                 for (topic, partitions) in &request.topics {
-                    if subscribed.has(topic) {
+                    if subscribed.as_ref().is_none_or(|topics| topics.contains(topic)) {
                         results.push(Err(SubscribedTopic));
                         continue;
                     }
@@ -131,25 +131,19 @@ impl<T> GroupShard<T> {
         }
         let number = self.removals.next;
         self.removals.next += 1;
-        let writes: Vec<Proposal<T>> = in_batches(tombstones)
-            .map(|records| Proposal {
-                records,
-                group: Arc::clone(group),
-                completion: Completion::Removed(number),
-            })
-            .collect();
+        let mut decision = Decision::new();
+        for records in in_batches(tombstones) {
+            decision.write(Arc::clone(group), records, Completion::Removed(number));
+        }
         let (token, answer) = reply;
         let removal = Removal {
             token,
             answer,
-            batches_left: writes.len(),
+            batches_left: decision.writes.len(),
             error: None,
         };
         self.removals.under_way.insert(number, removal);
-        Decision {
-            writes,
-            ..Decision::new()
-        }
+        decision
     }
 
     /// Whether there is such a group, and nobody in it.
@@ -163,8 +157,9 @@ impl<T> GroupShard<T> {
         is_empty.then_some(()).ok_or(GroupError::NonEmptyGroup)
     }
 
-    /// What members read. Only consumers say it: to a group of others nobody may do anything.
-    fn subscribed_now(&self, id: &str) -> Result<Subscribed, GroupError> {
+    /// What members read; `None` where it may be anything. Only consumers say it: to a group of others nobody may do
+    /// anything.
+    fn subscribed_now(&self, id: &str) -> Result<Option<BTreeSet<Arc<str>>>, GroupError> {
         if id.is_empty() {
             return Err(GroupError::InvalidGroupId);
         }
@@ -172,20 +167,16 @@ impl<T> GroupShard<T> {
             return Err(GroupError::NoConsumerGroup);
         }
         if let Some(group) = self.consumers.get(id) {
-            return Ok(group
-                .subscribed_topics()
-                .map_or(Subscribed::Everything, Subscribed::Topics));
+            return Ok(group.subscribed_topics());
         }
         if let Some(group) = self.streams.get(id) {
-            return Ok(Subscribed::Topics(group.subscribed_topics()));
+            return Ok(Some(group.subscribed_topics()));
         }
         match (self.judge_removal(id), self.room.get(id)) {
-            (Ok(()), _) => Ok(Subscribed::Topics(BTreeSet::new())),
+            (Ok(()), _) => Ok(Some(BTreeSet::new())),
             (Err(GroupError::NonEmptyGroup), Some(group)) if group.is_of_consumers() => {
                 // Until they have joined for the first time nobody knows.
-                Ok(group
-                    .subscribed_topics()
-                    .map_or(Subscribed::Everything, Subscribed::Topics))
+                Ok(group.subscribed_topics())
             }
             (Err(error), _) => Err(error),
         }
@@ -217,20 +208,5 @@ impl<T> GroupShard<T> {
             }
         }
         places
-    }
-}
-
-/// The topics whose offsets are in use.
-enum Subscribed {
-    Topics(BTreeSet<Arc<str>>),
-    Everything,
-}
-
-impl Subscribed {
-    fn has(&self, topic: &Arc<str>) -> bool {
-        match self {
-            Subscribed::Topics(topics) => topics.contains(topic),
-            Subscribed::Everything => true,
-        }
     }
 }

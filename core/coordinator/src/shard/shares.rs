@@ -33,11 +33,8 @@ impl<T> GroupShard<T> {
     /// # Errors
     /// There is no such group, or it is of another kind.
     pub fn describe_shares(&self, id: &str) -> Result<DescribedShareGroup, GroupError> {
-        let group = self
-            .shares
-            .get(id)
-            .ok_or_else(|| self.missing(id, GroupError::NoShareGroup))?;
-        Ok(group.describe())
+        let described = self.shares.get(id).map(ShareGroup::describe);
+        described.ok_or_else(|| self.missing(id, GroupError::NoShareGroup))
     }
 
     /// What the host is to do after [`Happening::ErrandDue`](super::Happening::ErrandDue).
@@ -171,12 +168,7 @@ impl<T> GroupShard<T> {
             return Err(GroupError::NoShareGroup);
         }
         let mut group = ShareGroup::found(Arc::clone(id));
-        let context = &mut Context {
-            now,
-            config: &self.config,
-            free_bytes: self.free_bytes(),
-            decision,
-        };
+        let context = &mut decision.context(now, &self.config, self.free_bytes());
         let result = act(&mut group, context);
         let records = std::mem::take(&mut group.unwritten);
         if !records.is_empty() {

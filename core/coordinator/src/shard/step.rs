@@ -9,7 +9,7 @@ use crate::config::GroupConfig;
 use crate::error::GroupError;
 use crate::group::{Assigned, Replaced};
 use crate::record::Record;
-use crate::request::{Answer, JoinRefused, MetadataTooLarge};
+use crate::request::Answer;
 use crate::time::Now;
 use crate::transaction::ProducerIdentity;
 
@@ -152,6 +152,29 @@ impl<T> Decision<T> {
         }
     }
 
+    /// What a group adds to it goes through this.
+    pub(super) fn context<'a>(
+        &'a mut self,
+        now: Now,
+        config: &'a GroupConfig,
+        free_bytes: usize,
+    ) -> Context<'a, T> {
+        Context {
+            now,
+            config,
+            free_bytes,
+            decision: self,
+        }
+    }
+
+    pub(super) fn write(&mut self, group: Arc<str>, records: Vec<Record>, completion: Completion<T>) {
+        self.writes.push(Proposal {
+            records,
+            group,
+            completion,
+        });
+    }
+
     pub(crate) fn answered(token: T, answer: Answer) -> Decision<T> {
         Decision {
             answers: vec![(token, answer)],
@@ -180,17 +203,12 @@ pub(crate) enum Completion<T> {
     Assigned(Assigned),
     /// A static member came back under a new id.
     Replaced(Box<Replaced>),
-    /// Offsets, at once or when a transaction is committed.
-    Committed {
+    /// Offsets, at once or when a transaction is committed; or the marker that ends one.
+    Answered {
         token: T,
-        results: Vec<Result<(), MetadataTooLarge>>,
+        answer: Answer,
         in_transaction: Option<ProducerIdentity>,
-    },
-    /// A transaction ended.
-    Marked {
-        token: T,
-        producer: ProducerIdentity,
-        marker: EndTransactionMarker,
+        marker: Option<EndTransactionMarker>,
     },
     /// A consumer group changed; with the answers that stand on that.
     Told(Vec<(T, Answer)>),
@@ -204,34 +222,27 @@ impl<T> Completion<T> {
     /// Whose transaction the write belongs to, and what ends it.
     pub(crate) fn transaction(&self) -> (Option<ProducerIdentity>, Option<EndTransactionMarker>) {
         match self {
-            Completion::Committed { in_transaction, .. } => (*in_transaction, None),
-            Completion::Marked { producer, marker, .. } => (Some(*producer), Some(*marker)),
+            Completion::Answered {
+                in_transaction,
+                marker,
+                ..
+            } => (*in_transaction, *marker),
             _ => (None, None),
         }
     }
 
     /// Gives up on the write of a shard that is no longer responsible.
     pub(crate) fn resign(self) -> Vec<(T, Answer)> {
-        let answer = match self {
-            Completion::Told(answers) => return refuse_all(answers, GroupError::NotCoordinator),
-            Completion::Deserted { answer } => {
-                answer.map(|(token, _)| (token, Answer::Leave(Err(GroupError::NotCoordinator))))
-            }
-            Completion::Committed { token, .. } => {
-                Some((token, Answer::Commit(Err(GroupError::NotCoordinator))))
-            }
-            Completion::Marked { token, .. } => {
-                Some((token, Answer::Marked(Err(GroupError::NotCoordinator))))
-            }
-            Completion::Founded { answer } => {
-                answer.map(|(token, _)| refused_join(token, GroupError::NotCoordinator, &Arc::default()))
-            }
+        let answers = match self {
+            Completion::Told(answers) => answers,
+            Completion::Founded { answer } | Completion::Deserted { answer } => answer.into_iter().collect(),
+            Completion::Answered { token, answer, .. } => vec![(token, answer)],
             Completion::Assigned(_)
             | Completion::Replaced(_)
             | Completion::Forgotten
-            | Completion::Removed(_) => None,
+            | Completion::Removed(_) => Vec::new(),
         };
-        answer.into_iter().collect()
+        refuse_all(answers, GroupError::NotCoordinator)
     }
 }
 
@@ -241,15 +252,6 @@ pub(super) fn refuse_all<T>(answers: Vec<(T, Answer)>, error: GroupError) -> Vec
         .into_iter()
         .map(|(token, answer)| (token, answer.refused(error)))
         .collect()
-}
-
-/// The answer to a JoinGroup that is refused.
-pub(super) fn refused_join<T>(token: T, error: GroupError, member: &Arc<str>) -> (T, Answer) {
-    let refused = JoinRefused {
-        error,
-        member: Arc::clone(member),
-    };
-    (token, Answer::Join(Err(refused)))
 }
 
 /// What a group may use while it decides: the time, the limits, and the place for what comes out.
@@ -289,10 +291,6 @@ impl<T> Context<'_, T> {
     }
 
     pub(crate) fn write(&mut self, group: &Arc<str>, records: Vec<Record>, completion: Completion<T>) {
-        self.decision.writes.push(Proposal {
-            records,
-            group: Arc::clone(group),
-            completion,
-        });
+        self.decision.write(Arc::clone(group), records, completion);
     }
 }

@@ -55,11 +55,8 @@ impl<T> GroupShard<T> {
     /// # Errors
     /// There is no such group, or it is of another kind.
     pub fn describe_streams(&self, id: &str) -> Result<DescribedStreamsGroup, GroupError> {
-        Ok(self
-            .streams
-            .get(id)
-            .ok_or_else(|| self.missing(id, GroupError::NoStreamsGroup))?
-            .describe())
+        let described = self.streams.get(id).map(StreamsGroup::describe);
+        described.ok_or_else(|| self.missing(id, GroupError::NoStreamsGroup))
     }
 
     /// The first member makes the group: of nothing, or of a classic one that is empty. If it is refused, all stays as it was.
@@ -75,17 +72,11 @@ impl<T> GroupShard<T> {
         if request.epoch != ConsumerHeartbeat::JOINS || is_taken {
             return Err(self.missing(id, GroupError::NoStreamsGroup));
         }
-        let free_bytes = self.free_bytes();
-        let context = &mut Context {
-            now,
-            config: &self.config,
-            free_bytes,
-            decision,
-        };
+        let context = &mut decision.context(now, &self.config, self.free_bytes());
         let mut group = StreamsGroup::found(Arc::clone(id));
         let membership = group.heartbeat(context, request)?;
         if let Some(mut classic) = self.room.remove(id) {
-            classic.dissolve(context, GroupError::InconsistentProtocol);
+            classic.dissolve(&mut context.decision.answers, GroupError::InconsistentProtocol);
         }
         context.write_first(id, std::mem::take(&mut group.unwritten));
         self.streams.insert(group);
@@ -99,12 +90,6 @@ impl<T> GroupShard<T> {
         decision: &mut Decision<T>,
         act: impl FnOnce(&mut StreamsGroup, &mut Context<'_, T>) -> R,
     ) -> Option<R> {
-        self.with_recorded(
-            now,
-            id,
-            decision,
-            |shard| (&mut shard.streams, &shard.config),
-            act,
-        )
+        self.with_recorded(now, id, decision, |it| (&mut it.streams, &it.config), act)
     }
 }
