@@ -8,17 +8,12 @@ use crate::time::Now;
 impl<T> Group<T> {
     /// A member is alive. It learns of a rebalance by the answer.
     pub(crate) fn heartbeat(&mut self, now: Now, request: &Heartbeat) -> Result<(), GroupError> {
-        self.identify(&request.member, request.instance.as_deref())?;
-        if request.generation != self.generation {
-            return Err(GroupError::IllegalGeneration);
+        self.identify(&request.member, request.instance.as_deref(), request.generation)?;
+        if matches!(self.phase, Phase::Empty) {
+            return Err(GroupError::UnknownMember);
         }
-        match self.phase {
-            Phase::Empty => return Err(GroupError::UnknownMember),
-            // Members may be heard of between JoinGroup and SyncGroup already.
-            Phase::CompletingRebalance(_) | Phase::Stable(_) | Phase::PreparingRebalance(_) => {
-                self.expect(&request.member, now);
-            }
-        }
+        // Members may be heard of between JoinGroup and SyncGroup already.
+        self.expect(&request.member, now);
         match self.phase {
             Phase::PreparingRebalance(_) => Err(GroupError::RebalanceInProgress),
             _ => Ok(()),
@@ -40,10 +35,7 @@ impl<T> Group<T> {
             // A producer of an older client does not say whose offsets it commits.
             return in_transaction.then_some(()).ok_or(GroupError::UnknownMember);
         }
-        self.identify(&request.member, request.instance.as_deref())?;
-        if request.generation != self.generation {
-            return Err(GroupError::IllegalGeneration);
-        }
+        self.identify(&request.member, request.instance.as_deref(), request.generation)?;
         if matches!(self.phase, Phase::CompletingRebalance(_)) && !in_transaction {
             return Err(GroupError::RebalanceInProgress);
         }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::roster::{Member, Offer, held_bytes};
 use super::{Group, Phase};
 use crate::error::GroupError;
-use crate::record::Record;
 use crate::request::{JoinGroup, JoinRefused, Joined, Newcomers, Rejoins};
 use crate::shard::{Completion, Context, Happening};
 use crate::time::Now;
@@ -141,13 +140,13 @@ impl<T> Group<T> {
         if request.instance.is_none() && self.pending.contains_key(&id) {
             return self.admit(context, request, id, token);
         }
-        if let Err(error) = self.identify(&id, request.instance.as_deref()) {
+        if let Err(error) = self.roster.identify(&id, request.instance.as_deref()) {
             return context.refuse_join(Some(token), error, &id);
         }
         let unchanged = self
             .roster
             .get(&id)
-            .is_some_and(|member| member.offers(&request.protocols));
+            .is_some_and(|member| member.offer.protocols == request.protocols);
         let must_rebalance = match &self.phase {
             // The answer got lost, or the member is a follower that only missed it: the generation stands.
             Phase::CompletingRebalance(_) => !unchanged,
@@ -205,7 +204,7 @@ impl<T> Group<T> {
             generation: self.generation,
             old_member: Arc::clone(&old),
             new_member: Arc::clone(&new),
-            old_offer: removed.member.offer(),
+            old_offer: removed.member.offer.clone(),
             old_leader: self.leader.clone(),
             rejoins: request.rejoins,
         };
@@ -215,11 +214,7 @@ impl<T> Group<T> {
         self.roster.park_join(&new, token);
         match &self.phase {
             Phase::Stable(_) if self.roster.elect_protocol() == self.protocol => {
-                let metadata = self.metadata(|_, member| member.assignment.clone());
-                let record = Record::Group {
-                    group: Arc::clone(&self.id),
-                    metadata: Some(metadata),
-                };
+                let record = self.record(|_, member| member.assignment.clone());
                 context.write(&self.id, vec![record], Completion::Replaced(Box::new(replaced)));
             }
             // The leader may be assigning to the old id at this moment: everybody joins again.

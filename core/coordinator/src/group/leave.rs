@@ -45,7 +45,8 @@ impl<T> Group<T> {
             )
         } else {
             if !self.pending.contains_key(&leaving.member) {
-                self.identify(&leaving.member, leaving.instance.as_deref())?;
+                self.roster
+                    .identify(&leaving.member, leaving.instance.as_deref())?;
             }
             Arc::clone(&leaving.member)
         };

@@ -24,7 +24,8 @@ use roster::{Member, Offer, Roster};
 pub(crate) use sync::Assigned;
 
 use crate::consumer::{ClassicOffer, Subscriber};
-use crate::record::{GroupMember, GroupMetadata};
+use crate::error::GroupError;
+use crate::record::{GroupMember, GroupMetadata, Record};
 use crate::request::{DescribedGroup, DescribedMember, Protocol};
 use crate::shard::Context;
 use crate::time::Now;
@@ -43,6 +44,17 @@ pub(crate) enum Phase {
     CompletingRebalance(Unsynced),
     /// Everybody has an assignment, or can fetch it.
     Stable(Unsynced),
+}
+
+impl Phase {
+    /// When its time is up, by the steady clock.
+    fn until(&self) -> Option<i64> {
+        match self {
+            Phase::Empty => None,
+            Phase::PreparingRebalance(gathering) => gathering.until,
+            Phase::CompletingRebalance(unsynced) | Phase::Stable(unsynced) => unsynced.until,
+        }
+    }
 }
 
 /// How long members may still join.
@@ -180,9 +192,11 @@ impl<T> Group<T> {
         self.roster.held_bytes() + self.assigned_bytes
     }
 
-    /// Checks who a request claims to be from.
-    pub(crate) fn identify(&self, member: &str, instance: Option<&str>) -> Result<(), crate::GroupError> {
-        self.roster.identify(member, instance)
+    /// Checks who a request claims to be from, and of which generation.
+    fn identify(&self, member: &str, instance: Option<&str>, generation: i32) -> Result<(), GroupError> {
+        self.roster.identify(member, instance)?;
+        let is_current = generation == self.generation;
+        is_current.then_some(()).ok_or(GroupError::IllegalGeneration)
     }
 
     /// Whether its members say what they read in the way of Kafka's consumers.
@@ -209,8 +223,8 @@ impl<T> Group<T> {
         let members = self.roster.iter().map(|(id, member)| DescribedMember {
             member: Arc::clone(id),
             instance: member.instance.clone(),
-            client_id: Arc::clone(&member.client_id),
-            client_host: Arc::clone(&member.client_host),
+            client_id: Arc::clone(&member.offer.client_id),
+            client_host: Arc::clone(&member.offer.client_host),
             metadata: protocol
                 .as_deref()
                 .map(|protocol| member.metadata(protocol))
@@ -228,7 +242,7 @@ impl<T> Group<T> {
     /// The members as a consumer group would have them, but for what their offers say; each with its assignment.
     pub(crate) fn subscribers(&self) -> impl Iterator<Item = (&Arc<str>, Subscriber, &Bytes)> {
         self.roster.iter().map(|(id, member)| {
-            let offer = member.offer();
+            let offer = member.offer.clone();
             let subscriber = Subscriber {
                 instance: member.instance.clone(),
                 client_id: offer.client_id,
@@ -245,41 +259,40 @@ impl<T> Group<T> {
     }
 
     /// The record of the present generation, with these assignments.
-    fn metadata(&self, assignments: impl Fn(&str, &Member<T>) -> Bytes) -> GroupMetadata {
+    fn record(&self, assignments: impl Fn(&str, &Member<T>) -> Bytes) -> Record {
         let protocol = self.protocol.clone();
         let members = self.roster.iter().map(|(id, member)| GroupMember {
             member: Arc::clone(id),
             instance: member.instance.clone(),
-            client_id: Arc::clone(&member.client_id),
-            client_host: Arc::clone(&member.client_host),
-            rebalance_timeout_ms: member.rebalance_timeout_ms,
-            session_timeout_ms: member.session_timeout_ms,
+            client_id: Arc::clone(&member.offer.client_id),
+            client_host: Arc::clone(&member.offer.client_host),
+            rebalance_timeout_ms: member.offer.rebalance_timeout_ms,
+            session_timeout_ms: member.offer.session_timeout_ms,
             subscription: protocol
                 .as_deref()
                 .map(|protocol| member.metadata(protocol))
                 .unwrap_or_default(),
             assignment: assignments(id, member),
         });
-        GroupMetadata {
+        let metadata = GroupMetadata {
             protocol_type: self.protocol_type.clone(),
             generation: self.generation,
             leader: self.leader.clone(),
             state_since_ms: self.state_since_ms,
             members: members.collect(),
             protocol,
+        };
+        Record::Group {
+            group: Arc::clone(&self.id),
+            metadata: Some(metadata),
         }
     }
 
     /// Enters a phase.
     fn enter(&mut self, phase: Phase, now: Now) {
-        let until = match &phase {
-            Phase::Empty => None,
-            Phase::PreparingRebalance(gathering) => gathering.until,
-            Phase::CompletingRebalance(unsynced) | Phase::Stable(unsynced) => unsynced.until,
-        };
         self.phase = phase;
         self.state_since_ms = Some(now.wall_ms);
-        if let Some(until) = until {
+        if let Some(until) = self.phase.until() {
             self.wake_by(until);
         }
     }
@@ -294,7 +307,7 @@ impl<T> Group<T> {
     /// A member was heard of, or is given time anew: it must be heard of again within its session time-out.
     pub(crate) fn expect(&mut self, member: &str, now: Now) {
         if let Some(present) = self.roster.get_mut(member) {
-            let at = now.after(present.session_timeout_ms);
+            let at = now.after(present.offer.session_timeout_ms);
             present.deadline = Some(at);
             self.wake_by(at);
         }
@@ -318,8 +331,8 @@ impl<T> Group<T> {
         let Some(removed) = self.roster.remove(member) else {
             return;
         };
-        context.refuse_join(removed.joining, crate::GroupError::UnknownMember, "");
-        context.answer_sync(removed.syncing, Err(crate::GroupError::UnknownMember));
+        context.refuse_join(removed.joining, GroupError::UnknownMember, "");
+        context.answer_sync(removed.syncing, Err(GroupError::UnknownMember));
         if let Some(unsynced) = self.unsynced_mut() {
             unsynced.members.remove(member);
         }

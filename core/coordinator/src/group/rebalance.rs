@@ -6,7 +6,6 @@ use bytes::Bytes;
 
 use super::{Gathering, Group, InitialDelay, Phase, Unsynced};
 use crate::error::GroupError;
-use crate::record::Record;
 use crate::shard::{Completion, Context, Happening};
 
 impl<T> Group<T> {
@@ -143,11 +142,7 @@ impl<T> Group<T> {
         self.assigned_bytes = 0;
         self.enter(Phase::Empty, context.now);
         context.tell(&self.id, self.generation, Happening::Empty);
-        let metadata = self.metadata(|_, _| Bytes::new());
-        let record = Record::Group {
-            group: Arc::clone(&self.id),
-            metadata: Some(metadata),
-        };
+        let record = self.record(|_, _| Bytes::new());
         context.write(&self.id, vec![record], Completion::Deserted { answer: None });
     }
 

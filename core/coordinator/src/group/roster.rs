@@ -9,6 +9,7 @@ use bytes::Bytes;
 use crate::error::GroupError;
 use crate::recorded::judge_instance;
 use crate::request::{JoinedMember, Protocol};
+use crate::tally::Tally;
 
 /// A member. What the log does not keep (deadlines, parked answers, the protocols that were not chosen) starts anew
 /// when the group is loaded.
@@ -16,10 +17,8 @@ use crate::request::{JoinedMember, Protocol};
 pub(crate) struct Member<T> {
     /// Its `group.instance.id`: set for a static member.
     pub(crate) instance: Option<Arc<str>>,
-    pub(crate) client_id: Arc<str>,
-    pub(crate) client_host: Arc<str>,
-    pub(crate) rebalance_timeout_ms: i32,
-    pub(crate) session_timeout_ms: i32,
+    /// Changed by [`Roster::renew`] alone, which counts it.
+    pub(crate) offer: Offer,
     pub(crate) assignment: Bytes,
     /// When the member counts as gone, by the steady clock; `None` while it need not be heard of.
     pub(crate) deadline: Option<i64>,
@@ -29,13 +28,12 @@ pub(crate) struct Member<T> {
     pub(crate) syncing: Option<T>,
     /// Its parked JoinGroup.
     joining: Option<T>,
-    /// What it offers, best first.
-    protocols: Vec<Protocol>,
 }
 
 /// What a member brings along when it joins.
 #[derive(Clone, Debug)]
 pub(crate) struct Offer {
+    /// Best first.
     pub(crate) protocols: Vec<Protocol>,
     pub(crate) rebalance_timeout_ms: i32,
     pub(crate) session_timeout_ms: i32,
@@ -47,16 +45,12 @@ impl<T> Member<T> {
     pub(crate) fn new(instance: Option<Arc<str>>, offer: Offer) -> Member<T> {
         Member {
             instance,
-            client_id: offer.client_id,
-            client_host: offer.client_host,
-            rebalance_timeout_ms: offer.rebalance_timeout_ms,
-            session_timeout_ms: offer.session_timeout_ms,
+            offer,
             assignment: Bytes::new(),
             deadline: None,
             newcomer: false,
             syncing: None,
             joining: None,
-            protocols: offer.protocols,
         }
     }
 
@@ -70,34 +64,20 @@ impl<T> Member<T> {
         !self.newcomer && (self.joining.is_some() || self.syncing.is_some())
     }
 
-    /// Whether it offers exactly this.
-    pub(crate) fn offers(&self, protocols: &[Protocol]) -> bool {
-        self.protocols == protocols
-    }
-
     /// The bytes it holds, but for its assignment.
     pub(crate) fn held_bytes(&self) -> usize {
-        held_bytes(&self.protocols, &self.client_id, self.instance.as_deref())
+        held_bytes(
+            &self.offer.protocols,
+            &self.offer.client_id,
+            self.instance.as_deref(),
+        )
     }
 
     /// What it said for a protocol; empty for one it does not offer.
     pub(crate) fn metadata(&self, protocol: &str) -> Bytes {
-        self.protocols
-            .iter()
-            .find(|offered| &*offered.name == protocol)
-            .map(|offered| offered.metadata.clone())
-            .unwrap_or_default()
-    }
-
-    /// What it would bring along if it joined again unchanged.
-    pub(crate) fn offer(&self) -> Offer {
-        Offer {
-            protocols: self.protocols.clone(),
-            rebalance_timeout_ms: self.rebalance_timeout_ms,
-            session_timeout_ms: self.session_timeout_ms,
-            client_id: Arc::clone(&self.client_id),
-            client_host: Arc::clone(&self.client_host),
-        }
+        let mut offered = self.offer.protocols.iter();
+        let found = offered.find(|it| &*it.name == protocol);
+        found.map(|it| it.metadata.clone()).unwrap_or_default()
     }
 }
 
@@ -108,7 +88,7 @@ pub(crate) struct Roster<T> {
     /// `group.instance.id` to member id.
     instances: BTreeMap<Arc<str>, Arc<str>>,
     /// Protocol to the number of members that offer it.
-    supported: BTreeMap<Arc<str>, usize>,
+    supported: Tally<Arc<str>>,
     held_bytes: usize,
     joining: usize,
 }
@@ -127,7 +107,7 @@ impl<T> Roster<T> {
         Roster {
             members: BTreeMap::new(),
             instances: BTreeMap::new(),
-            supported: BTreeMap::new(),
+            supported: Tally::default(),
             held_bytes: 0,
             joining: 0,
         }
@@ -180,19 +160,15 @@ impl<T> Roster<T> {
 
     /// Whether every member offers one of these. True of an empty group.
     pub(crate) fn all_offer_one_of(&self, protocols: &[Protocol]) -> bool {
-        protocols
-            .iter()
-            .any(|protocol| self.supported.get(&protocol.name).copied().unwrap_or(0) == self.members.len())
+        protocols.iter().any(|it| self.all_offer(it))
     }
 
     /// Who a request claims to be from, checked.
     pub(crate) fn identify(&self, member: &str, instance: Option<&str>) -> Result<(), GroupError> {
         judge_instance(&self.instances, member, instance)?;
-        if self.contains(member) {
-            Ok(())
-        } else {
-            Err(GroupError::UnknownMember)
-        }
+        self.contains(member)
+            .then_some(())
+            .ok_or(GroupError::UnknownMember)
     }
 
     pub(crate) fn insert(&mut self, id: Arc<str>, member: Member<T>) {
@@ -200,7 +176,7 @@ impl<T> Roster<T> {
         if let Some(instance) = &member.instance {
             self.instances.insert(Arc::clone(instance), Arc::clone(&id));
         }
-        self.count(&member);
+        self.count(&member, 1);
         self.joining += usize::from(member.is_joining());
         self.members.insert(id, member);
     }
@@ -211,7 +187,7 @@ impl<T> Roster<T> {
         if let Some(instance) = &member.instance {
             self.instances.remove(instance);
         }
-        self.discount(&member);
+        self.count(&member, -1);
         let joining = member.joining.take();
         self.joining -= usize::from(joining.is_some());
         Some(RemovedMember {
@@ -226,13 +202,9 @@ impl<T> Roster<T> {
         let Some(mut member) = self.members.remove(id) else {
             return;
         };
-        self.discount(&member);
-        member.protocols = offer.protocols;
-        member.rebalance_timeout_ms = offer.rebalance_timeout_ms;
-        member.session_timeout_ms = offer.session_timeout_ms;
-        member.client_id = offer.client_id;
-        member.client_host = offer.client_host;
-        self.count(&member);
+        self.count(&member, -1);
+        member.offer = offer;
+        self.count(&member, 1);
         self.members.insert(Arc::from(id), member);
     }
 
@@ -267,7 +239,7 @@ impl<T> Roster<T> {
     pub(crate) fn rebalance_timeout_ms(&self) -> i32 {
         self.members
             .values()
-            .map(|member| member.rebalance_timeout_ms)
+            .map(|member| member.offer.rebalance_timeout_ms)
             .max()
             .unwrap_or(0)
             .max(0)
@@ -275,39 +247,28 @@ impl<T> Roster<T> {
 
     /// The protocol most members like best, of those that all members offer. A tie goes to the name that sorts first.
     pub(crate) fn elect_protocol(&self) -> Option<Arc<str>> {
-        let common = |protocol: &&Protocol| self.supported.get(&protocol.name) == Some(&self.members.len());
         let mut votes: BTreeMap<&Arc<str>, usize> = BTreeMap::new();
         for member in self.members.values() {
-            if let Some(favourite) = member.protocols.iter().find(common) {
+            if let Some(favourite) = member.offer.protocols.iter().find(|it| self.all_offer(it)) {
                 *votes.entry(&favourite.name).or_default() += 1;
             }
         }
-        let mut best: Option<(&Arc<str>, usize)> = None;
-        for (name, count) in votes {
-            if best.is_none_or(|(_, most)| count > most) {
-                best = Some((name, count));
-            }
-        }
+        let best = votes.into_iter().rev().max_by_key(|(_, count)| *count);
         best.map(|(name, _)| Arc::clone(name))
     }
 
-    fn count(&mut self, member: &Member<T>) {
-        for protocol in &member.protocols {
-            *self.supported.entry(Arc::clone(&protocol.name)).or_default() += 1;
-        }
-        self.held_bytes += member.held_bytes();
+    fn all_offer(&self, protocol: &Protocol) -> bool {
+        self.supported.of(&protocol.name) == self.members.len()
     }
 
-    fn discount(&mut self, member: &Member<T>) {
-        for protocol in &member.protocols {
-            if let Some(count) = self.supported.get_mut(&protocol.name) {
-                *count -= 1;
-                if *count == 0 {
-                    self.supported.remove(&protocol.name);
-                }
-            }
+    /// Counts a member in or out.
+    fn count(&mut self, member: &Member<T>, change: isize) {
+        for protocol in &member.offer.protocols {
+            self.supported.add(&protocol.name, change);
         }
-        self.held_bytes -= member.held_bytes();
+        self.held_bytes = self
+            .held_bytes
+            .saturating_add_signed(change * member.held_bytes().cast_signed());
     }
 }
 

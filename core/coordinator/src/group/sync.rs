@@ -7,7 +7,6 @@ use bytes::Bytes;
 
 use super::{Group, Phase, Unsynced};
 use crate::error::{GroupError, WriteError};
-use crate::record::Record;
 use crate::request::{SyncGroup, Synced};
 use crate::shard::{Completion, Context, Happening};
 
@@ -52,10 +51,7 @@ impl<T> Group<T> {
     }
 
     fn judge_sync(&self, request: &SyncGroup) -> Result<(), GroupError> {
-        self.identify(&request.member, request.instance.as_deref())?;
-        if request.generation != self.generation {
-            return Err(GroupError::IllegalGeneration);
-        }
+        self.identify(&request.member, request.instance.as_deref(), request.generation)?;
         let differs = |claimed: &Option<Arc<str>>, actual: &Option<Arc<str>>| {
             claimed.is_some() && actual.is_some() && claimed != actual
         };
@@ -87,11 +83,7 @@ impl<T> Group<T> {
             return self.assignment_not_written(context, &assigned, error);
         }
         self.assigned_bytes = bytes;
-        let metadata = self.metadata(|id, _| assigned.assignments.get(id).cloned().unwrap_or_default());
-        let record = Record::Group {
-            group: Arc::clone(&self.id),
-            metadata: Some(metadata),
-        };
+        let record = self.record(|id, _| assigned.assignments.get(id).cloned().unwrap_or_default());
         context.write(&self.id, vec![record], Completion::Assigned(assigned));
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Gathering, Group, Phase};
+use super::{Group, Phase};
 use crate::shard::{Context, Happening};
 
 /// A tick walks over all members, so the next is a millisecond later for so many of them at least: those of a large group that
@@ -13,17 +13,11 @@ impl<T> Group<T> {
     /// Does what is due, and sets when to look again.
     pub(crate) fn tick(&mut self, context: &mut Context<'_, T>) {
         let now = context.now.steady_ms;
-        if let Phase::PreparingRebalance(Gathering {
-            until: Some(until), ..
-        }) = self.phase
-            && until <= now
-        {
+        let is_due = |phase: &Phase| phase.until().is_some_and(|until| until <= now);
+        if is_due(&self.phase) {
             self.gathering_is_due(context);
         }
-        if self
-            .unsynced_mut()
-            .is_some_and(|unsynced| unsynced.until.is_some_and(|until| until <= now))
-        {
+        if is_due(&self.phase) {
             self.syncing_is_due(context);
         }
         self.pending_are_due(context);
@@ -88,11 +82,7 @@ impl<T> Group<T> {
     }
 
     fn next_deadline(&self) -> Option<i64> {
-        let phase = match &self.phase {
-            Phase::Empty => None,
-            Phase::PreparingRebalance(gathering) => gathering.until,
-            Phase::CompletingRebalance(unsynced) | Phase::Stable(unsynced) => unsynced.until,
-        };
+        let phase = self.phase.until();
         let members = self.roster.iter().filter_map(|(_, member)| member.deadline);
         phase
             .into_iter()
