@@ -16,6 +16,7 @@ use super::clock::Clock;
 use super::host::{Host, NodeParts, Retry};
 use super::kind::{Config, Kind, Outcome, Shard};
 use super::state_log::StateLog;
+use super::upkeep::Alarm;
 use crate::halt::Halt;
 
 /// Why this broker does not act for an id.
@@ -55,7 +56,7 @@ pub(crate) struct Coordinators<K: Kind> {
     broker: BrokerId,
     config: Config<K>,
     find_log: FindLog,
-    node: NodeParts<K>,
+    node: Arc<NodeParts<K>>,
     hosts: RwLock<BTreeMap<i32, Arc<Host<K>>>>,
     /// Partitions of the topic; 0 while the topic does not exist.
     partitions: AtomicI32,
@@ -81,14 +82,14 @@ impl<K: Kind> Coordinators<K> {
             broker,
             config,
             find_log,
-            node: NodeParts {
+            node: Arc::new(NodeParts {
                 clock: Clock::start(),
-                alarm: Arc::default(),
+                alarm: Alarm::default(),
                 held_bytes: Arc::default(),
                 offset_bytes: Arc::default(),
-                missed: Arc::default(),
-                happened: Arc::new(happened),
-            },
+                missed: Mutex::default(),
+                happened: Box::new(happened),
+            }),
             hosts: RwLock::default(),
             partitions: AtomicI32::new(0),
             stopping: AtomicBool::new(false),

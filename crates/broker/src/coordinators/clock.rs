@@ -1,6 +1,5 @@
 //! The time as the group state machine wants it: the wall clock and a steady one.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Instant;
 
@@ -10,17 +9,17 @@ use crate::dispatch::now_ms;
 
 /// Reads both clocks. The steady one counts the time this process ran: while it was stopped nobody could be heard of,
 /// so that nobody is expired for that.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Clock {
     start: Instant,
-    paused_ms: Arc<AtomicI64>,
+    paused_ms: AtomicI64,
 }
 
 impl Clock {
     pub(super) fn start() -> Clock {
         Clock {
             start: Instant::now(),
-            paused_ms: Arc::default(),
+            paused_ms: AtomicI64::new(0),
         }
     }
 

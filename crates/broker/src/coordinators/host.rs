@@ -55,34 +55,21 @@ pub(super) struct Host<K: Kind> {
     lost: AtomicBool,
     /// Loads that failed in a row before this one.
     failures: u32,
-    node: NodeParts<K>,
+    node: Arc<NodeParts<K>>,
 }
 
 /// What the shards of a node share.
 pub(super) struct NodeParts<K: Kind> {
     pub(super) clock: Clock,
-    pub(super) alarm: Arc<Alarm>,
+    pub(super) alarm: Alarm,
     /// The bytes that the members, or the transactional ids, of all shards hold.
     pub(super) held_bytes: Arc<AtomicUsize>,
     /// Those of their committed offsets.
     pub(super) offset_bytes: Arc<AtomicUsize>,
     /// Topics that were deleted while a partition's shard did not serve. Whichever host serves next tells its shard.
-    pub(super) missed: Arc<Mutex<BTreeMap<i32, Vec<DeletedTopic>>>>,
+    pub(super) missed: Mutex<BTreeMap<i32, Vec<DeletedTopic>>>,
     /// Told what happens, under the lock of a shard: it must not wait.
-    pub(super) happened: Arc<dyn Fn(K::Event) + Send + Sync>,
-}
-
-impl<K: Kind> Clone for NodeParts<K> {
-    fn clone(&self) -> NodeParts<K> {
-        NodeParts {
-            clock: self.clock.clone(),
-            alarm: self.alarm.clone(),
-            held_bytes: self.held_bytes.clone(),
-            offset_bytes: self.offset_bytes.clone(),
-            missed: self.missed.clone(),
-            happened: self.happened.clone(),
-        }
-    }
+    pub(super) happened: Box<dyn Fn(K::Event) + Send + Sync>,
 }
 
 /// The name and the id of a topic that is gone.
@@ -152,7 +139,7 @@ impl<K: Kind> Host<K> {
         (partition, leader_epoch): (i32, LeaderEpoch),
         failures: u32,
         log: Arc<dyn StateLog>,
-        node: NodeParts<K>,
+        node: Arc<NodeParts<K>>,
     ) -> Host<K> {
         Host {
             partition,

@@ -29,7 +29,7 @@ pub(crate) use endings::carry_out_all;
 pub(crate) use group_errands::{ask_group, carry_out};
 pub(crate) use groups::Groups;
 pub(crate) use kind::Waiter;
-pub(crate) use share_errands::{StateApi, StateRefused, Told, ask_all, read_share_state, write_share_state};
+pub(crate) use share_errands::{StateApi, StateRefused, Told, ask_all, ask_one};
 pub(crate) use share_states::{ShareErrands, ShareStates};
 pub(crate) use transactions::Transactions;
 

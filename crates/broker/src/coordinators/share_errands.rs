@@ -6,16 +6,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{PartitionId, ShareKey, ShareState, StateChange};
+use coordinator::{PartitionId, ShareKey};
 use metadata::Image;
 use model::{BrokerId, ErrorCode, SHARE_GROUP_STATE, partition_for_id};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use wire::{Request, Str};
 
 use crate::cluster::{ask_broker, auto_create, refusal};
 use crate::dispatch::{Handler, Node};
-use crate::handlers::share::read_share_group_state::ReadShareGroupState;
-use crate::handlers::share::write_share_group_state::WriteShareGroupState;
 use crate::peers::Lane;
 
 /// For how long attempts are begun: longer than a broker takes to be found dead, shorter than clients wait.
@@ -56,39 +55,20 @@ pub(crate) trait StateApi: Handler<Request: Send> {
     fn told(response: <Self::Request as Request>::Response) -> Told<Self::Answered>;
 }
 
-/// Takes a share partition over for its leader. `done` is called on the thread of the errands, and must not wait.
-pub(crate) fn read_share_state(
-    node: &Arc<Node>,
-    key: ShareKey,
-    leader_epoch: i32,
-    done: impl FnOnce(Result<ShareState, StateRefused>) + Send + 'static,
-) {
-    ask_one::<ReadShareGroupState>(node, key, leader_epoch, done);
-}
-
-/// Has a change kept, likewise. One that is refused for want of a coordinator may have been kept all the same.
-pub(crate) fn write_share_state(
-    node: &Arc<Node>,
-    key: ShareKey,
-    change: StateChange,
-    done: impl FnOnce(Result<(), StateRefused>) + Send + 'static,
-) {
-    ask_one::<WriteShareGroupState>(node, key, change, done);
-}
-
-fn ask_one<A: StateApi>(
+/// Asks about one share partition, for its leader. A write that is refused for want of a coordinator may have been kept all the
+/// same.
+pub(crate) fn ask_one<A: StateApi>(
     node: &Arc<Node>,
     key: ShareKey,
     asked: A::Asked,
-    done: impl FnOnce(Result<A::Answered, StateRefused>) + Send + 'static,
-) {
+) -> oneshot::Receiver<Result<A::Answered, StateRefused>> {
     let own = node.clone();
-    node.share_errands().spawn(async move {
+    node.share_errands().run(async move {
         let asked = BTreeMap::from([((key.topic, key.partition), asked)]);
         let told = ask_all::<A>(&own, &key.group, asked, || true).await;
         let unanswered = || Err(ErrorCode::CoordinatorNotAvailable.into());
-        done(told.into_values().next().unwrap_or_else(unanswered));
-    });
+        told.into_values().next().unwrap_or_else(unanswered)
+    })
 }
 
 /// Asks about share partitions of a group, for as long as that `is_wanted`. Each has an answer, if only

@@ -67,7 +67,7 @@ impl ShareErrands {
     }
 
     /// Has something done there. After the stop it is dropped.
-    pub(super) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+    fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
         self.runtime.spawn(work);
     }
 

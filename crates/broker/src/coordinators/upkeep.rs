@@ -91,7 +91,7 @@ mod tests {
     #[test]
     fn the_alarm_rings_when_it_is_brought_forward_and_ends_when_it_is_stopped() {
         let alarm = Arc::new(Alarm::default());
-        let clock = Clock::start();
+        let clock = Arc::new(Clock::start());
         let (rang, rings) = channel();
         let thread = std::thread::spawn({
             let (alarm, clock) = (Arc::clone(&alarm), clock.clone());

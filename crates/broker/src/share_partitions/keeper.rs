@@ -9,14 +9,15 @@ use coordinator::{ShareKey, ShareState, StateChange};
 use model::ErrorCode;
 use replication::{Isolation, OffsetQuery, OffsetsRefused};
 use share::{SharePartition, StateBatch, StoredState, Write};
-use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
 use super::led::{Chore, LedShare};
 use super::settings::{GroupSettings, beginning};
 use super::{Refusal, dead_letters};
-use crate::coordinators::{StateRefused, read_share_state, write_share_state};
+use crate::coordinators::{StateRefused, ask_one};
 use crate::dispatch::{Node, steady_ms};
+use crate::handlers::share::read_share_group_state::ReadShareGroupState;
+use crate::handlers::share::write_share_group_state::WriteShareGroupState;
 use crate::metrics::Metrics;
 use crate::network::LogLimit;
 
@@ -80,10 +81,7 @@ async fn try_load(node: &Arc<Node>, share: &LedShare) -> Result<(SharePartition,
 
 /// What the coordinator has, unless the group has not begun yet; and the epoch of that.
 async fn read(node: &Arc<Node>, share: &LedShare) -> Result<(Option<SharePartition>, i32), Refusal> {
-    let (sender, receiver) = oneshot::channel();
-    read_share_state(node, key(share), share.leader_epoch.0, move |read| {
-        drop(sender.send(read));
-    });
+    let receiver = ask_one::<ReadShareGroupState>(node, key(share), share.leader_epoch.0);
     let read = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
     let state: ShareState = read.map_err(|refused| told(share, "read", refused))?;
     if state.start_offset < 0 {
@@ -218,10 +216,7 @@ async fn write(node: &Arc<Node>, share: &LedShare, state_epoch: i32, write: Writ
         delivery_complete_count: write.delivery_complete_count,
         batches: write.batches.iter().map(batch).collect(),
     };
-    let (sender, receiver) = oneshot::channel();
-    write_share_state(node, key(share), change, move |written| {
-        drop(sender.send(written));
-    });
+    let receiver = ask_one::<WriteShareGroupState>(node, key(share), change);
     let written = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
     written.map_err(|refused| told(share, "written", refused))
 }
