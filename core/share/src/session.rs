@@ -130,6 +130,12 @@ impl<T> Sessions<T> {
         Ok(&session.partitions)
     }
 
+    /// What its host has attached to a member's.
+    pub fn attached(&self, member: &Member) -> Result<&T, SessionError> {
+        let session = self.by_member.get(member).ok_or(SessionError::NotFound)?;
+        Ok(&session.attached)
+    }
+
     /// Whether any member of a group has one.
     pub fn has_group(&self, group: &Arc<str>) -> bool {
         let first = Member {

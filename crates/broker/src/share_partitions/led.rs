@@ -14,6 +14,7 @@ use share::{
 use tokio::sync::{Notify, oneshot};
 
 use super::Refusal;
+use super::trust::{Came, Trust};
 use crate::dispatch::steady_ms;
 use crate::replicas::HostedPartition;
 
@@ -46,15 +47,6 @@ enum Phase {
     Loading,
     Serving(SharePartition),
     Ended(Refusal),
-}
-
-/// Whether the coordinator's state is still the one that was loaded. Nothing is delivered until that is sure.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Trust {
-    Sure,
-    Doubted,
-    /// It is being read, and nobody has doubted since.
-    Asked,
 }
 
 struct State {
@@ -122,7 +114,7 @@ impl LedShare {
             letters_due: Notify::new(),
             state: Mutex::new(State {
                 phase: Phase::Loading,
-                trust: Trust::Sure,
+                trust: Trust::default(),
                 awaited: Vec::new(),
                 bells: BTreeMap::new(),
                 looks_at_ms: i64::MIN,
@@ -141,25 +133,26 @@ impl LedShare {
 
     /// The group's offsets may have been changed or deleted since it was loaded.
     pub(super) fn doubt(&self) {
-        self.state.lock().trust = Trust::Doubted;
+        self.state.lock().trust.doubt();
+    }
+
+    /// The same for a session that comes, and waits until that is sure.
+    pub(super) fn taken_up(&self, came: Came) {
+        self.state.lock().trust.taken_up(came);
+        self.due.notify_one();
     }
 
     /// Whether the state is to be read again, which the caller does now.
     pub(super) fn take_doubt(&self) -> bool {
-        let mut state = self.state.lock();
-        let is_doubted = state.trust != Trust::Sure;
-        if is_doubted {
-            state.trust = Trust::Asked;
-        }
-        is_doubted
+        self.state.lock().trust.begin_read()
     }
 
-    /// Delivers again if it `agrees` with what was read, and tells whether it does.
+    /// Delivers to those who have waited for that if it `agrees` with what was read, and tells whether it does.
     pub(super) fn confirm(&self, agrees: impl FnOnce(&SharePartition) -> bool) -> bool {
         let mut state = self.state.lock();
         let agrees = state.serving().is_some_and(|it| agrees(it));
-        if agrees && state.trust == Trust::Asked {
-            state.trust = Trust::Sure;
+        if agrees {
+            state.trust.confirm();
             state.ring();
         }
         agrees
@@ -192,10 +185,11 @@ impl LedShare {
         &self,
         max_records: i64,
         rules: &Rules,
+        came: Came,
         bell: &Arc<Notify>,
     ) -> Result<Option<Range<i64>>, Refusal> {
         let mut state = self.state.lock();
-        let is_sure = state.trust == Trust::Sure;
+        let is_sure = state.trust.serves(came);
         let partition = state.partition()?.filter(|_| is_sure);
         let wanted = partition.and_then(|it| it.wanted(max_records, rules));
         state.bells.insert(Arc::as_ptr(bell).addr(), bell.clone());

@@ -13,6 +13,7 @@ mod led;
 mod letter;
 mod round;
 mod settings;
+mod trust;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,6 +35,7 @@ use crate::dispatch::{AtEnd, ConnectionInfo, Node};
 use crate::metrics::Metrics;
 use crate::replicas::{Hosted, HostedPartition};
 use led::LedShare;
+use trust::Came;
 
 /// The most partitions in all share sessions, made-up ones included: some 40 bytes each.
 pub(crate) const SESSION_PARTITIONS_MAX: usize = 1_000_000;
@@ -73,7 +75,7 @@ impl From<SessionError> for Refusal {
 }
 
 /// A request's right to acquire records. It changes with the next request of its session, and closes with the session.
-pub(crate) type Turn = watch::Receiver<()>;
+pub(crate) type Turn = watch::Receiver<Came>;
 
 /// What is counted, for metrics.
 #[derive(Debug, Default)]
@@ -99,7 +101,9 @@ pub(crate) struct SharePartitions {
 }
 
 struct Table {
-    sessions: Sessions<watch::Sender<()>>,
+    sessions: Sessions<watch::Sender<Came>>,
+    /// That of the session that has taken up partitions last.
+    last_came: Came,
     groups: BTreeMap<Arc<str>, BTreeMap<PartitionId, Arc<LedShare>>>,
     /// The share partitions of all groups.
     count: usize,
@@ -119,6 +123,7 @@ impl SharePartitions {
             }),
             groups: BTreeMap::new(),
             count: 0,
+            last_came: 0,
             is_stopping: false,
         };
         let all = SharePartitions {
@@ -185,7 +190,7 @@ impl SharePartitions {
                 }
             })
         });
-        let (session, turn) = watch::channel(());
+        let (session, turn) = watch::channel(0);
         let mut table = node.share_partitions().table.lock();
         table.sessions.open(member, connection.id, session)?;
         Ok(turn)
@@ -195,7 +200,7 @@ impl SharePartitions {
     pub(crate) fn resume(&self, member: &Member, epoch: i32) -> Result<Turn, SessionError> {
         let mut table = self.table.lock();
         let session = table.sessions.resume(member, epoch)?;
-        session.send_replace(());
+        session.send_modify(|_| {});
         Ok(session.subscribe())
     }
 
@@ -224,9 +229,17 @@ impl SharePartitions {
         {
             return Err(SessionError::Full);
         }
-        for share in new().filter_map(|id| table.get(&member.group, *id)) {
-            share.doubt();
-            share.due.notify_one();
+        if new().next().is_some() {
+            let came = table.last_came + 1;
+            for share in new().filter_map(|id| table.get(&member.group, *id)) {
+                share.taken_up(came);
+            }
+            // Nobody is told: it stays the turn of this request.
+            table.sessions.attached(member)?.send_if_modified(|it| {
+                *it = came;
+                false
+            });
+            table.last_came = came;
         }
         table.sessions.change(member, added, forgotten)
     }

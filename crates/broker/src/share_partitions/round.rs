@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use wire::Records;
 
 use super::led::LedShare;
+use super::trust::Came;
 use super::{GroupSettings, Refusal, SharePartitions, Turn};
 use crate::dispatch::{Node, steady_ms};
 use crate::replicas::{OutlineAsked, Reads, Watching};
@@ -51,6 +52,7 @@ pub(crate) struct ShareRound {
     /// Its bytes are what is still allowed.
     limits: ShareLimits,
     turn: Turn,
+    came: Came,
     shares: Vec<Arc<LedShare>>,
     found: Vec<(PartitionId, Result<Delivery, Refusal>)>,
     bell: Arc<Notify>,
@@ -93,6 +95,7 @@ impl ShareRound {
         partitions: &[PartitionId],
         mut may_read: impl FnMut(PartitionId) -> Result<(), Refusal>,
     ) -> ShareRound {
+        let came = *turn.borrow();
         let (mut shares, mut found) = (Vec::new(), Vec::new());
         for id in partitions {
             match may_read(*id).and_then(|()| SharePartitions::get_or_load(node, group, *id)) {
@@ -106,6 +109,7 @@ impl ShareRound {
             ask,
             limits,
             turn,
+            came,
             shares,
             found,
             bell: Arc::default(),
@@ -116,7 +120,7 @@ impl ShareRound {
     /// Where the next pass is to run.
     pub(crate) fn reads(&self) -> Reads {
         let is_cold = |share: &Arc<LedShare>| {
-            let wanted = share.wanted(1, &self.settings.rules, &self.bell);
+            let wanted = share.wanted(1, &self.settings.rules, self.came, &self.bell);
             matches!(wanted, Ok(Some(wanted)) if share.log.may_be_cold(Offset(wanted.start)))
         };
         match self.shares.len() > INLINE_PARTITIONS_MAX || self.shares.iter().any(is_cold) {
@@ -223,7 +227,8 @@ impl ShareRound {
 
     /// `None` while the share partition gives nothing, whatever the log has.
     fn look(&self, share: &LedShare) -> Result<Option<Look>, Refusal> {
-        let Some(wanted) = share.wanted(self.ask.max_records, &self.settings.rules, &self.bell)? else {
+        let rules = &self.settings.rules;
+        let Some(wanted) = share.wanted(self.ask.max_records, rules, self.came, &self.bell)? else {
             return Ok(None);
         };
         let asked = OutlineAsked {
