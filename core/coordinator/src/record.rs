@@ -175,6 +175,19 @@ impl Record {
         }
     }
 
+    /// The topic and partition of the offset that it sets or removes, and what it sets.
+    pub(crate) fn offset(&self) -> Option<(&Arc<str>, i32, Option<&OffsetCommit>)> {
+        match self {
+            Record::Offset {
+                topic,
+                partition,
+                commit,
+                ..
+            } => Some((topic, *partition, commit.as_ref())),
+            _ => None,
+        }
+    }
+
     /// The record as it is written into the log.
     pub fn encode(&self) -> Result<RecordBytes, EncodeError> {
         match self {

@@ -167,18 +167,13 @@ impl<T> GroupShard<T> {
             }
         }
         for record in self.flights.records() {
-            if let Record::Offset {
-                group,
-                topic: name,
-                partition,
-                commit,
-            } = record
+            if let Some((name, partition, commit)) = record.offset()
                 && name == topic
             {
-                let partitions = newest.entry(Arc::clone(group)).or_default();
+                let partitions = newest.entry(Arc::clone(record.group())).or_default();
                 match commit {
-                    Some(commit) => partitions.insert(*partition, commit.topic_id),
-                    None => partitions.remove(partition),
+                    Some(commit) => partitions.insert(partition, commit.topic_id),
+                    None => partitions.remove(&partition),
                 };
             }
         }
@@ -221,15 +216,8 @@ fn retention<T>(entry: &LedgerGroup, present: Option<&Group<T>>) -> Option<Reten
 
 /// The place of the offset that a record sets or removes.
 fn place_of(record: &Record) -> Option<OffsetPlace> {
-    match record {
-        Record::Offset {
-            group,
-            topic,
-            partition,
-            ..
-        } => Some((Arc::clone(group), Arc::clone(topic), *partition)),
-        _ => None,
-    }
+    let (topic, partition, _) = record.offset()?;
+    Some((Arc::clone(record.group()), Arc::clone(topic), partition))
 }
 
 pub(super) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> Record {

@@ -192,15 +192,10 @@ impl<T> GroupShard<T> {
             places.extend(entry.unstable().cloned());
         }
         for record in self.flights.records() {
-            if let Record::Offset {
-                group,
-                topic,
-                partition,
-                commit,
-            } = record
-                && **group == *id
+            if let Some((topic, partition, commit)) = record.offset()
+                && **record.group() == *id
             {
-                let place = (Arc::clone(topic), *partition);
+                let place = (Arc::clone(topic), partition);
                 match commit {
                     Some(_) => places.insert(place),
                     None => places.remove(&place),

@@ -56,8 +56,12 @@ impl Transaction {
         }
     }
 
-    fn next_epoch(&self) -> ProducerEpoch {
-        after(self.producer.epoch)
+    /// The producer in its next epoch.
+    fn next_producer(&self) -> ProducerIdentity {
+        ProducerIdentity {
+            epoch: after(self.producer.epoch),
+            ..self.producer
+        }
     }
 
     /// The producer as its client gets to know it.
@@ -126,10 +130,7 @@ impl Transaction {
             return begun.under_another_id(request.fresh_id, now_ms);
         }
         Ok(Verdict::Becomes(Transaction {
-            producer: ProducerIdentity {
-                epoch: self.next_epoch(),
-                ..self.producer
-            },
+            producer: self.next_producer(),
             ..begun
         }))
     }
@@ -167,10 +168,7 @@ impl Transaction {
             TransactionVersion::V0 | TransactionVersion::V1 => self.version,
         };
         Transaction {
-            producer: ProducerIdentity {
-                epoch: self.next_epoch(),
-                ..self.producer
-            },
+            producer: self.next_producer(),
             last_epoch: match version {
                 TransactionVersion::V2 => self.producer.epoch,
                 TransactionVersion::V0 | TransactionVersion::V1 => ProducerEpoch::NONE,
@@ -199,6 +197,7 @@ impl Transaction {
         ) {
             (false, _) => Err(TransactionError::InvalidMapping),
             (true, false) => Err(TransactionError::Fenced),
+            (true, true) if self.state.is_prepared() => Err(TransactionError::Concurrent),
             (true, true) => Ok(()),
         }
     }
@@ -206,18 +205,12 @@ impl Transaction {
     /// Whether a partition is part of the open transaction.
     pub(super) fn verify(&self, request: &AddPartitions) -> Result<Vec<bool>, TransactionError> {
         self.check(request.producer)?;
-        if self.state.is_prepared() {
-            return Err(TransactionError::Concurrent);
-        }
         let is_in = |place| self.state == TransactionState::Ongoing && self.partitions.contains(place);
         Ok(request.partitions.iter().map(is_in).collect())
     }
 
     pub(super) fn add(&self, request: &AddPartitions, now_ms: i64) -> Result<Verdict, TransactionError> {
         self.check(request.producer)?;
-        if self.state.is_prepared() {
-            return Err(TransactionError::Concurrent);
-        }
         let is_ongoing = self.state == TransactionState::Ongoing;
         let is_known = |place| self.partitions.contains(place);
         if is_ongoing && request.partitions.iter().all(is_known) {
@@ -308,10 +301,7 @@ impl Transaction {
             false => ProducerId::NONE,
         };
         Ok(Transaction {
-            producer: ProducerIdentity {
-                epoch: self.next_epoch(),
-                ..self.producer
-            },
+            producer: self.next_producer(),
             last_epoch: self.producer.epoch,
             next_id,
             ..ending
