@@ -7,11 +7,11 @@
 //! on them given:
 //!
 //! 1. `shard.join(now, request, token)` gives a [`Step`]: answers that can go out now, and [`Write`]s.
-//! 2. The host appends each write as one batch, in the order of the steps, and says [`GroupShard::appended`], or
-//!    [`GroupShard::append_failed`]. Other requests may be decided meanwhile. One that fails may take later ones along:
+//! 2. The host appends each write as one batch, in the order of the steps, and says [`Machine::appended`], or
+//!    [`Machine::append_failed`]. Other requests may be decided meanwhile. One that fails may take later ones along:
 //!    [`Machine::is_withdrawn`].
-//! 3. When the high watermark has passed, [`GroupShard::committed`] applies the records and gives the answers.
-//! 4. At [`GroupShard::next_deadline`] the host calls [`GroupShard::tick`].
+//! 3. When the high watermark has passed, [`Machine::committed`] applies the records and gives the answers.
+//! 4. At [`Machine::next_deadline`] the host calls [`Machine::tick`].
 //!
 //! What is here must not know versions of the protocol, clocks, sockets or threads.
 
@@ -23,12 +23,15 @@ mod error;
 mod group;
 mod ledger;
 mod machine;
+mod queue;
 mod record;
+mod recorded;
 mod request;
 mod shard;
 mod share;
 mod share_state;
 mod streams;
+mod tally;
 mod time;
 mod transaction;
 mod watch;
@@ -37,14 +40,15 @@ pub use batch::{EncodeBatchError, Passed, encode_batch, encode_write};
 pub use catalog::{Catalog, Matches, Timing, TopicShape};
 pub use config::{GroupConfig, MigrationPolicy};
 pub use consumer::{
-    Assignor, ClassicOffer, ConsumerFact, ConsumerHeartbeat, DescribedConsumer, DescribedConsumerGroup,
-    GroupEpoch, Holding, MemberState, Membership, PartitionId, Partitions, Plan, Planning, Resolved, Sight,
-    Subscriber, TargetEpoch, TopicNames, Viewer, by_topic,
+    Assignor, ClassicOffer, ConsumerFact, ConsumerHeartbeat, ConsumerOwn, DescribedConsumer,
+    DescribedConsumerGroup, GroupEpoch, Membership, PartitionId, Partitions, Plan, Planning, Resolved, Sight,
+    Subscriber, TopicNames, Viewer, by_topic,
 };
 pub use error::{GroupError, NoUpgrade, WriteError};
 pub use ledger::GroupType;
 pub use machine::{Machine, Outcome};
 pub use record::{DecodeRecordError, GroupMember, GroupMetadata, OffsetCommit, Record, RecordBytes};
+pub use recorded::{Fact, HeldPartitions, Holding, MemberState, TargetEpoch};
 pub use request::{
     Answer, CommitOffsets, DeleteOffsets, DescribedGroup, DescribedMember, FetchOffsets, FetchedOffset,
     FetchedTopic, GivenOffset, GroupFilter, GroupStanding, Heartbeat, JoinGroup, JoinRefused, Joined,

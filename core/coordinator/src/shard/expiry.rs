@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Completion, Decision, GroupShard, Proposal, Step};
+use super::{Completion, Decision, GroupShard, Step};
 use crate::group::{Group, Phase};
 use crate::ledger::{CommittedOffset, LedgerGroup, OffsetPlace, RetentionFrom};
 use crate::record::Record;
@@ -102,7 +102,7 @@ impl<T> GroupShard<T> {
     /// A topic is gone: so are the offsets committed for it, in every group, those that are under way included. An offset
     /// without a topic id is taken to be of the topic that bore the name last. What a write under way is about to replace is
     /// left to it, and goes later should the log not take that write.
-    pub fn topic_deleted(&mut self, now: Now, topic: &Arc<str>, topic_id: Uuid) -> Step<T> {
+    pub(super) fn forget_topic(&mut self, now: Now, topic: &Arc<str>, topic_id: Uuid) -> Step<T> {
         let mut decision = Decision::new();
         self.forget_share_topic(now, topic_id, &mut decision);
         for (group, partitions) in self.newest_offsets_of(topic) {
@@ -167,18 +167,13 @@ impl<T> GroupShard<T> {
             }
         }
         for record in self.flights.records() {
-            if let Record::Offset {
-                group,
-                topic: name,
-                partition,
-                commit,
-            } = record
+            if let Some((name, partition, commit)) = record.offset()
                 && name == topic
             {
-                let partitions = newest.entry(Arc::clone(group)).or_default();
+                let partitions = newest.entry(Arc::clone(record.group())).or_default();
                 match commit {
-                    Some(commit) => partitions.insert(*partition, commit.topic_id),
-                    None => partitions.remove(partition),
+                    Some(commit) => partitions.insert(partition, commit.topic_id),
+                    None => partitions.remove(&partition),
                 };
             }
         }
@@ -221,15 +216,8 @@ fn retention<T>(entry: &LedgerGroup, present: Option<&Group<T>>) -> Option<Reten
 
 /// The place of the offset that a record sets or removes.
 fn place_of(record: &Record) -> Option<OffsetPlace> {
-    match record {
-        Record::Offset {
-            group,
-            topic,
-            partition,
-            ..
-        } => Some((Arc::clone(group), Arc::clone(topic), *partition)),
-        _ => None,
-    }
+    let (topic, partition, _) = record.offset()?;
+    Some((Arc::clone(record.group()), Arc::clone(topic), partition))
 }
 
 pub(super) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> Record {
@@ -242,13 +230,9 @@ pub(super) fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i3
 }
 
 fn forget<T>(group: &Arc<str>, tombstones: Vec<Record>, decision: &mut Decision<T>) {
-    decision
-        .writes
-        .extend(in_batches(tombstones).map(|records| Proposal {
-            records,
-            group: Arc::clone(group),
-            completion: Completion::Forgotten,
-        }));
+    for records in in_batches(tombstones) {
+        decision.write(Arc::clone(group), records, Completion::Forgotten);
+    }
 }
 
 /// Tombstones as they fit into batches, in order.

@@ -21,19 +21,18 @@ use wire::records::{ControlRecordType, EndTransactionMarker};
 
 use expiry::Doomed;
 use flight::Flights;
-pub(crate) use recorded::Recorded;
 use removal::Removals;
-pub(crate) use room::Occupant;
 use room::Room;
+use step::refuse_all;
 pub(crate) use step::{Completion, Context, Decision, Proposal};
 pub use step::{GroupEvent, Happening, Step, Write};
-use step::{refuse_all, refused_join};
 
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
 use crate::ledger::Ledger;
+use crate::machine::Machine;
 use crate::record::Record;
 use crate::request::Answer;
 use crate::share::ShareGroup;
@@ -80,14 +79,12 @@ pub struct GroupShard<T> {
     /// What their offsets take.
     others_offset_bytes: usize,
     has_told_full: bool,
-    /// Everything below is committed, as far as the host has said.
-    high_watermark: i64,
     /// The offset after the last record that the ledger has.
     ledger_end: i64,
 }
 
 impl<T> GroupShard<T> {
-    /// A shard that knows nothing yet: load it, then [`GroupShard::activate`] it.
+    /// A shard that knows nothing yet: load it, then [`Machine::activate`] it.
     pub fn new(config: GroupConfig) -> GroupShard<T> {
         GroupShard {
             config,
@@ -103,7 +100,6 @@ impl<T> GroupShard<T> {
             others_bytes: 0,
             others_offset_bytes: 0,
             has_told_full: false,
-            high_watermark: 0,
             ledger_end: 0,
         }
     }
@@ -119,81 +115,9 @@ impl<T> GroupShard<T> {
         self.ledger.apply_marker(producer, marker);
     }
 
-    /// The log is replayed: groups with members come to life, each member with a fresh session (rule 144). A group
-    /// larger than what is allowed now rebalances, so that members can commit before some find no place.
-    pub fn activate(&mut self, now: Now) -> Step<T> {
-        let mut decision = Decision::new();
-        for (id, entry) in self.ledger.groups() {
-            if let Some(facts) = &entry.share {
-                self.shares
-                    .insert(ShareGroup::restore(Arc::clone(id), facts, now, &self.config));
-                continue;
-            }
-            if let Some(facts) = &entry.consumer {
-                self.consumers
-                    .insert(ConsumerGroup::restore(Arc::clone(id), facts, now, &self.config));
-                continue;
-            }
-            if let Some(facts) = &entry.streams {
-                self.streams
-                    .insert(StreamsGroup::restore(Arc::clone(id), facts, now, &self.config));
-                continue;
-            }
-            let Some(metadata) = entry
-                .classic
-                .as_ref()
-                .filter(|metadata| !metadata.members.is_empty())
-            else {
-                continue;
-            };
-            let mut group = Group::restore(Arc::clone(id), metadata, now);
-            if group.members() > self.config.max_members {
-                group.prepare_rebalance(&mut Context {
-                    now,
-                    config: &self.config,
-                    free_bytes: 0,
-                    decision: &mut decision,
-                });
-            }
-            self.room.insert(group);
-        }
-        self.next_sweep = Some(
-            now.steady_ms
-                .saturating_add(self.config.offsets_retention_check_interval_ms),
-        );
-        self.depart(now, decision)
-    }
-
-    /// The partition is led elsewhere from now on: everybody who waits is told so, and nothing is left.
-    pub fn resign(&mut self) -> Vec<(T, Answer)> {
-        let mut answers = self.flights.resign();
-        answers.extend(self.removals.resign());
-        for mut group in self.room.drain() {
-            let mut decision = Decision::new();
-            let context = &mut Context {
-                now: Now::default(),
-                config: &self.config,
-                free_bytes: 0,
-                decision: &mut decision,
-            };
-            group.dissolve(context, GroupError::NotCoordinator);
-            answers.append(&mut decision.answers);
-        }
-        *self = GroupShard::new(self.config.clone());
-        answers
-    }
-
-    /// What the members of all groups say and are assigned, in bytes.
-    pub fn held_bytes(&self) -> usize {
-        self.room.held_bytes()
-            + self.consumers.held_bytes()
-            + self.shares.held_bytes()
-            + self.streams.held_bytes()
-    }
-
-    /// The other shards of the node hold so much, as of now.
-    pub fn others_hold(&mut self, bytes: usize) {
-        self.others_bytes = bytes;
+    fn schedule_sweep(&mut self, now: Now) {
+        let interval_ms = self.config.offsets_retention_check_interval_ms;
+        self.next_sweep = Some(now.steady_ms.saturating_add(interval_ms));
     }
 
     fn free_bytes(&self) -> usize {
@@ -201,89 +125,12 @@ impl<T> GroupShard<T> {
         self.config.max_node_bytes.saturating_sub(held)
     }
 
-    /// When [`GroupShard::tick`] has something to do, by the steady clock.
-    pub fn next_deadline(&self) -> Option<i64> {
-        [
-            self.room.next_alarm(),
-            self.consumers.next_alarm(),
-            self.shares.next_alarm(),
-            self.streams.next_alarm(),
-            self.flights.next_deadline(),
-            self.next_sweep,
-        ]
-        .into_iter()
-        .flatten()
-        .min()
-    }
-
-    /// Does what is due: sessions, rebalances, writes that took too long, offsets past their retention.
-    pub fn tick(&mut self, now: Now) -> Step<T> {
-        let mut decision = Decision::new();
-        for group in self.room.due(now.steady_ms) {
-            self.with_group(now, &group, &mut decision, |group, context| group.tick(context));
-        }
-        for group in self.consumers.due(now.steady_ms) {
-            self.with_consumers(now, &group, &mut decision, |group, context| group.tick(context));
-        }
-        for group in self.shares.due(now.steady_ms) {
-            self.with_shares(now, &group, &mut decision, |group, context| group.tick(context));
-        }
-        for group in self.streams.due(now.steady_ms) {
-            self.with_streams(now, &group, &mut decision, |group, context| group.tick(context));
-        }
-        while let Some(answer) = self.flights.expire_fetch(now.steady_ms) {
-            decision.answers.push(answer);
-        }
-        while let Some(expired) = self.flights.expire(now.steady_ms) {
-            self.complete(now, expired, Err(WriteError::TimedOut), &mut decision);
-        }
-        if self.next_sweep.is_some_and(|at| at <= now.steady_ms) {
-            self.next_sweep = Some(
-                now.steady_ms
-                    .saturating_add(self.config.offsets_retention_check_interval_ms),
-            );
-            self.forget_doomed(&mut decision);
-            self.sweep(now, &mut decision);
-            self.has_told_full = false;
-        }
-        self.depart(now, decision)
-    }
-
-    /// The host appended a write: its records begin at `first_offset`. They may be committed already.
-    pub fn appended(&mut self, now: Now, write: Write, first_offset: i64) -> Step<T> {
-        self.flights.appended(&write, first_offset);
-        drop(write);
-        self.land(now)
-    }
-
-    /// The host could not append a write.
-    pub fn append_failed(&mut self, now: Now, write: Write, error: WriteError) -> Step<T> {
-        let mut decision = Decision::new();
-        if let Some(failed) = self.flights.failed(&write) {
-            if write.records.iter().any(Record::is_decided_ahead) {
-                self.roll_back(now, &failed.0, error, &mut decision);
-            }
-            // Tombstones that the log does not take wait for the next sweep.
-            if !matches!(failed.1, Some(Completion::Forgotten)) {
-                self.forget_doomed(&mut decision);
-            }
-            self.complete(now, failed, Err(error), &mut decision);
-        }
-        self.answer_fetches(&mut decision);
-        self.depart(now, decision)
-    }
-
-    /// Everything below `high_watermark` is committed: records take effect, and answers that waited for them go out.
-    pub fn committed(&mut self, now: Now, high_watermark: i64) -> Step<T> {
-        self.high_watermark = self.high_watermark.max(high_watermark);
-        self.land(now)
-    }
-
     fn land(&mut self, now: Now) -> Step<T> {
         let mut decision = Decision::new();
-        while let Some(arrival) = self.flights.arrive(self.high_watermark) {
+        while let Some((first_offset, arrival)) = self.flights.arrive() {
             let producer = arrival.in_transaction.map(|producer| producer.id.0);
-            for (offset, record) in arrival.records {
+            // The host has let go of them, unless a test looks on.
+            for (offset, record) in (first_offset..).zip(Arc::unwrap_or_clone(arrival.records)) {
                 self.load(offset, producer, record);
             }
             if let (Some(producer), Some(marker)) = (producer, arrival.marker) {
@@ -308,8 +155,8 @@ impl<T> GroupShard<T> {
             }
         }
         for record in decision.writes.iter().flat_map(|write| &write.records) {
-            if let Some(group) = record.ends_group() {
-                self.unseat(group);
+            if record.ends_group() {
+                self.unseat(record.group());
             }
         }
         let flights = &mut self.flights;
@@ -351,32 +198,18 @@ impl<T> GroupShard<T> {
                 decision.answers.extend(answer);
             }
             (Completion::Founded { answer }, Some(error)) => {
-                let refused = answer.map(|(token, _)| refused_join(token, error, &Arc::default()));
+                let refused = answer.map(|(token, answer)| (token, answer.refused(error)));
                 decision.answers.extend(refused);
                 // Once a generation was told to its members, the group goes on: the next record says all there is to say.
                 let is_new = self.room.get(&id).is_some_and(|group| group.generation == 0);
                 if is_new && let Some(mut group) = self.room.remove(&id) {
-                    group.dissolve(
-                        &mut Context {
-                            now,
-                            config: &self.config,
-                            free_bytes: 0,
-                            decision,
-                        },
-                        error,
-                    );
+                    group.dissolve(&mut decision.answers, error);
                 }
             }
             (Completion::Deserted { answer }, _) => decision.answers.extend(answer),
-            (Completion::Marked { token, .. }, error) => {
-                decision
-                    .answers
-                    .push((token, Answer::Marked(error.map_or(Ok(()), Err))));
-            }
-            (Completion::Committed { token, results, .. }, error) => {
-                decision
-                    .answers
-                    .push((token, Answer::Commit(error.map_or(Ok(results), Err))));
+            (Completion::Answered { token, answer, .. }, None) => decision.answers.push((token, answer)),
+            (Completion::Answered { token, answer, .. }, Some(error)) => {
+                decision.answers.push((token, answer.refused(error)));
             }
             (Completion::Assigned(assigned), error) => {
                 self.with_group(now, &id, decision, |group, context| match error {
@@ -414,15 +247,7 @@ impl<T> GroupShard<T> {
             return R::default();
         };
         let writes_before = decision.writes.len();
-        let result = act(
-            group,
-            &mut Context {
-                now,
-                config: &self.config,
-                free_bytes,
-                decision,
-            },
-        );
+        let result = act(group, &mut decision.context(now, &self.config, free_bytes));
         if decision.writes.len() > writes_before || self.flights.concern(id) {
             self.room.arm(id);
         } else {

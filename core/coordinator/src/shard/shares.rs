@@ -8,10 +8,9 @@ use std::sync::Arc;
 use model::Uuid;
 
 use super::members::check_name;
-use super::{Context, Decision, GroupShard, Recorded as _, Step};
+use super::{Context, Decision, GroupShard, Step};
 use crate::consumer::PartitionId;
 use crate::error::GroupError;
-use crate::record::Record;
 use crate::request::Answer;
 use crate::share::{DescribedShareGroup, Errand, Setback, ShareGroup, ShareHeartbeat};
 use crate::time::Now;
@@ -34,11 +33,8 @@ impl<T> GroupShard<T> {
     /// # Errors
     /// There is no such group, or it is of another kind.
     pub fn describe_shares(&self, id: &str) -> Result<DescribedShareGroup, GroupError> {
-        let group = self
-            .shares
-            .get(id)
-            .ok_or_else(|| self.missing(id, GroupError::NoShareGroup))?;
-        Ok(group.describe())
+        let described = self.shares.get(id).map(ShareGroup::describe);
+        described.ok_or_else(|| self.missing(id, GroupError::NoShareGroup))
     }
 
     /// What the host is to do after [`Happening::ErrandDue`](super::Happening::ErrandDue).
@@ -131,25 +127,6 @@ impl<T> GroupShard<T> {
         }
     }
 
-    /// Makes the share group of a name anew, if there is one, from the ledger and the writes that the log has.
-    pub(super) fn reseat_shares(&mut self, now: Now, id: &Arc<str>) {
-        let failed = self.shares.remove(id);
-        let committed = self.ledger.group(id).and_then(|entry| entry.share.clone());
-        let mut facts = committed.unwrap_or_default();
-        for record in self.flights.records() {
-            if let Record::Share { group, fact } = record
-                && group == id
-            {
-                facts.apply(fact.clone());
-            }
-        }
-        if !facts.is_vacant() {
-            let mut group = ShareGroup::restore(Arc::clone(id), &facts, now, &self.config);
-            group.succeed(failed.unwrap_or_default(), now);
-            self.shares.insert(group);
-        }
-    }
-
     pub(super) fn with_shares<R>(
         &mut self,
         now: Now,
@@ -191,14 +168,9 @@ impl<T> GroupShard<T> {
             return Err(GroupError::NoShareGroup);
         }
         let mut group = ShareGroup::found(Arc::clone(id));
-        let context = &mut Context {
-            now,
-            config: &self.config,
-            free_bytes: self.free_bytes(),
-            decision,
-        };
+        let context = &mut decision.context(now, &self.config, self.free_bytes());
         let result = act(&mut group, context);
-        let records = group.take_records();
+        let records = std::mem::take(&mut group.unwritten);
         if !records.is_empty() {
             context.write_first(id, records);
             self.shares.insert(group);

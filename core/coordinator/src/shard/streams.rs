@@ -1,55 +1,17 @@
-//! Streams groups in their shard: how they come, and how they are rebuilt.
+//! Streams groups in their shard: how they come, and how they are assigned.
 
 use std::sync::Arc;
 
 use super::members::check_name;
-use super::{Context, Decision, GroupShard, Occupant, Recorded, Step};
+use super::{Context, Decision, GroupShard, Step};
 use crate::consumer::ConsumerHeartbeat;
 use crate::error::GroupError;
-use crate::ledger::GroupType;
-use crate::record::Record;
 use crate::request::Answer;
 use crate::streams::{
     DescribeTopology, DescribedStreamsGroup, StreamsGroup, StreamsHeartbeat, StreamsMembership, StreamsPlan,
     StreamsPlanning,
 };
 use crate::time::Now;
-
-impl Occupant for StreamsGroup {
-    fn id(&self) -> &Arc<str> {
-        &self.id
-    }
-
-    fn wake(&self) -> Option<i64> {
-        self.watch.wake
-    }
-
-    fn held_bytes(&self) -> usize {
-        StreamsGroup::held_bytes(self)
-    }
-}
-
-impl Recorded for StreamsGroup {
-    fn group_type(&self) -> GroupType {
-        GroupType::Streams
-    }
-
-    fn members(&self) -> usize {
-        StreamsGroup::members(self)
-    }
-
-    fn state(&self) -> &'static str {
-        StreamsGroup::state(self)
-    }
-
-    fn tombstones(&self) -> Vec<Record> {
-        StreamsGroup::tombstones(self)
-    }
-
-    fn take_records(&mut self) -> Vec<Record> {
-        StreamsGroup::take_records(self)
-    }
-}
 
 impl<T> GroupShard<T> {
     /// Decides on a StreamsGroupHeartbeat.
@@ -93,11 +55,8 @@ impl<T> GroupShard<T> {
     /// # Errors
     /// There is no such group, or it is of another kind.
     pub fn describe_streams(&self, id: &str) -> Result<DescribedStreamsGroup, GroupError> {
-        Ok(self
-            .streams
-            .get(id)
-            .ok_or_else(|| self.missing(id, GroupError::NoStreamsGroup))?
-            .describe())
+        let described = self.streams.get(id).map(StreamsGroup::describe);
+        described.ok_or_else(|| self.missing(id, GroupError::NoStreamsGroup))
     }
 
     /// The first member makes the group: of nothing, or of a classic one that is empty. If it is refused, all stays as it was.
@@ -113,19 +72,13 @@ impl<T> GroupShard<T> {
         if request.epoch != ConsumerHeartbeat::JOINS || is_taken {
             return Err(self.missing(id, GroupError::NoStreamsGroup));
         }
-        let free_bytes = self.free_bytes();
-        let context = &mut Context {
-            now,
-            config: &self.config,
-            free_bytes,
-            decision,
-        };
+        let context = &mut decision.context(now, &self.config, self.free_bytes());
         let mut group = StreamsGroup::found(Arc::clone(id));
         let membership = group.heartbeat(context, request)?;
         if let Some(mut classic) = self.room.remove(id) {
-            classic.dissolve(context, GroupError::InconsistentProtocol);
+            classic.dissolve(&mut context.decision.answers, GroupError::InconsistentProtocol);
         }
-        context.write_first(id, group.take_records());
+        context.write_first(id, std::mem::take(&mut group.unwritten));
         self.streams.insert(group);
         Ok(membership)
     }
@@ -137,31 +90,6 @@ impl<T> GroupShard<T> {
         decision: &mut Decision<T>,
         act: impl FnOnce(&mut StreamsGroup, &mut Context<'_, T>) -> R,
     ) -> Option<R> {
-        self.with_recorded(
-            now,
-            id,
-            decision,
-            |shard| (&mut shard.streams, &shard.config),
-            act,
-        )
-    }
-
-    /// Makes a streams group anew from the ledger and the writes that the log has, if those know of one.
-    pub(super) fn reseat_streams(&mut self, now: Now, id: &Arc<str>) {
-        let failed = self.streams.remove(id);
-        let written = self.ledger.group(id).and_then(|entry| entry.streams.clone());
-        let mut facts = written.unwrap_or_default();
-        for record in self.flights.records() {
-            if let Record::Streams { group, fact } = record
-                && group == id
-            {
-                facts.apply(fact.clone());
-            }
-        }
-        if !facts.is_vacant() {
-            let mut group = StreamsGroup::restore(Arc::clone(id), &facts, now, &self.config);
-            group.succeed(failed.unwrap_or_default(), now);
-            self.streams.insert(group);
-        }
+        self.with_recorded(now, id, decision, |it| (&mut it.streams, &it.config), act)
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use coordinator::{
     Answer, CommitOffsets, Copartitioned, DescribeTopology, Endpoint, GroupConfig, GroupError, InternalTopic,
-    InvalidTopology, OffsetToCommit, Role, Status, StreamsHeartbeat, StreamsMembership, StreamsSettings,
-    Subtopology, Tasks, Topology, WriteError,
+    InvalidTopology, Machine, OffsetToCommit, Role, Status, StreamsHeartbeat, StreamsMembership,
+    StreamsSettings, Subtopology, Tasks, Topology, WriteError,
 };
 
 use crate::consumers::{Host, SESSION_MS, letters};
@@ -527,6 +527,14 @@ fn members_that_are_out_at_once_go_in_batches_that_any_log_takes() {
         host.flush();
     }
     assert_eq!(host.streams_state(), "Empty");
+}
+
+#[test]
+fn a_group_without_members_counts_for_more_than_its_topology() {
+    let mut host = host(1);
+    host.ask(join("a")).unwrap();
+    host.tells(beat("a", -1), "-1");
+    assert!(host.shard.held_bytes() > 2_048);
 }
 
 #[test]
