@@ -1,25 +1,41 @@
 //! Campaigns: long runs that find what tests do not, each resumable, each with a row in its ledger.
 
-use crate::ledger::Ledger;
+use crate::ledger::{Ledger, RESULTS, commit};
 use crate::run::{cargo, root, run};
 use anyhow::{Context, Result, bail};
 use std::fs;
 use std::process::Command;
 
-/// Foreign clients (`suites`, `interop`, `rolling`, `security`) or faults (`crash`, `chaos`, `operations`, `exactly-once`) for the build that the gate judges.
+/// The campaigns that judge the built binary from outside, by foreign clients or by faults.
+pub(crate) const JUDGES: [&str; 12] = [
+    "conformance",
+    "crash",
+    "chaos",
+    "operations",
+    "scrub",
+    "crowds",
+    "differ",
+    "rolling",
+    "upgrade",
+    "exactly-once",
+    "security",
+    "interop",
+];
+
+/// One of [`JUDGES`], for the build that the gate judges.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     let mut command = judge()?;
     if matches!(campaign, "rolling" | "operations") {
         // Ours is one of the clients.
         run(cargo(JUDGED).args(["--package", "gracchus-client", "--example", "rolling"]))?;
     }
-    command.current_dir(root()).arg(campaign).args(arguments);
-    let ledger = if campaign == "suites" {
-        "conformance"
+    command.current_dir(root());
+    if campaign == "conformance" {
+        command.args(["suites", "--results", RESULTS, "--commit", &commit()?]);
     } else {
-        campaign
-    };
-    Ledger::open(ledger)?.run(&mut command, arguments)
+        command.arg(campaign);
+    }
+    Ledger::open(campaign)?.run(command.args(arguments), arguments)
 }
 
 /// The benchmark: builds what is measured and what measures, unless the arguments bring it along.

@@ -11,6 +11,9 @@ use std::process::{Command, Stdio};
 /// The first line of every ledger.
 const HEAD: &str = "commit\tcampaign\tresult\tfigures";
 
+/// What came of each test of the foreign suites when it was last run.
+pub(crate) const RESULTS: &str = "campaigns/suites.tsv";
+
 /// One ledger.
 pub(crate) struct Ledger {
     path: PathBuf,
@@ -78,11 +81,12 @@ impl Ledger {
     }
 }
 
-/// The commit of the tree, with `+` where the tree differs from it in more than ledgers.
-fn commit() -> Result<String> {
+/// The commit of the tree, with `+` where the tree differs from it in more than ledgers and the page made of them.
+pub(crate) fn commit() -> Result<String> {
     let git = |words: &[&str]| output(Command::new("git").current_dir(root()).args(words));
     let commit = git(&["rev-parse", "--short=10", "HEAD"])?;
-    let changed = git(&["status", "--porcelain", "--", ".", ":!campaigns"])?;
+    let page = ":!docs/generated/features.md";
+    let changed = git(&["status", "--porcelain", "--", ".", ":!campaigns", page])?;
     Ok(format!(
         "{}{}",
         commit.trim(),

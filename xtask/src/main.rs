@@ -26,7 +26,8 @@ const HELP: &str = "cargo xtask CHORE
 
   dist                    one static binary with its manual, completions and unit for systemd, in target/dist and packed
 
-  conformance [ARGS..]    foreign clients against the built binary; ARGS go to its `suites`
+  conformance [ARGS..]    foreign clients against the built binary; ARGS go to its `suites`:
+                          [SUITE..] [--on one,one-tls,three,three-tls,own] [--only PREFIX..] [--again]
   crash [ARGS..]          kill -9 and power cuts under load; ARGS go to its `crash`
   chaos [ARGS..]          nodes, disks and links of a cluster fail under load; ARGS go to its `chaos`
   operations [ARGS..]     a cluster grows, moves, drains, loses disks and restarts under five client libraries, and is
@@ -92,18 +93,7 @@ fn chore() -> Result<()> {
         ("docs", []) => docs::write(),
         ("docs", [check]) if check == "--check" => docs::check(),
         ("dist", []) => dist::dist(),
-        ("conformance", rest) => campaign::conformance("suites", rest),
-        ("crash", rest) => campaign::conformance("crash", rest),
-        ("chaos", rest) => campaign::conformance("chaos", rest),
-        ("operations", rest) => campaign::conformance("operations", rest),
-        ("scrub", rest) => campaign::conformance("scrub", rest),
-        ("crowds", rest) => campaign::conformance("crowds", rest),
-        ("differ", rest) => campaign::conformance("differ", rest),
-        ("rolling", rest) => campaign::conformance("rolling", rest),
-        ("upgrade", rest) => campaign::conformance("upgrade", rest),
-        ("exactly-once", rest) => campaign::conformance("exactly-once", rest),
-        ("security", rest) => campaign::conformance("security", rest),
-        ("interop", rest) => campaign::conformance("interop", rest),
+        (_, rest) if campaign::JUDGES.contains(&chore) => campaign::conformance(chore, rest),
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),
         ("sim", rest) => sim::sim(rest),

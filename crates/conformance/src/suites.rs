@@ -2,7 +2,9 @@
 //!
 //! A suite is a program in `peers/suites` that judges any broker, by its address or by the commands that start it, and prints
 //! a line a test. A test that asks for something not served yet is a named skip in `peers/skips.tsv`; everything else must
-//! score as on Kafka.
+//! score as on Kafka. What came of each test is kept, for `cargo xtask features` to make its page of.
+
+mod results;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,10 +12,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use crate::node::{Node, fresh_dir, output_file};
+use crate::security::certify;
 use crate::three::Three;
+use results::{Outcomes, Results};
 
 /// Where the suites lie: beside this crate's sources.
 const PEERS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers");
@@ -29,7 +33,54 @@ pub(crate) struct Options {
     /// Run only tests whose name starts with one of these.
     #[arg(long, num_args = 1.., value_name = "PREFIX")]
     only: Vec<String>,
+    /// The settings to run them in.
+    #[arg(long, value_delimiter = ',', default_value = "one,own", value_name = "LIST")]
+    on: Vec<Setting>,
+    /// Run also what has a result of this commit. So it is with --only, and where the tree differs from its commit.
+    #[arg(long)]
+    again: bool,
+    /// The file that keeps what came of each test.
+    #[arg(long, requires = "commit", value_name = "FILE")]
+    results: Option<PathBuf>,
+    /// What the binary was built from; with `+` where the tree differs from it.
+    #[arg(long)]
+    commit: Option<String>,
 }
+
+/// What a suite is run against.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Setting {
+    /// One node, but three for the tests that need them.
+    One,
+    /// The same, where clients and brokers speak TLS.
+    OneTls,
+    /// Three nodes, with three copies of each topic that asks for no other number.
+    Three,
+    /// The same, where clients and brokers speak TLS.
+    ThreeTls,
+    /// The only setting of the suites that make their nodes themselves.
+    Own,
+}
+
+impl Setting {
+    fn name(self) -> &'static str {
+        match self {
+            Setting::One => "one",
+            Setting::OneTls => "one-tls",
+            Setting::Three => "three",
+            Setting::ThreeTls => "three-tls",
+            Setting::Own => "own",
+        }
+    }
+}
+
+/// What three nodes are told in the settings of that name.
+const THREE_COPIES: &str = "default.replication.factor=3\noffsets.topic.replication.factor=3\n\
+    transaction.state.log.replication.factor=3\nshare.coordinator.state.topic.replication.factor=3";
+/// The outcome of a test that has passed only at its second try.
+const UNSTEADY: &str = "unsteady";
+/// That of a test of which its suite has said nothing.
+const MISSING: &str = "missing";
 
 struct Suite {
     name: &'static str,
@@ -267,17 +318,30 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
             );
             continue;
         }
-        let score = judge(suite, binary, work, options, &skips)?;
-        good &= score.worse == 0;
-        table.push((suite.name, score));
+        for &setting in options.on.iter().filter(|&&setting| suite.runs_in(setting)) {
+            let name = match setting {
+                Setting::One | Setting::Own => suite.name.to_owned(),
+                _ => format!("{}@{}", suite.name, setting.name()),
+            };
+            let trial = Trial {
+                name,
+                suite,
+                setting,
+                binary,
+                options,
+            };
+            let score = trial.judge(work, &skips)?;
+            good &= score.worse == 0;
+            table.push((trial.name, score));
+        }
     }
     println!(
-        "\n{:<20} {:>14} {:>8} {:>8}",
+        "\n{:<28} {:>14} {:>8} {:>8}",
         "suite", "as on Kafka", "worse", "skipped"
     );
     for (name, score) in &table {
         println!(
-            "{name:<20} {:>14} {:>8} {:>8}",
+            "{name:<28} {:>14} {:>8} {:>8}",
             score.as_kafka, score.worse, score.skipped
         );
     }
@@ -289,131 +353,187 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     Ok(good && !table.is_empty())
 }
 
-/// Runs one suite against a fresh broker and compares.
-fn judge(suite: &Suite, binary: &Path, work: &Path, options: &Options, skips: &[Skip]) -> Result<Score> {
-    let expected = read_results(
-        &Path::new(PEERS)
-            .join("expected")
-            .join(format!("{}.tsv", suite.name)),
-    )?;
-    let mut score = Score::default();
-    let mut wanted = BTreeMap::new();
-    for (test, result) in expected {
-        let named = options.only.is_empty() || options.only.iter().any(|prefix| test.starts_with(prefix));
-        if !named {
-            continue;
+/// One suite in one setting.
+struct Trial<'t> {
+    name: String,
+    suite: &'t Suite,
+    setting: Setting,
+    binary: &'t Path,
+    options: &'t Options,
+}
+
+/// Results by the names of their tests.
+type Tests = BTreeMap<String, TestResult>;
+
+impl Trial<'_> {
+    /// Runs the tests that have no result of this commit yet, and compares all.
+    fn judge(&self, work: &Path, skips: &[Skip]) -> Result<Score> {
+        let options = self.options;
+        let (wanted, skipped) = self.wanted(skips)?;
+        // Nobody knows what a broker at an address was built from.
+        let file = options.results.as_deref().filter(|_| options.bootstrap.is_none());
+        let results = file
+            .zip(options.commit.as_deref())
+            .map(|(file, commit)| Results::new(file, self.suite.name, self.setting.name(), commit));
+        let mut outcomes = match &results {
+            Some(results) if !options.again && options.only.is_empty() => results.settled()?,
+            _ => Outcomes::new(),
+        };
+        outcomes.retain(|test, outcome| wanted.contains_key(test) && outcome != MISSING);
+        let mut left = wanted.clone();
+        left.retain(|test, _| !outcomes.contains_key(test));
+        if !left.is_empty() {
+            let found = self.try_twice(&fresh_dir(&work.join("suites").join(&self.name))?, &left)?;
+            if let Some(results) = &results {
+                results.note(&found)?;
+            }
+            outcomes.extend(found);
         }
-        if let Some(skip) = skips.iter().find(|skip| skip.matches(suite.name, &test)) {
-            println!("{}\t{test}\tskip\t{}", suite.name, skip.reason);
-            score.skipped += 1;
-        } else if matches!(result.outcome.as_str(), "pass" | "skip") {
-            wanted.insert(test, result);
-        } else {
-            println!(
-                "{}\t{test}\tskip\tis itself {} on Apache Kafka",
-                suite.name, result.outcome
-            );
-            score.skipped += 1;
-        }
-    }
-    if wanted.is_empty() {
-        return Ok(score);
-    }
-    let home = fresh_dir(&work.join("suites").join(suite.name))?;
-    let tests = wanted.keys().map(String::as_str).collect();
-    let got = play(suite, binary, &home.join("first"), options, tests)?;
-    let worse: Vec<&str> = wanted
-        .iter()
-        .filter(|(test, want)| !is_as_wanted(&got, test, want))
-        .map(|(test, _)| test.as_str())
-        .collect();
-    // Some checks time each other out on a busy machine, so they get a second try on a broker of their own. A race in
-    // the broker may pass that one too: the first failure is shown and counted.
-    let again = match worse.is_empty() {
-        true => BTreeMap::new(),
-        false => play(suite, binary, &home.join("again"), options, worse)?,
-    };
-    for (test, want) in &wanted {
-        if is_as_wanted(&got, test, want) {
-            score.as_kafka += 1;
-        } else if is_as_wanted(&again, test, want) {
-            score.as_kafka += 1;
-            score.at_second_try += 1;
-            println!(
-                "{}\t{test}\tUNSTEADY\t{}",
-                suite.name,
-                difference(got.get(test), want)
-            );
-        } else {
+        let mut score = Score {
+            skipped,
+            ..Score::default()
+        };
+        for (test, want) in &wanted {
+            let outcome = outcomes.get(test).map_or(MISSING, String::as_str);
+            if [want.outcome.as_str(), "pass", UNSTEADY].contains(&outcome) {
+                score.as_kafka += 1;
+                score.at_second_try += usize::from(outcome == UNSTEADY);
+                continue;
+            }
             score.worse += 1;
-            println!(
-                "{}\t{test}\tWORSE\t{}",
-                suite.name,
-                difference(again.get(test), want)
+            if !left.contains_key(test) {
+                println!("{}\t{test}\tWORSE\t{outcome} in an earlier run", self.name);
+            }
+        }
+        Ok(score)
+    }
+
+    /// The tests that are judged, with what Apache Kafka scores; and how many of those asked for are not.
+    fn wanted(&self, skips: &[Skip]) -> Result<(Tests, usize)> {
+        let (suite, only) = (self.suite.name, &self.options.only);
+        let mut tests = read_results(Path::new(&format!("{PEERS}/expected/{suite}.tsv")))?;
+        tests.retain(|test, _| only.is_empty() || only.iter().any(|prefix| test.starts_with(prefix)));
+        let asked = tests.len();
+        tests.retain(|test, result| {
+            let holds = |skip: &&Skip| skip.holds_in(self.setting) && skip.matches(suite, test);
+            let reason = match (skips.iter().find(holds), result.outcome.as_str()) {
+                (Some(skip), _) => skip.reason.clone(),
+                (None, "pass" | "skip") => return true,
+                (None, outcome) => format!("is itself {outcome} on Apache Kafka"),
+            };
+            println!("{}\t{test}\tskip\t{reason}", self.name);
+            false
+        });
+        let skipped = asked - tests.len();
+        Ok((tests, skipped))
+    }
+
+    /// Some checks time each other out on a busy machine, so they get a second try on a broker of their own. A race in
+    /// the broker may pass that one too: the first failure is shown and counted.
+    fn try_twice(&self, home: &Path, wanted: &Tests) -> Result<Outcomes> {
+        let got = self.play(&home.join("first"), wanted.keys().map(String::as_str).collect())?;
+        let worse: Vec<&str> = wanted
+            .iter()
+            .filter(|(test, want)| !is_as_wanted(&got, test, want))
+            .map(|(test, _)| test.as_str())
+            .collect();
+        let again = match worse.is_empty() {
+            true => Tests::new(),
+            false => self.play(&home.join("again"), worse)?,
+        };
+        let mut outcomes = Outcomes::new();
+        for (test, want) in wanted {
+            let (first, second) = (got.get(test), again.get(test));
+            let outcome = if is_as_wanted(&got, test, want) {
+                outcome_of(first)
+            } else if is_as_wanted(&again, test, want) {
+                println!("{}\t{test}\tUNSTEADY\t{}", self.name, difference(first, want));
+                match outcome_of(second) {
+                    "pass" => UNSTEADY,
+                    skipped => skipped,
+                }
+            } else {
+                println!("{}\t{test}\tWORSE\t{}", self.name, difference(second, want));
+                outcome_of(second)
+            };
+            outcomes.insert(test.clone(), outcome.to_owned());
+        }
+        Ok(outcomes)
+    }
+
+    /// Runs tests on the brokers they ask for; the output of each stage stays in a folder under `home`.
+    fn play(&self, home: &Path, mut tests: Vec<&str>) -> Result<Tests> {
+        if let Some(address) = &self.options.bootstrap {
+            return self.suite.call(&[address], &fresh_dir(home)?, &[], &tests, None);
+        }
+        let mut results = Tests::new();
+        for (number, stage) in self.suite.stages.iter().enumerate() {
+            let here: Vec<&str> = tests.extract_if(.., |test| stage.takes(test)).collect();
+            if !here.is_empty() {
+                results.extend(self.play_on(stage, &fresh_dir(&home.join(number.to_string()))?, &here)?);
+            }
+        }
+        Ok(results)
+    }
+
+    fn play_on(&self, stage: &Stage, home: &Path, tests: &[&str]) -> Result<Tests> {
+        let (suite, binary) = (self.suite, self.binary);
+        let has_three = matches!(self.setting, Setting::Three | Setting::ThreeTls);
+        let authority = matches!(self.setting, Setting::OneTls | Setting::ThreeTls).then_some(home);
+        let tls = authority.map(certify).transpose()?;
+        let mut settings = [suite.settings, stage.settings].concat();
+        settings.extend(has_three.then_some(THREE_COPIES));
+        settings.extend(tls.as_deref());
+        let call = |nodes: &[&str]| suite.call(nodes, home, stage.flags, tests, authority);
+        let has_lived = |node: &mut Node| -> Result<()> {
+            let log = node.log();
+            ensure!(
+                node.is_running(),
+                "a broker died under {}; see {}",
+                self.name,
+                log.display()
             );
-        }
-    }
-    Ok(score)
-}
-
-fn difference(got: Option<&TestResult>, want: &TestResult) -> String {
-    let (outcome, detail) = got.map_or(("missing", ""), |got| (&*got.outcome, &*got.detail));
-    format!("{} on Apache Kafka, {outcome} here\t{detail}", want.outcome)
-}
-
-/// Whether a test came out as on Apache Kafka, or better.
-fn is_as_wanted(got: &BTreeMap<String, TestResult>, test: &str, want: &TestResult) -> bool {
-    got.get(test)
-        .is_some_and(|found| found.outcome == want.outcome || found.outcome == "pass")
-}
-
-/// Runs tests on the brokers they ask for; the output of each stage stays in a folder under `home`.
-fn play(
-    suite: &Suite,
-    binary: &Path,
-    home: &Path,
-    options: &Options,
-    mut tests: Vec<&str>,
-) -> Result<BTreeMap<String, TestResult>> {
-    if let Some(address) = &options.bootstrap {
-        return suite.call(&[address], &fresh_dir(home)?, &[], &tests);
-    }
-    let mut results = BTreeMap::new();
-    for (number, stage) in suite.stages.iter().enumerate() {
-        let here: Vec<&str> = tests.extract_if(.., |test| stage.takes(test)).collect();
-        if here.is_empty() {
-            continue;
-        }
-        let home = fresh_dir(&home.join(number.to_string()))?;
-        let settings = [suite.settings, stage.settings].concat();
-        match stage.nodes {
+            Ok(())
+        };
+        let first = match stage.nodes {
             Nodes::Own => {
                 let binary = binary.display();
                 let run = format!("'{binary}' server $CONFIG");
                 let format = format!("'{binary}' storage format -t $CLUSTER_ID -c $CONFIG $FORMAT_ARGS");
-                let nodes = ["--node", &run, "--format", &format];
-                results.extend(suite.call(&nodes, &home, stage.flags, &here)?);
+                return call(&["--node", &run, "--format", &format]);
             }
-            Nodes::Three => {
-                let three = Three::start(binary, &home, &settings)?;
-                results.extend(suite.call(&[&three.bootstrap()], &home, stage.flags, &here)?);
-            }
-            Nodes::One { id } => {
-                let mut node = Node::with_id(id, binary, &home, &home.join("data"), &settings)?;
+            Nodes::One { id } if !has_three => {
+                let mut node = Node::with_id(id, binary, home, &home.join("data"), &settings)?;
                 node.format()?;
                 node.start()?;
-                results.extend(suite.call(&[node.bootstrap()], &home, stage.flags, &here)?);
-                ensure!(
-                    node.is_running(),
-                    "the broker died under {}; see {}",
-                    suite.name,
-                    node.log().display()
-                );
+                let results = call(&[node.bootstrap()])?;
+                has_lived(&mut node)?;
                 node.stop()?;
+                return Ok(results);
             }
-        }
+            Nodes::One { id } => id,
+            Nodes::Three => 1,
+        };
+        let mut three = Three::start_from(first, &[], [binary; 3], home, &settings)?;
+        let results = call(&[&three.bootstrap()])?;
+        (0..3).try_for_each(|number| has_lived(three.node(number)?))?;
+        Ok(results)
     }
-    Ok(results)
+}
+
+fn outcome_of(got: Option<&TestResult>) -> &str {
+    got.map_or(MISSING, |got| got.outcome.as_str())
+}
+
+fn difference(got: Option<&TestResult>, want: &TestResult) -> String {
+    let (outcome, detail) = (outcome_of(got), got.map_or("", |got| got.detail.as_str()));
+    format!("{} on Apache Kafka, {outcome} here\t{detail}", want.outcome)
+}
+
+/// Whether a test came out as on Apache Kafka, or better.
+fn is_as_wanted(got: &Tests, test: &str, want: &TestResult) -> bool {
+    got.get(test)
+        .is_some_and(|found| found.outcome == want.outcome || found.outcome == "pass")
 }
 
 impl Suite {
@@ -429,14 +549,21 @@ impl Suite {
         }
     }
 
-    /// Runs the suite's program; `nodes` says where its brokers are, or how it makes them.
+    fn runs_in(&self, setting: Setting) -> bool {
+        let has_own = self.stages.iter().any(|stage| matches!(stage.nodes, Nodes::Own));
+        has_own == (setting == Setting::Own)
+    }
+
+    /// Runs the suite's program; `nodes` says where its brokers are, or how it makes them. With TLS, `authority` is the
+    /// folder of their certificates.
     fn call(
         &self,
         nodes: &[&str],
         home: &Path,
         flags: &[&str],
         tests: &[&str],
-    ) -> Result<BTreeMap<String, TestResult>> {
+        authority: Option<&Path>,
+    ) -> Result<Tests> {
         let output = home.join("results.tsv");
         let unset = self
             .environment
@@ -447,6 +574,7 @@ impl Suite {
             .args(flags)
             .args(self.select(tests))
             .envs(unset.copied())
+            .envs(authority.map(|folder| ("PEERS_TLS", folder)))
             .stdin(Stdio::null())
             .stdout(output_file(&output)?)
             .stderr(output_file(&home.join("suite.log"))?)
@@ -486,13 +614,14 @@ fn word(test: &str) -> &str {
     name.split('[').next().unwrap_or(name)
 }
 
+#[derive(Clone)]
 struct TestResult {
     outcome: String,
     detail: String,
 }
 
 /// Lines of `name<TAB>result<TAB>...`; other lines are the suite's own talk.
-fn read_results(path: &Path) -> Result<BTreeMap<String, TestResult>> {
+fn read_results(path: &Path) -> Result<Tests> {
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let mut results = BTreeMap::new();
     for line in text.lines() {
@@ -512,11 +641,17 @@ fn read_results(path: &Path) -> Result<BTreeMap<String, TestResult>> {
 
 struct Skip {
     suite: String,
+    /// A glob over their names.
+    settings: String,
     pattern: String,
     reason: String,
 }
 
 impl Skip {
+    fn holds_in(&self, setting: Setting) -> bool {
+        glob_matches(&self.settings, setting.name())
+    }
+
     fn matches(&self, suite: &str, test: &str) -> bool {
         self.suite == suite && glob_matches(&self.pattern, test)
     }
@@ -527,11 +662,15 @@ fn read_skips() -> Result<Vec<Skip>> {
     text.lines()
         .filter(|line| !line.starts_with('#') && !line.is_empty())
         .map(|line| match line.split('\t').collect::<Vec<_>>().as_slice() {
-            [suite, pattern, reason] if !reason.is_empty() => Ok(Skip {
-                suite: (*suite).to_owned(),
-                pattern: (*pattern).to_owned(),
-                reason: (*reason).to_owned(),
-            }),
+            &[suite, pattern, reason] if !reason.is_empty() => {
+                let (suite, settings) = suite.split_once('@').unwrap_or((suite, "*"));
+                Ok(Skip {
+                    suite: suite.to_owned(),
+                    settings: settings.to_owned(),
+                    pattern: pattern.to_owned(),
+                    reason: reason.to_owned(),
+                })
+            }
             _ => anyhow::bail!("skips.tsv: every line is suite, pattern and reason: {line:?}"),
         })
         .collect()
@@ -586,6 +725,8 @@ mod tests {
                 .join("expected")
                 .join(format!("{}.tsv", skip.suite));
             let known = read_results(&expected).unwrap();
+            let settings = Setting::value_variants();
+            assert!(settings.iter().any(|&it| skip.holds_in(it)), "{}", skip.settings);
             assert!(
                 known.keys().any(|test| skip.matches(&skip.suite, test)),
                 "{} {}",

@@ -42,23 +42,34 @@ impl Three {
         home: &Path,
         settings: &[&str],
     ) -> Result<Three> {
+        Three::start_from(1, words, binaries, home, settings)
+    }
+
+    /// The same with ids that begin at `first`.
+    pub(crate) fn start_from(
+        first: u32,
+        words: &[&str],
+        binaries: [&Path; 3],
+        home: &Path,
+        settings: &[&str],
+    ) -> Result<Three> {
         let port = free_ports()?;
-        let controller = |id: u16| port + id - 1 + TO_CONTROLLER;
-        let voters = (1..=NODES).map(|id| format!("{id}@127.0.0.1:{}", controller(id)));
+        let ids_and_ports = || (first..).zip(port..port + NODES);
+        let voters = ids_and_ports().map(|(id, port)| format!("{id}@127.0.0.1:{}", port + TO_CONTROLLER));
         let quorum = format!(
             "controller.quorum.voters={}",
             voters.collect::<Vec<_>>().join(",")
         );
         let mut nodes = Vec::new();
-        for (id, binary) in (1..=NODES).zip(binaries) {
-            let own = format!("PLAINTEXT://127.0.0.1:{}", port + id - 1);
+        for ((id, port), binary) in ids_and_ports().zip(binaries) {
+            let own = format!("PLAINTEXT://127.0.0.1:{port}");
             let listeners = format!(
                 "listeners={own},CONTROLLER://127.0.0.1:{}\nadvertised.listeners={own}",
-                controller(id)
+                port + TO_CONTROLLER
             );
             let home = home.join(id.to_string());
             let all = [&[&*quorum, &*listeners], settings].concat();
-            let node = Node::with_id(id.into(), binary, &home, &home.join("data"), &all)?;
+            let node = Node::with_id(id, binary, &home, &home.join("data"), &all)?;
             let mut node = node.under(words.iter().map(|&word| word.into()).collect());
             node.format()?;
             node.launch()?;

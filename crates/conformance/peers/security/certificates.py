@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""An authority and what it issues, by openssl, as files of a folder: certificates.py FOLDER makes those of a node."""
+"""An authority and what it issues, by openssl, as files of a folder: certificates.py FOLDER makes those of a node,
+and java.properties for the clients that trust it."""
 import os, pathlib, subprocess, sys, time
 
 EC, RSA = "ec -pkeyopt ec_paramgen_curve:P-256", "rsa:2048"
@@ -55,3 +56,4 @@ def of_a_node():
 if __name__ == "__main__":
     os.chdir(sys.argv[1])
     print(of_a_node(), end="")
+    pathlib.Path("java.properties").write_text(f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={os.getcwd()}/authority.crt\n")

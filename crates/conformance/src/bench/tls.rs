@@ -1,6 +1,6 @@
 //! What TLS costs. The load is `peers/bench/tls`: the librdkafka of `bench/load` has none.
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 
 use super::Bench;
 use super::ledger::Figures;
@@ -8,6 +8,7 @@ use super::session::{Session, finish, number, put, start};
 use super::subject::Subject;
 use crate::node::fresh_dir;
 use crate::script::Script;
+use crate::security::certify;
 
 const RECORDS: u64 = 100_000;
 const SIZE: u64 = 8_000;
@@ -15,20 +16,7 @@ const SIZE: u64 = 8_000;
 /// Produces and reads back, on a broker whose one listener for clients keeps its name and speaks TLS.
 pub(super) fn produce_and_consume(bench: &Bench, subject: Subject) -> Result<Figures> {
     let secrets = fresh_dir(&bench.home.join("certificates"))?;
-    let made = Script::command("security/certificates.py")
-        .arg(&secrets)
-        .output()?;
-    ensure!(
-        made.status.success(),
-        "no certificates: {}",
-        String::from_utf8_lossy(&made.stderr).trim()
-    );
-    let settings = [
-        "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:SSL",
-        "inter.broker.listener.name=PLAINTEXT",
-        &String::from_utf8(made.stdout)?,
-    ];
-    let session = Session::new(bench, subject.start(bench, &settings)?);
+    let session = Session::new(bench, subject.start(bench, &[&certify(&secrets)?])?);
     let gigabytes = (RECORDS * SIZE) as f64 / 1e9;
     let mut figures = Figures::new();
     // The last pass counts. A Java virtual machine is slow at ciphers until it has compiled them.

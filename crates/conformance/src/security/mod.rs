@@ -65,6 +65,22 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     Ok(all_well)
 }
 
+/// Fills a folder with an authority and a certificate of it. Returns the lines of server.properties with which the one
+/// listener for clients and brokers keeps its name and speaks TLS.
+pub(crate) fn certify(folder: &Path) -> Result<String> {
+    let made = Script::command("security/certificates.py").arg(folder).output()?;
+    ensure!(
+        made.status.success(),
+        "no certificates: {}",
+        String::from_utf8_lossy(&made.stderr).trim()
+    );
+    Ok(format!(
+        "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:SSL\n\
+         inter.broker.listener.name=PLAINTEXT\n{}",
+        String::from_utf8(made.stdout)?
+    ))
+}
+
 /// A line of the judge. Its counts and what was measured go into the ledger, behind a tab.
 fn shown(part: &str, line: &str) -> String {
     if !line.contains('\t') {
