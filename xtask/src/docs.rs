@@ -1,5 +1,7 @@
-//! `docs/generated`: pages the binary writes about itself from its own tables, so that they cannot drift.
+//! `docs/generated`: pages the binary writes about itself from its own tables, so that they cannot drift; and the
+//! page of features.
 
+use crate::features;
 use crate::run::{cargo, output, root, run};
 use anyhow::{Context, Result, bail};
 use std::fs;
@@ -12,6 +14,14 @@ const PAGES: &[(&str, &str)] = &[
     ("bounds.md", "bounds"),
     ("command-line.md", "command-line"),
 ];
+
+/// The page that is not the binary's.
+const FEATURES: &str = "features.md";
+
+/// Writes that one.
+pub(crate) fn write_features() -> Result<()> {
+    Ok(fs::write(folder().join(FEATURES), features::page()?)?)
+}
 
 /// Writes the pages.
 pub(crate) fn write() -> Result<()> {
@@ -54,5 +64,6 @@ fn pages() -> Result<Vec<(&'static str, String)>> {
                 .with_context(|| format!("gracchus reference {word}"))?;
             Ok((*file, text))
         })
+        .chain([features::page().map(|text| (FEATURES, text))])
         .collect()
 }

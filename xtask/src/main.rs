@@ -7,6 +7,7 @@ mod campaign;
 mod changed;
 mod dist;
 mod docs;
+mod features;
 mod ledger;
 mod run;
 mod sim;
@@ -23,6 +24,7 @@ const HELP: &str = "cargo xtask CHORE
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs
   tidy                    layers, sizes, the index of ARCHITECTURE.md, the opening of files; prints the lines of each room
   docs [--check]          writes docs/generated from the binary's own tables, or says whether it is current
+  features                writes docs/generated/features.md alone, from what the suites found last; builds no broker
 
   dist                    one static binary with its manual, completions and unit for systemd, in target/dist and packed
 
@@ -92,6 +94,7 @@ fn chore() -> Result<()> {
         ("tidy", []) => tidy::tidy(&run::root()),
         ("docs", []) => docs::write(),
         ("docs", [check]) if check == "--check" => docs::check(),
+        ("features", []) => docs::write_features(),
         ("dist", []) => dist::dist(),
         (_, rest) if campaign::JUDGES.contains(&chore) => campaign::conformance(chore, rest),
         ("bench", rest) => campaign::bench(rest),

@@ -10,9 +10,9 @@ mod sizes;
 mod source;
 
 pub(crate) use layers::{PREFIX, Package, packages};
+pub(crate) use source::Source;
 
 use anyhow::{Result, bail};
-use source::Source;
 use std::path::Path;
 
 /// Something out of order.

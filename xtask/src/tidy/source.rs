@@ -60,6 +60,13 @@ impl Source {
         has("tests") || has("tests.rs") || has("benches") || has("examples") || self.path.starts_with("fuzz/")
     }
 
+    /// The names of its tests.
+    pub(crate) fn test_names(&self) -> impl Iterator<Item = &str> {
+        let marks = ["#[test]", "#[tokio::test"].into_iter();
+        let marked = marks.flat_map(|mark| self.masked.split(mark).skip(1));
+        marked.filter_map(|rest| rest.split_once("fn ")?.1.split('(').next())
+    }
+
     /// Lines of code outside tests.
     pub(crate) fn code_lines(&self) -> usize {
         if self.is_test() {
