@@ -4,29 +4,19 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
 use crate::node::{Node, free_port, fresh_dir, output_file};
+use crate::program::{Owned, Printed as _};
 
 const DASHBOARD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/grafana/gracchus.json");
 const TOPIC: &str = "watched";
 /// For how long a curve may be empty: rates need two looks at a broker, and some values are those of its last minute.
 const PATIENCE: Duration = Duration::from_secs(60);
-
-/// A process that ends with the run.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 /// Runs a broker with a little traffic, and asks Prometheus for each curve.
 pub(crate) fn run(binary: &Path, work: &Path) -> Result<bool> {
@@ -65,7 +55,7 @@ pub(crate) fn run(binary: &Path, work: &Path) -> Result<bool> {
 }
 
 /// A Prometheus that looks at the broker twice a second.
-fn prometheus(home: &Path, target: &str, port: u16) -> Result<Running> {
+fn prometheus(home: &Path, target: &str, port: u16) -> Result<Owned> {
     let config = home.join("prometheus.yml");
     fs::write(
         &config,
@@ -87,7 +77,7 @@ fn prometheus(home: &Path, target: &str, port: u16) -> Result<Running> {
         .stderr(output)
         .spawn()
         .context("prometheus is needed (Debian's package prometheus)")?;
-    let running = Running(child);
+    let running = Owned(child);
     let deadline = Instant::now() + PATIENCE;
     // It listens before it has opened its storage, and refuses queries until then.
     while has_values(port, "up").is_err() {
@@ -122,32 +112,19 @@ fn curves() -> Result<Vec<String>> {
 }
 
 /// A group of one member, which reads for as long as the run lasts.
-fn consumer(binary: &Path, node: &Node) -> Result<Running> {
+fn consumer(binary: &Path, node: &Node) -> Result<Owned> {
     let child = Command::new(binary)
-        .args([
-            "consume",
-            TOPIC,
-            "--group",
-            "watchers",
-            "--from-beginning",
-            "-b",
-            node.bootstrap(),
-        ])
+        .args(["consume", TOPIC, "--group", "watchers", "--from-beginning"])
+        .args(["-b", node.bootstrap()])
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()?;
-    Ok(Running(child))
+    Ok(Owned(child))
 }
 
 fn produce(binary: &Path, node: &Node) -> Result<()> {
-    let status = Command::new(binary)
-        .args(["produce", TOPIC, "--value", "seen", "-b", node.bootstrap()])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status()?;
-    ensure!(status.success(), "gracchus produce failed");
-    Ok(())
+    let words = ["produce", TOPIC, "--value", "seen", "-b", node.bootstrap()];
+    Command::new(binary).args(words).printed().map(drop)
 }
 
 fn has_values(port: u16, expression: &str) -> Result<bool> {

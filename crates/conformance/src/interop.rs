@@ -16,6 +16,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, ValueEnum};
 
 use crate::node::{Node, fresh_dir, output_file};
+use crate::program::Printed as _;
 use crate::three::KAFKA;
 
 const COMMITTED_OFFSET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/committed.py");
@@ -317,18 +318,5 @@ fn kcat(node: &Node, arguments: &[&str]) -> Result<String> {
 
 /// Runs a program to its end and gives what it printed; an error when it failed.
 fn call(program: &str, arguments: &[&str]) -> Result<String> {
-    let output = Command::new(program)
-        .args(arguments)
-        .stdin(Stdio::null())
-        .output()
-        .with_context(|| format!("cannot run {program}"))?;
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
-    if !output.status.success() {
-        bail!(
-            "{program} {}: {}",
-            arguments.join(" "),
-            String::from_utf8_lossy(&output.stderr).trim()
-        );
-    }
-    Ok(printed)
+    Command::new(program).args(arguments).printed()
 }

@@ -16,6 +16,7 @@ mod interop;
 mod layout;
 mod node;
 mod operations;
+mod program;
 mod raw;
 mod rolling;
 mod script;

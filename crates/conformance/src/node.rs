@@ -10,8 +10,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::program::Printed as _;
+
 /// In place of a binary of ours: Apache Kafka.
 pub(crate) const KAFKA_NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/kafka-node");
+const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
 /// The line that harnesses wait for.
 const READY: &str = "Kafka Server started";
 /// The longest start that counts as a start.
@@ -124,25 +127,12 @@ impl Node {
 
     /// The same with more arguments.
     pub(crate) fn format_with(&self, arguments: &[&str]) -> Result<()> {
-        let output = Command::new(&self.binary)
-            .args([
-                "storage",
-                "format",
-                "--ignore-formatted",
-                "-t",
-                "MkU3OEVBNTcwNTJENDM2Qg",
-                "-c",
-            ])
+        Command::new(&self.binary)
+            .args(["storage", "format", "--ignore-formatted", "-t", CLUSTER_ID, "-c"])
             .arg(self.properties())
             .args(arguments)
-            .output()?;
-        if !output.status.success() {
-            bail!(
-                "format failed: {}",
-                String::from_utf8_lossy(&output.stderr).trim()
-            );
-        }
-        Ok(())
+            .printed()
+            .map(drop)
     }
 
     /// Starts the process without waiting for it to serve.

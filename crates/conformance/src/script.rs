@@ -2,15 +2,16 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{ChildStdout, Command, Stdio};
 
 use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::node::output_file;
+use crate::program::Owned;
 
 /// A script that runs until it is finished or dropped.
 pub(crate) struct Script {
-    child: Child,
+    child: Owned,
     answers: BufReader<ChildStdout>,
     log: PathBuf,
 }
@@ -30,13 +31,17 @@ impl Script {
             .spawn()
             .with_context(|| format!("cannot start {}", command.get_program().display()))?;
         let answers = BufReader::new(child.stdout.take().context("the output is a pipe")?);
-        let mut script = Script { child, answers, log };
+        let mut script = Script {
+            child: Owned(child),
+            answers,
+            log,
+        };
         script.hears("started")?;
         Ok(script)
     }
 
     pub(crate) fn say(&mut self, order: &str) -> Result<()> {
-        let stdin = self.child.stdin.as_mut().context("the input is a pipe")?;
+        let stdin = self.child.0.stdin.as_mut().context("the input is a pipe")?;
         writeln!(stdin, "{order}")
             .with_context(|| format!("a script takes no orders; see {}", self.log.display()))
     }
@@ -58,7 +63,7 @@ impl Script {
 
     /// An error when it has given up.
     pub(crate) fn check(&mut self) -> Result<()> {
-        match self.child.try_wait()? {
+        match self.child.0.try_wait()? {
             Some(status) if !status.success() => {
                 bail!("a script ended with {status}; see {}", self.log.display())
             }
@@ -68,21 +73,12 @@ impl Script {
 
     /// Closes its input, and waits for its end.
     pub(crate) fn finish(&mut self) -> Result<()> {
-        self.child.wait()?;
+        self.child.0.wait()?;
         self.check()
     }
 
     /// Ends it at once.
     pub(crate) fn abandon(&mut self) -> Result<()> {
-        self.child.kill()?;
-        self.child.wait()?;
-        Ok(())
-    }
-}
-
-impl Drop for Script {
-    fn drop(&mut self) {
-        // One that is already gone is what is wanted.
-        let _ = self.abandon();
+        self.child.kill()
     }
 }

@@ -9,9 +9,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 
 use crate::chaos::load::Notes;
+use crate::program::Printed as _;
 use crate::script::Script;
 
 const COMPACTED: &str = "thinned-compacted";
@@ -158,39 +159,14 @@ pub(crate) fn has_file(data: &Path, extension: &str) -> bool {
 }
 
 fn read(bootstrap: &str, topic: &str, anomalies: &mut Vec<String>) -> Result<Records> {
-    let output = Command::new("timeout")
-        .args([
-            "120",
-            "kcat",
-            "-b",
-            bootstrap,
-            "-m",
-            "60",
-            "-t",
-            topic,
-            "-CeqZ",
-            "-o",
-            "beginning",
-        ])
-        .args([
-            "-X",
-            "auto.offset.reset=earliest",
-            "-X",
-            "check.crcs=true",
-            "-X",
-            "fetch.wait.max.ms=20",
-        ])
-        .args(["-f", "%t %p %o %k %s\n"])
-        .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(
-        output.status.success(),
-        "kcat cannot read {topic} ({}): {}",
-        output.status,
-        said.trim()
+    let words = format!(
+        "120 kcat -b {bootstrap} -m 60 -t {topic} -CeqZ -o beginning -X auto.offset.reset=earliest -X check.crcs=true \
+         -X fetch.wait.max.ms=20"
     );
+    let mut kcat = Command::new("timeout");
+    kcat.args(words.split(' ')).args(["-f", "%t %p %o %k %s\n"]);
     let mut records = Records::new();
-    take(&String::from_utf8(output.stdout)?, topic, &mut records, anomalies)?;
+    take(&kcat.printed()?, topic, &mut records, anomalies)?;
     Ok(records)
 }
 

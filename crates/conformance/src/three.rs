@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::node::Node;
+use crate::program::Printed as _;
 
 /// The script that fetches, starts and calls Apache Kafka.
 pub(crate) const KAFKA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/kafka");
@@ -95,12 +96,9 @@ impl Three {
         start
             .args([NODES.to_string(), three.port.to_string()])
             .args(settings);
-        let output = start.output()?;
-        ensure!(
-            output.status.success(),
-            "Apache Kafka did not start; see {}",
-            home.display()
-        );
+        start
+            .printed()
+            .with_context(|| format!("Apache Kafka did not start; see {}", home.display()))?;
         Ok(three)
     }
 
@@ -165,10 +163,7 @@ impl Three {
 
 impl Drop for Three {
     fn drop(&mut self) {
-        // The run is over; what is left is removed with the folder of the next one.
-        for node in &mut self.nodes {
-            let _ = node.kill();
-        }
+        // Ours end by themselves. What is left is removed with the folder of the next run.
         if self.nodes.is_empty() {
             let _ = Command::new(KAFKA).arg("stop").arg(&self.home).status();
         }

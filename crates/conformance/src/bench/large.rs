@@ -16,6 +16,7 @@ use super::process::{peak_resident_mb, tree_cpu};
 use super::session::{Session, finish, number, put, start as start_load};
 use super::subject::{Running, Subject};
 use crate::node::{KAFKA_NODE, fresh_dir};
+use crate::program::Printed as _;
 
 const BATCHES: &[&str] = &["acks=all", "linger.ms=5", "batch.size=65536"];
 /// Of the topic that is compacted.
@@ -80,13 +81,7 @@ fn split(words: &str) -> Vec<&str> {
 fn configure(session: &Session<'_>, words: &str) -> Result<()> {
     let mut command = Command::new(&session.bench.binary);
     command.args(["config", "set", "-b", session.running.bootstrap()]);
-    let output = command.args(split(words)).output()?;
-    ensure!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&output.stderr).trim()
-    );
-    Ok(())
+    command.args(split(words)).printed().map(drop)
 }
 
 /// The segments in a folder, oldest first.

@@ -3,16 +3,17 @@
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
-use std::process::Child;
+use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use rustix::fs::{Advice, fadvise};
 
 use super::ledger::Figures;
 use super::rows::Produce;
 use super::session::{Session, finish, number, produce_words, put, start};
+use crate::program::Owned;
 
 const KIB: Produce = Produce {
     partitions: 4,
@@ -28,29 +29,20 @@ const KIB: Produce = Produce {
 /// A producer that was just started has its connections, and sends at its rate, after so long.
 const STREAM_RUNS_AFTER: Duration = Duration::from_secs(1);
 
-/// Connections that do nothing, until dropped.
-pub(super) struct Held(Child);
-
-impl Held {
-    /// Starts `load idle` or `load slow` and waits until its connections stand.
-    pub(super) fn start(mut command: std::process::Command) -> Result<Held> {
-        let mut child = start(&mut command)?;
-        let mut line = String::new();
-        BufReader::new(child.stdout.take().context("the output is a pipe")?).read_line(&mut line)?;
-        let held = Held(child);
-        if !line.contains("ready") {
-            anyhow::bail!("the connections could not be made");
-        }
-        Ok(held)
-    }
+/// Starts `load idle` or `load slow` and waits until its connections stand. They do nothing, until this is dropped.
+fn hold(mut command: Command) -> Result<Owned> {
+    let (mut held, mut line) = (Owned(start(&mut command)?), String::new());
+    BufReader::new(held.0.stdout.take().context("the output is a pipe")?).read_line(&mut line)?;
+    ensure!(line.contains("ready"), "the connections could not be made");
+    Ok(held)
 }
 
-impl Drop for Held {
-    fn drop(&mut self) {
-        // It may have gone by itself, which is as well.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// So many connections that ask nothing.
+pub(super) fn hold_idle(session: &Session<'_>, connections: &str) -> Result<Owned> {
+    let mut idle = Command::new(session.bench.tools.join("load"));
+    idle.args(["idle", "--connections", connections]);
+    idle.args(["--bootstrap", session.running.bootstrap()]);
+    hold(idle)
 }
 
 /// Many producers beside idle connections, against few that send as much.
@@ -73,15 +65,7 @@ pub(super) fn crowd(session: &Session<'_>) -> Result<Figures> {
         })
     };
     let few = p99("4", 12_207)?;
-    let mut idle = std::process::Command::new(session.bench.tools.join("load"));
-    idle.args([
-        "idle",
-        "--connections",
-        "1000",
-        "--bootstrap",
-        session.running.bootstrap(),
-    ]);
-    let held = Held::start(idle)?;
+    let held = hold_idle(session, "1000")?;
     let many = p99("50", 977)?;
     drop(held);
     let mut figures = Figures::new();
@@ -176,7 +160,7 @@ pub(super) fn slow_consumers(session: &Session<'_>) -> Result<Figures> {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         session.load(&words, topic, 4, stock.settings)?;
         let before = session.resident_mb()?;
-        let held = Held::start(session.command(&["slow", "--connections", "50"], topic, 4, &[]))?;
+        let held = hold(session.command(&["slow", "--connections", "50"], topic, 4, &[]))?;
         let (more, used) = session.metered(|| {
             let mut most = session.resident_mb()?;
             for _ in 0..20 {

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result};
 
 use super::Bench;
 use super::ledger::Figures;
-use super::mixed::Held;
+use super::mixed::hold_idle;
 use super::process::tree_cpu;
 use super::session::{Session, finish_whatever_failed, number, put, start as start_load};
 use super::subject::Subject;
@@ -54,15 +54,7 @@ pub(super) fn idle(bench: &Bench, subject: Subject) -> Result<Figures> {
     const SECONDS: u64 = 60;
     let session = Session::new(bench, subject.start(bench, &[])?);
     session.create("many", 1_000, &[])?;
-    let mut command = std::process::Command::new(bench.tools.join("load"));
-    command.args([
-        "idle",
-        "--connections",
-        "5000",
-        "--bootstrap",
-        session.running.bootstrap(),
-    ]);
-    let held = Held::start(command)?;
+    let held = hold_idle(&session, "5000")?;
     thread::sleep(Duration::from_secs(3));
     let pid = session.running.pid()?;
     let before = tree_cpu(pid)?;

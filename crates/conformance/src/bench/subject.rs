@@ -5,10 +5,10 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,7 @@ use super::java::KAFKA;
 use super::process::Stray;
 use super::rows::{Row, Work};
 use crate::node::{Node, free_port, fresh_dir, output_file};
+use crate::program::{Owned, Printed as _};
 
 /// So far above the port of Apache Kafka's broker is that of its controller.
 const KAFKA_CONTROLLER: u16 = 101;
@@ -101,11 +102,7 @@ impl Subject {
             Subject::Kafka | Subject::KafkaFlush => Running::kafka(self, dir, settings),
             Subject::Ceiling | Subject::CeilingDurable => self.start_ceiling(bench, 1),
             Subject::Tansu => {
-                let found = Command::new(TANSU).output().context("peers/tansu")?;
-                if !found.status.success() {
-                    bail!("no Tansu: {}", String::from_utf8_lossy(&found.stderr).trim());
-                }
-                let binary = String::from_utf8(found.stdout)?;
+                let binary = Command::new(TANSU).printed().context("no Tansu")?;
                 Running::process(self, dir, |port| {
                     let url = format!("tcp://127.0.0.1:{port}");
                     let mut command = Command::new(binary.trim());
@@ -167,7 +164,7 @@ pub(super) struct Running {
 enum Process {
     Gracchus(Node),
     Kafka(Stray),
-    Child(Child),
+    Child(Owned),
 }
 
 impl Running {
@@ -213,21 +210,22 @@ impl Running {
     fn process(subject: Subject, dir: PathBuf, command: impl FnOnce(&str) -> Command) -> Result<Running> {
         let port = free_port()?;
         let log = output_file(&dir.join("broker.log"))?;
-        let mut child = command(&port.to_string())
+        let child = command(&port.to_string())
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log)
             .spawn()
             .with_context(|| format!("cannot start {subject}"))?;
+        let mut child = Owned(child);
         let deadline = Instant::now() + START_MAX;
         while TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err() {
-            if let Some(status) = child.try_wait()? {
+            if let Some(status) = child.0.try_wait()? {
                 bail!("{subject} ended while starting ({status}); see {}", dir.display());
             }
-            if Instant::now() > deadline {
-                child.kill()?;
-                bail!("{subject} does not listen after {START_MAX:?}");
-            }
+            ensure!(
+                Instant::now() <= deadline,
+                "{subject} does not listen after {START_MAX:?}"
+            );
             std::thread::sleep(Duration::from_millis(5));
         }
         Ok(Running {
@@ -248,7 +246,7 @@ impl Running {
         match &self.process {
             Process::Gracchus(node) => node.pid().context("the node runs"),
             Process::Kafka(stray) => Ok(stray.pid()),
-            Process::Child(child) => Ok(child.id()),
+            Process::Child(child) => Ok(child.0.id()),
         }
     }
 
@@ -257,7 +255,7 @@ impl Running {
         match &mut self.process {
             Process::Gracchus(node) => node.is_running(),
             Process::Kafka(stray) => Path::new(&format!("/proc/{}", stray.pid())).exists(),
-            Process::Child(child) => matches!(child.try_wait(), Ok(None)),
+            Process::Child(child) => matches!(child.0.try_wait(), Ok(None)),
         }
     }
 
@@ -306,20 +304,14 @@ impl Running {
         match (&mut self.process, ending) {
             (Process::Gracchus(node), Ending::Clean) if node.pid().is_some() => node.stop().map(|_| ()),
             (Process::Gracchus(node), _) => node.kill(),
-            (Process::Kafka(stray), Ending::Clean) => {
+            (Process::Kafka(stray), _) => {
                 stray.ends();
-                script(&["stop"], &self.dir, &[])
-            }
-            (Process::Kafka(stray), Ending::Kill) => {
-                stray.ends();
-                script(&["kill"], &self.dir, &["1"])
+                let word = if ending == Ending::Clean { "stop" } else { "kill" };
+                let mut script = Command::new(KAFKA);
+                script.arg(word).arg(&self.dir).arg("1").printed().map(drop)
             }
             // They have nothing to bring into safety.
-            (Process::Child(child), _) => {
-                child.kill()?;
-                child.wait()?;
-                Ok(())
-            }
+            (Process::Child(child), _) => child.kill(),
         }
     }
 }
@@ -367,13 +359,4 @@ fn api_versions(bootstrap: &str) -> std::io::Result<()> {
 enum Ending {
     Clean,
     Kill,
-}
-
-/// Runs `peers/kafka`.
-fn script(before: &[&str], dir: &Path, after: &[&str]) -> Result<()> {
-    let status = Command::new(KAFKA).args(before).arg(dir).args(after).status()?;
-    if !status.success() {
-        bail!("peers/kafka {} failed", before.join(" "));
-    }
-    Ok(())
 }

@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::Result;
 
 use super::history::{Held, Told};
+use crate::program::Printed as _;
 use crate::script::Script;
 
 /// Topics with their partitions: of one, of a few, and of more than there are cores.
@@ -62,15 +62,8 @@ impl Notes {
 
 /// All that a cluster has of some topics, each named as `NAME:PARTITIONS`.
 pub(crate) fn held(bootstrap: &str, topics: &[&str]) -> Result<Held> {
-    let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/peers/chaos/read.py"))
-        .arg(bootstrap)
-        .args(topics)
-        .output()
-        .context("cannot run peers/chaos/read.py")?;
-    if !output.status.success() {
-        bail!("{}", String::from_utf8_lossy(&output.stderr).trim());
-    }
-    Held::parse(&String::from_utf8(output.stdout)?)
+    let mut read = Script::command("chaos/read.py");
+    Held::parse(&read.arg(bootstrap).args(topics).printed()?)
 }
 
 impl Load {

@@ -12,6 +12,7 @@ use anyhow::{Context as _, Result, bail};
 
 use super::cluster::NODES;
 use super::throttle::GROUPS;
+use crate::program::Printed as _;
 
 /// Of the range for tests of networks between networks (RFC 2544): nobody else's. Each cluster has a subnet of it.
 const NET: &str = "198.18";
@@ -54,7 +55,7 @@ fn bridge(subnet: u8) -> String {
 fn claim_subnet() -> Result<u8> {
     for subnet in SUBNETS {
         match ip(&format!("link add {} type bridge", bridge(subnet))) {
-            Err(error) if error.to_string().contains("File exists") => {}
+            Err(error) if format!("{error:#}").contains("File exists") => {}
             made => return made.map(|()| subnet),
         }
     }
@@ -172,16 +173,8 @@ fn ip(words: &str) -> Result<()> {
 }
 
 fn run_ip(under: &[OsString], words: &str) -> Result<()> {
-    let output = Command::new("env")
-        .arg("LC_ALL=C")
-        .args(under)
-        .arg("ip")
-        .args(words.split_whitespace())
-        .output()
-        .context("cannot run ip")?;
-    if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
-        bail!("ip {words}: {}; a campaign needs root and iproute2", said.trim());
-    }
-    Ok(())
+    let mut ip = Command::new("env");
+    ip.arg("LC_ALL=C").args(under).arg("ip");
+    let printed = ip.args(words.split_whitespace()).printed();
+    printed.map(drop).context("a campaign needs root and iproute2")
 }

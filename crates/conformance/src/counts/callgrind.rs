@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail};
 
 use super::Cost;
+use crate::program::Printed as _;
 
 /// The allocator's entry points that Rust's global allocator calls: each call is one allocation.
 const ALLOCATIONS: [&str; 3] = ["mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned"];
@@ -20,10 +21,8 @@ pub(super) struct Callgrind {
 
 impl Callgrind {
     pub(super) fn in_folder(folder: &Path) -> Result<Callgrind> {
-        let version = Command::new("valgrind").arg("--version").output();
-        if !version.is_ok_and(|output| output.status.success()) {
-            bail!("valgrind is needed, and is not installed");
-        }
+        let version = Command::new("valgrind").arg("--version").printed();
+        version.context("valgrind is needed, and is not installed")?;
         Ok(Callgrind {
             folder: folder.to_owned(),
         })
@@ -49,13 +48,8 @@ impl Callgrind {
     /// What was counted since the last dump. The process must be idle.
     pub(super) fn dump(&self, pid: u32) -> Result<Cost> {
         let before = self.dumps()?;
-        let output = Command::new("vgdb")
-            .arg(format!("--pid={pid}"))
-            .arg("dump")
-            .output()?;
-        if !output.status.success() {
-            bail!("vgdb: {}", String::from_utf8_lossy(&output.stderr).trim());
-        }
+        let pid = format!("--pid={pid}");
+        Command::new("vgdb").args([pid.as_str(), "dump"]).printed()?;
         let deadline = Instant::now() + DUMP_MAX;
         while Instant::now() < deadline {
             let new = self.dumps()?.into_iter().find(|path| !before.contains(path));

@@ -1,9 +1,9 @@
 //! The trace: which requests are sent, in what order, over which connection.
 
-use std::io::Write;
+use std::io::Write as _;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, bail};
@@ -11,6 +11,7 @@ use anyhow::{Result, bail};
 use super::Cost;
 use super::messages::{self, Fetch};
 use crate::node::Node;
+use crate::program::Printed as _;
 use crate::raw::{Answer, receive};
 
 /// The longest that an answer takes, under callgrind on a busy machine.
@@ -387,16 +388,12 @@ impl Trace {
 }
 
 fn make_topic(binary: &Path, bootstrap: &str, topic: &str, partitions: u32, durability: &str) -> Result<()> {
-    let status = Command::new(binary)
+    Command::new(binary)
         .args(["topic", "create", topic, "--partitions", &partitions.to_string()])
         .args(["--config", &format!("durability={durability}")])
         .args(["--bootstrap-server", bootstrap])
-        .stdout(Stdio::null())
-        .status()?;
-    match status.success() {
-        true => Ok(()),
-        false => bail!("the topic {topic} could not be made"),
-    }
+        .printed()
+        .map(drop)
 }
 
 /// Whether no thread of a process runs, could run, or waits for a disk.

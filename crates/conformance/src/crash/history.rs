@@ -7,11 +7,12 @@
 use std::collections::HashMap;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context as _, Result, bail};
 
 use crate::node::Node;
+use crate::program::Printed as _;
+use crate::script::Script;
 
 /// All that was seen of one topic so far.
 pub(crate) struct History {
@@ -146,15 +147,10 @@ impl PartitionHistory {
 
 /// What the broker holds of a topic from an offset of each partition on; `None` where it has no such topic.
 pub(crate) fn observe(node: &Node, topic: &str, starts: &[usize]) -> Result<Option<Observed>> {
-    let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/peers/crash/verify.py"))
+    let text = Script::command("crash/verify.py")
         .args([node.bootstrap(), topic])
         .args(starts.iter().map(usize::to_string))
-        .output()
-        .context("cannot run peers/crash/verify.py")?;
-    if !output.status.success() {
-        bail!("{}", String::from_utf8_lossy(&output.stderr).trim());
-    }
-    let text = String::from_utf8(output.stdout)?;
+        .printed()?;
     if text.trim() == "absent" {
         return Ok(None);
     }

@@ -6,7 +6,9 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
+
+use crate::program::Printed as _;
 
 /// The call, from Python's standard library: no crate offers it without `unsafe`. The process is stopped in the same
 /// breath: a machine without power acknowledges nothing, but a broker that lives on for some milliseconds would, and
@@ -37,8 +39,14 @@ impl Image {
             mount_point: dir.join("mnt"),
         };
         std::fs::create_dir_all(&image.mount_point)?;
-        run("truncate", &["-s", &format!("{mebibytes}M"), text(&image.file)?])?;
-        run("mkfs.ext4", &["-q", "-F", text(&image.file)?])?;
+        Command::new("truncate")
+            .arg(format!("-s{mebibytes}M"))
+            .arg(&image.file)
+            .printed()?;
+        Command::new("mkfs.ext4")
+            .args(["-q", "-F"])
+            .arg(&image.file)
+            .printed()?;
         image.mount()?;
         Ok(image)
     }
@@ -57,37 +65,24 @@ impl Image {
     }
 
     fn mount(&self) -> Result<()> {
-        run(
-            "mount",
-            &["-o", "loop", text(&self.file)?, text(&self.mount_point)?],
-        )
+        let mut mount = Command::new("mount");
+        mount.args(["-o", "loop"]).args([&self.file, &self.mount_point]);
+        mount.printed().map(drop)
     }
 
     /// The power goes: the process, if there is one, says no more, later writes fail, and nothing that was not synced
     /// will be there again.
     pub(crate) fn cut(&self, process: Option<u32>) -> Result<()> {
-        let process = process.map(|pid| pid.to_string());
-        let arguments = ["-c", SHUTDOWN, text(&self.mount_point)?];
-        run(
-            "python3",
-            &arguments
-                .into_iter()
-                .chain(process.as_deref())
-                .collect::<Vec<_>>(),
-        )
+        let mut cut = Command::new("python3");
+        cut.args(["-c", SHUTDOWN]).arg(&self.mount_point);
+        cut.args(process.map(|pid| pid.to_string())).printed().map(drop)
     }
 
     /// Leaves so many MiB of room.
     pub(crate) fn fill(&self, left: u32) -> Result<()> {
-        run(
-            "sh",
-            &[
-                "-c",
-                FILL,
-                text(&self.mount_point.join(FILLER))?,
-                &left.to_string(),
-            ],
-        )
+        let mut fill = Command::new("sh");
+        fill.args(["-c", FILL]).arg(self.mount_point.join(FILLER));
+        fill.arg(left.to_string()).printed().map(drop)
     }
 
     /// Undoes that, if it was done.
@@ -101,7 +96,7 @@ impl Image {
 
     /// The power comes back. Nobody may have files open there.
     pub(crate) fn remount(&self) -> Result<()> {
-        run("umount", &[text(&self.mount_point)?])?;
+        Command::new("umount").arg(&self.mount_point).printed()?;
         self.mount()
     }
 }
@@ -109,27 +104,6 @@ impl Image {
 impl Drop for Image {
     fn drop(&mut self) {
         // Lazily: a broker that could not be judged may still have files open.
-        if let Ok(path) = text(&self.mount_point) {
-            let _ = run("umount", &["-l", path]);
-        }
+        let _ = Command::new("umount").arg("-l").arg(&self.mount_point).printed();
     }
-}
-
-fn text(path: &Path) -> Result<&str> {
-    match path.to_str() {
-        Some(text) => Ok(text),
-        None => bail!("{} is not UTF-8", path.display()),
-    }
-}
-
-fn run(program: &str, arguments: &[&str]) -> Result<()> {
-    let output = Command::new(program).args(arguments).output()?;
-    if !output.status.success() {
-        bail!(
-            "{program} {}: {}",
-            arguments.join(" "),
-            String::from_utf8_lossy(&output.stderr).trim()
-        );
-    }
-    Ok(())
 }

@@ -5,11 +5,12 @@
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use rustix::process::Signal;
 
 use super::power::Image;
 use crate::node::Node;
+use crate::program::Printed as _;
 use crate::script::Script;
 
 /// The limit of open files that the node is started under: fewer than a crowd has connections.
@@ -140,7 +141,5 @@ fn first_free_descriptor(pid: u32) -> usize {
 /// Sets the soft limit of a process.
 fn limit_files(pid: u32, limit: usize) -> Result<()> {
     let words = [format!("--pid={pid}"), format!("--nofile={limit}:")];
-    let status = Command::new("prlimit").args(words).status()?;
-    ensure!(status.success(), "prlimit ended with {status}");
-    Ok(())
+    Command::new("prlimit").args(words).printed().map(drop)
 }

@@ -2,13 +2,14 @@
 
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use clap::ValueEnum;
 
 use crate::chaos::faults::Random;
+use crate::program::Owned;
 use crate::three::KAFKA;
 
 /// Those of each application.
@@ -108,7 +109,7 @@ pub(super) fn java(class: &str) -> Command {
 pub(super) struct Instance {
     application: Application,
     command: Command,
-    child: Child,
+    child: Owned,
     /// Grows while it is at work.
     output: PathBuf,
     pub(super) kills: usize,
@@ -134,7 +135,7 @@ impl Instance {
             .stderr(appended(&files.with_extension("log"))?);
         Ok(Instance {
             application,
-            child: command.spawn().context("cannot run peers/kafka")?,
+            child: Owned(command.spawn().context("cannot run peers/kafka")?),
             command,
             output,
             kills: 0,
@@ -144,9 +145,9 @@ impl Instance {
 
     /// Starts it again if it has ended.
     pub(super) fn keep_running(&mut self) -> Result<()> {
-        if self.child.try_wait()?.is_some() {
+        if self.child.0.try_wait()?.is_some() {
             self.ends += 1;
-            self.child = self.command.spawn()?;
+            self.child = Owned(self.command.spawn()?);
         }
         Ok(())
     }
@@ -163,21 +164,12 @@ impl Instance {
         });
         self.kill()?;
         self.kills += 1;
-        self.child = self.command.spawn()?;
+        self.child = Owned(self.command.spawn()?);
         Ok(())
     }
 
     /// Ends it at once (SIGKILL).
     pub(super) fn kill(&mut self) -> Result<()> {
-        self.child.kill()?;
-        self.child.wait()?;
-        Ok(())
-    }
-}
-
-impl Drop for Instance {
-    fn drop(&mut self) {
-        // One that is already gone is what is wanted.
-        let _ = self.kill();
+        self.child.kill()
     }
 }

@@ -18,6 +18,7 @@ use clap::Args;
 use crate::chaos::faults::Random;
 use crate::chaos::replicas;
 use crate::node::{Node, fresh_dir};
+use crate::program::Printed as _;
 use crate::three::Three;
 use harm::HARMS;
 
@@ -211,17 +212,8 @@ impl Stage<'_> {
     /// What a tool prints.
     fn call(&self, words: &str, input: Stdio) -> Result<String> {
         let mut command = Command::new(self.binary);
-        let output = command
-            .args(words.split(' '))
-            .args(["-b", &self.bootstrap])
-            .stdin(input)
-            .output()?;
-        ensure!(
-            output.status.success(),
-            "{words}: {}",
-            String::from_utf8_lossy(&output.stderr).trim()
-        );
-        Ok(String::from_utf8(output.stdout)?)
+        command.args(words.split(' ')).args(["-b", &self.bootstrap]);
+        command.stdin(input).printed()
     }
 }
 

@@ -12,6 +12,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 
 use crate::node::{Node, free_port, fresh_dir};
+use crate::program::Printed as _;
 use crate::script::Script;
 
 /// Which checks.
@@ -68,16 +69,13 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
 /// Fills a folder with an authority and a certificate of it. Returns the lines of server.properties with which the one
 /// listener for clients and brokers keeps its name and speaks TLS.
 pub(crate) fn certify(folder: &Path) -> Result<String> {
-    let made = Script::command("security/certificates.py").arg(folder).output()?;
-    ensure!(
-        made.status.success(),
-        "no certificates: {}",
-        String::from_utf8_lossy(&made.stderr).trim()
-    );
+    let stores = Script::command("security/certificates.py")
+        .arg(folder)
+        .printed()
+        .context("no certificates")?;
     Ok(format!(
         "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:SSL\n\
-         inter.broker.listener.name=PLAINTEXT\n{}",
-        String::from_utf8(made.stdout)?
+         inter.broker.listener.name=PLAINTEXT\n{stores}"
     ))
 }
 
