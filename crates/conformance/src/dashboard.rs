@@ -23,9 +23,7 @@ pub(crate) fn run(binary: &Path, work: &Path) -> Result<bool> {
     let home = fresh_dir(&work.join("dashboard"))?;
     let metrics = format!("127.0.0.1:{}", free_port()?);
     let listener = format!("http.listener={metrics}");
-    let mut node = Node::new(binary, &home, &home.join("data"), &[&listener])?;
-    node.format()?;
-    node.start()?;
+    let mut node = Node::new(binary, &home, &home.join("data"), &[&listener])?.serving()?;
     let port = free_port()?;
     let _prometheus = prometheus(&home, &metrics, port)?;
     produce(binary, &node)?;

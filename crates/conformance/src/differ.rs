@@ -7,8 +7,7 @@ use std::process::Command;
 use anyhow::Result;
 use clap::Args;
 
-use crate::interop::{start_kafka, stop_kafka};
-use crate::node::{Node, fresh_dir};
+use crate::node::{KAFKA_NODE, Node, fresh_dir};
 
 const DIFFER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/differ/differ.py");
 const KNOWN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/differ/known.tsv");
@@ -43,12 +42,11 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         "group.coordinator.append.linger.ms=0",
     ];
     let (ours, theirs) = (home.join("gracchus"), home.join("kafka"));
-    let mut tested = Node::with_id(1, binary, &ours, &ours.join("data"), &settings)?;
-    let reference = Node::with_id(1, binary, &theirs, &theirs.join("data"), &settings)?;
-    tested.format()?;
+    let mut tested = Node::with_id(1, binary, &ours, &ours.join("data"), &settings)?.serving()?;
+    let mut reference = Node::with_id(1, binary, &theirs, &theirs.join("data"), &settings)?;
     reference.format()?;
-    tested.start()?;
-    let mut kafka = start_kafka(&reference, &theirs)?;
+    reference.hand_to(Path::new(KAFKA_NODE));
+    reference.start()?;
     let mut command = Command::new(DIFFER);
     command
         .args([reference.bootstrap(), tested.bootstrap(), "--known", KNOWN])
@@ -58,7 +56,7 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         command.arg("--api").args(&options.api);
     }
     let outcome = command.status();
-    stop_kafka(&mut kafka)?;
+    reference.stop()?;
     tested.stop()?;
     Ok(outcome?.success())
 }

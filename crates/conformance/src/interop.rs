@@ -8,14 +8,13 @@ mod compaction;
 mod mixed;
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, ValueEnum};
 
-use crate::node::{Node, fresh_dir, output_file};
+use crate::node::{KAFKA_NODE, Node, files_of, fresh_dir};
 use crate::program::Printed as _;
 use crate::three::KAFKA;
 
@@ -107,15 +106,13 @@ fn round_trip(binary: &Path, home: &Path, release: &str) -> Result<()> {
     node.start()?;
     check(&node, "here", 0)?;
     write_record(&node)?;
-    node.stop()?;
-    let mut kafka = start_kafka(&node, home)?;
-    let found = check(&node, "at Apache Kafka", 1);
-    stop_kafka(&mut kafka)?;
-    found?;
-    node.start()?;
-    check(&node, "here again", 1)?;
-    node.stop()?;
-    Ok(())
+    for (program, place) in [(Path::new(KAFKA_NODE), "at Apache Kafka"), (binary, "here again")] {
+        node.stop()?;
+        node.hand_to(program);
+        node.start()?;
+        check(&node, place, 1)?;
+    }
+    node.stop().map(drop)
 }
 
 /// Counts everything; `added` records were written to `plain` since.
@@ -126,10 +123,7 @@ fn check(node: &Node, place: &str, added: usize) -> Result<()> {
         } else {
             records
         };
-        let text = kcat(
-            node,
-            &["-C", "-t", topic, "-o", "beginning", "-e", "-q", "-f", "%o\n"],
-        )?;
+        let text = kcat(node, "-C -o beginning -e -q -f %o\n -t", &[topic])?;
         let found = text.lines().count();
         ensure!(
             found == wanted,
@@ -161,37 +155,6 @@ fn write_record(node: &Node) -> Result<()> {
     Ok(())
 }
 
-/// Apache Kafka on the same configuration file.
-pub(crate) fn start_kafka(node: &Node, home: &Path) -> Result<Child> {
-    let log = home.join("kafka.log");
-    let output = output_file(&log)?;
-    let child = Command::new(KAFKA)
-        .env("KAFKA_LOG", "info")
-        .arg("run")
-        .arg("kafka.Kafka")
-        .arg(node.properties())
-        .stdout(output.try_clone()?)
-        .stderr(output)
-        .spawn()?;
-    let mut kafka = child;
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !fs::read_to_string(&log)?.contains("Kafka Server started") {
-        if kafka.try_wait()?.is_some() || Instant::now() > deadline {
-            let _ = kafka.kill();
-            bail!("Apache Kafka does not open the directory; see {}", log.display());
-        }
-        std::thread::sleep(Duration::from_millis(100));
-    }
-    Ok(kafka)
-}
-
-/// The runner has replaced itself by Java, so the child is the broker.
-pub(crate) fn stop_kafka(kafka: &mut Child) -> Result<()> {
-    call("kill", &["-TERM", &kafka.id().to_string()])?;
-    kafka.wait()?;
-    Ok(())
-}
-
 /// Kafka's own tool over every file of a directory that only we have written.
 fn dump(binary: &Path, home: &Path) -> Result<()> {
     let data = home.join("data");
@@ -200,49 +163,19 @@ fn dump(binary: &Path, home: &Path) -> Result<()> {
         "offsets.topic.num.partitions=3",
         "log.segment.bytes=1048576",
     ];
-    let mut node = Node::new(binary, home, &data, &settings)?;
-    node.format()?;
-    node.start()?;
+    let mut node = Node::new(binary, home, &data, &settings)?.serving()?;
     let input = home.join("input");
     fs::write(
         &input,
         "key:some value of a record, long enough to fill segments\n".repeat(40_000),
     )?;
-    for (topic, codec) in [
-        ("none", "none"),
-        ("zstd", "zstd"),
-        ("lz4", "lz4"),
-        ("gzip", "gzip"),
-        ("snappy", "snappy"),
-    ] {
-        let arguments = [
-            "-P",
-            "-t",
-            topic,
-            "-K",
-            ":",
-            "-z",
-            codec,
-            "-X",
-            "enable.idempotence=true",
-            "-l",
-        ];
-        kcat(&node, &[&arguments[..], &[&input.display().to_string()]].concat())?;
+    let input = input.display().to_string();
+    for codec in ["none", "zstd", "lz4", "gzip", "snappy"] {
+        let words = format!("-P -t {codec} -K : -z {codec} -X enable.idempotence=true -l");
+        kcat(&node, &words, &[&input])?;
     }
-    kcat(
-        &node,
-        &[
-            "-G",
-            "interop",
-            "-X",
-            "auto.offset.reset=earliest",
-            "-c",
-            "100",
-            "-q",
-            "none",
-            "zstd",
-        ],
-    )?;
+    let words = "-G interop -X auto.offset.reset=earliest -c 100 -q";
+    kcat(&node, words, &["none", "zstd"])?;
     node.stop()?;
     let mut files = 0;
     for folder in fs::read_dir(&data)? {
@@ -256,44 +189,23 @@ fn dump(binary: &Path, home: &Path) -> Result<()> {
 }
 
 fn dump_folder(folder: &Path) -> Result<usize> {
-    let name = folder
-        .file_name()
-        .unwrap_or_default()
-        .to_string_lossy()
-        .into_owned();
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
     let decoder = match () {
         () if name.starts_with("__cluster_metadata") => "--cluster-metadata-decoder",
         () if name.starts_with("__consumer_offsets") => "--offsets-decoder",
         () => "--print-data-log",
     };
-    let is_ours = |path: &PathBuf| {
-        let extension = path
-            .extension()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
-        ["log", "index", "timeindex", "txnindex", "snapshot", "checkpoint"].contains(&extension.as_str())
-    };
-    let mut files: Vec<PathBuf> = fs::read_dir(folder)?
-        .map(|entry| Ok(entry?.path()))
-        .collect::<Result<_>>()?;
-    files.retain(is_ours);
+    let files = files_of(
+        folder,
+        &["log", "index", "timeindex", "txnindex", "snapshot", "checkpoint"],
+    )?;
     if files.is_empty() {
         return Ok(0);
     }
     let list: Vec<String> = files.iter().map(|path| path.display().to_string()).collect();
-    let list = list.join(",");
-    let text = call(
-        KAFKA,
-        &[
-            "run",
-            "kafka-dump-log",
-            "--deep-iteration",
-            decoder,
-            "--files",
-            &list,
-        ],
-    )?;
+    let mut tool = Command::new(KAFKA);
+    tool.args(["run", "kafka-dump-log", "--deep-iteration", decoder, "--files"]);
+    let text = tool.arg(list.join(",")).printed()?;
     for line in text.lines() {
         let line = line.to_lowercase();
         // A record's own words are not the tool's.
@@ -305,15 +217,11 @@ fn dump_folder(folder: &Path) -> Result<usize> {
     Ok(files.len())
 }
 
-fn kcat(node: &Node, arguments: &[&str]) -> Result<String> {
-    call(
-        "kcat",
-        &[
-            &["-b", node.bootstrap(), "-X", "isolation.level=read_committed"],
-            arguments,
-        ]
-        .concat(),
-    )
+/// With flags between spaces, and what follows them.
+fn kcat(node: &Node, flags: &str, rest: &[&str]) -> Result<String> {
+    let mut kcat = Command::new("kcat");
+    kcat.args(["-b", node.bootstrap(), "-X", "isolation.level=read_committed"]);
+    kcat.args(flags.split(' ')).args(rest).printed()
 }
 
 /// Runs a program to its end and gives what it printed; an error when it failed.

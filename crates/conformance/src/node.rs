@@ -1,6 +1,6 @@
 //! One broker process with its configuration file, directory and log.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, OpenOptions};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -154,6 +154,13 @@ impl Node {
         Ok(())
     }
 
+    /// The same node, formatted and started.
+    pub(crate) fn serving(mut self) -> Result<Node> {
+        self.format()?;
+        self.start()?;
+        Ok(self)
+    }
+
     /// Starts the process and waits until it says that it serves.
     pub(crate) fn start(&mut self) -> Result<()> {
         self.launch()?;
@@ -272,6 +279,19 @@ pub(crate) fn fresh_dir(path: &Path) -> Result<PathBuf> {
     }
     fs::create_dir_all(path)?;
     Ok(path.canonicalize()?)
+}
+
+/// The files of a folder that have one of these extensions, by name: for segments the oldest first.
+pub(crate) fn files_of(folder: &Path, extensions: &[&str]) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))?;
+    let mut files: Vec<PathBuf> = entries.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;
+    files.retain(|file| {
+        extensions
+            .iter()
+            .any(|it| file.extension() == Some(OsStr::new(it)))
+    });
+    files.sort();
+    Ok(files)
 }
 
 /// A new file for a child's output.

@@ -503,9 +503,7 @@ impl Trial<'_> {
                 return call(&["--node", &run, "--format", &format]);
             }
             Nodes::One { id } if !has_three => {
-                let mut node = Node::with_id(id, binary, home, &home.join("data"), &settings)?;
-                node.format()?;
-                node.start()?;
+                let mut node = Node::with_id(id, binary, home, &home.join("data"), &settings)?.serving()?;
                 let results = call(&[node.bootstrap()])?;
                 has_lived(&mut node)?;
                 node.stop()?;

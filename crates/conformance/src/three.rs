@@ -28,15 +28,10 @@ pub(crate) struct Three {
 impl Three {
     /// Formats and starts our nodes under an empty folder; `settings` are lines of server.properties.
     pub(crate) fn start(binary: &Path, home: &Path, settings: &[&str]) -> Result<Three> {
-        Three::start_each([binary; 3], home, settings)
+        Three::start_under(&[], [binary; 3], home, settings)
     }
 
-    /// The same with a program for each node.
-    pub(crate) fn start_each(binaries: [&Path; 3], home: &Path, settings: &[&str]) -> Result<Three> {
-        Three::start_under(&[], binaries, home, settings)
-    }
-
-    /// The same behind the words of another program.
+    /// The same with a program for each node, behind the words of another program.
     pub(crate) fn start_under(
         words: &[&str],
         binaries: [&Path; 3],

@@ -15,7 +15,7 @@ use super::ledger::Figures;
 use super::process::{peak_resident_mb, tree_cpu};
 use super::session::{Session, finish, number, put, start as start_load};
 use super::subject::{Running, Subject};
-use crate::node::{KAFKA_NODE, fresh_dir};
+use crate::node::{KAFKA_NODE, files_of, fresh_dir};
 use crate::program::Printed as _;
 
 const BATCHES: &[&str] = &["acks=all", "linger.ms=5", "batch.size=65536"];
@@ -84,20 +84,10 @@ fn configure(session: &Session<'_>, words: &str) -> Result<()> {
     command.args(split(words)).printed().map(drop)
 }
 
-/// The segments in a folder, oldest first.
-fn segments(folder: &Path) -> Result<Vec<PathBuf>> {
-    let mut paths = fs::read_dir(folder)?
-        .map(|entry| Ok(entry?.path()))
-        .collect::<Result<Vec<_>>>()?;
-    paths.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
-    paths.sort();
-    Ok(paths)
-}
-
 /// Copies a data directory; closed segments, which nobody writes to, are linked.
 fn share(from: &Path, to: &Path) -> Result<()> {
     fresh_dir(to)?;
-    let mut closed = segments(from)?;
+    let mut closed = files_of(from, &["log"])?;
     closed.pop();
     for entry in fs::read_dir(from)? {
         let entry = entry?;
@@ -117,7 +107,7 @@ fn share(from: &Path, to: &Path) -> Result<()> {
 fn survey(data: &Path) -> Result<(f64, Vec<String>)> {
     let (mut bytes, mut lines) = (0, Vec::new());
     for partition in 0..PARTITIONS {
-        let segments = segments(&data.join(format!("stock-{partition}")))?;
+        let segments = files_of(&data.join(format!("stock-{partition}")), &["log"])?;
         for segment in &segments {
             bytes += segment.metadata()?.len();
         }

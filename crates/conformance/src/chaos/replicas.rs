@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 
 use super::history::{Anomaly, Broken};
+use crate::node::files_of;
 
 /// Every partition of which one of these data directories holds something else than the first, no broker running.
 pub(crate) fn compare(folders: &[PathBuf]) -> Result<Vec<Broken>> {
@@ -42,17 +43,11 @@ pub(crate) fn compare(folders: &[PathBuf]) -> Result<Vec<Broken>> {
 
 /// The content of all segments, one after the other: they may begin at other offsets elsewhere.
 pub(crate) fn records(folder: &Path) -> Result<Vec<u8>> {
-    let mut segments = Vec::new();
-    if folder.exists() {
-        for entry in fs::read_dir(folder)? {
-            segments.push(entry?.path());
-        }
-    }
-    segments.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
-    segments.sort();
     let mut all = Vec::new();
-    for segment in segments {
-        all.extend(fs::read(segment)?);
+    if folder.exists() {
+        for segment in files_of(folder, &["log"])? {
+            all.extend(fs::read(segment)?);
+        }
     }
     Ok(all)
 }

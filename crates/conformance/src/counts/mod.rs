@@ -74,9 +74,9 @@ impl Cost {
 pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     let home = fresh_dir(&work.join("counts"))?;
     let callgrind = Callgrind::in_folder(&home)?;
-    let mut node = Node::new(binary, &home, &home.join("data"), &SETTINGS)?.under(callgrind.command());
-    node.format()?;
-    node.start()?;
+    let mut node = Node::new(binary, &home, &home.join("data"), &SETTINGS)?
+        .under(callgrind.command())
+        .serving()?;
     let pid = node.pid().context("the broker runs")?;
     let mut trace = Trace::begin(&node, pid, binary)?;
     let mut counted = Table::default();

@@ -121,9 +121,8 @@ struct Loaded {
 
 impl Loaded {
     /// Formats the node and starts it, and its load.
-    fn start(mut node: Node, dir: PathBuf, partitions: usize) -> Result<Loaded> {
-        node.format()?;
-        node.start()?;
+    fn start(node: Node, dir: PathBuf, partitions: usize) -> Result<Loaded> {
+        let node = node.serving()?;
         Ok(Loaded {
             load: Load::start(&node, &dir, TOPIC, partitions)?,
             history: History::new(partitions),

@@ -171,9 +171,8 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         if cases.peek().is_none() {
             continue;
         }
-        let mut node = Node::new(binary, &home, &home.join("data"), &[&SETTINGS, more].concat())?;
-        node.format()?;
-        node.start()?;
+        let mut node =
+            Node::new(binary, &home, &home.join("data"), &[&SETTINGS, more].concat())?.serving()?;
         for &(group, kind, reads, most) in cases {
             let crowd = Crowd {
                 bootstrap: node.bootstrap(),

@@ -3,11 +3,12 @@
 //! No index is read and no broker asked: what a broker tells its consumers of aborted records is what is judged.
 
 use std::collections::{BTreeSet, HashMap};
-use std::fs;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
+
+use crate::chaos::replicas::records;
 
 /// Places in a batch.
 const LENGTH: usize = 8;
@@ -31,13 +32,8 @@ pub(super) struct Ends {
 impl Ends {
     /// Reads the folder of a partition whose node has stopped.
     pub(super) fn read(folder: &Path) -> Result<Ends> {
-        let mut segments = BTreeSet::new();
-        for entry in fs::read_dir(folder).with_context(|| format!("no log in {}", folder.display()))? {
-            segments.insert(entry?.path());
-        }
-        segments.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
-        let logs = segments.iter().map(fs::read).collect::<Result<Vec<_>, _>>()?;
-        Ends::of(&logs.concat()).with_context(|| format!("a batch is cut off in {}", folder.display()))
+        ensure!(folder.exists(), "no log in {}", folder.display());
+        Ends::of(&records(folder)?).with_context(|| format!("a batch is cut off in {}", folder.display()))
     }
 
     fn of(mut log: &[u8]) -> Option<Ends> {

@@ -13,9 +13,7 @@ use crate::three::KAFKA;
 pub(super) fn there_and_back(binary: &Path, home: &Path) -> Result<()> {
     let kafka = Path::new(KAFKA_NODE);
     let settings = [thinned::SETTINGS, "log.cleaner.dedupe.buffer.size=4194304"];
-    let mut node = Node::with_id(1, kafka, home, &home.join("data"), &settings)?;
-    node.format()?;
-    node.start()?;
+    let mut node = Node::with_id(1, kafka, home, &home.join("data"), &settings)?.serving()?;
     let mut load = Thinned::start(node.bootstrap(), home)?;
     turn(&mut load, "at Apache Kafka")?;
     for (program, place) in [(binary, "here"), (kafka, "at Apache Kafka again")] {
@@ -47,9 +45,7 @@ pub(super) fn tester(binary: &Path, home: &Path) -> Result<()> {
         "log.roll.ms=200",
         "log.cleaner.min.cleanable.ratio=0.01",
     ];
-    let mut node = Node::new(binary, home, &home.join("data"), &settings)?;
-    node.format()?;
-    node.start()?;
+    let mut node = Node::new(binary, home, &home.join("data"), &settings)?.serving()?;
     for codec in ["none", "lz4"] {
         let words = format!(
             "run org.apache.kafka.tools.LogCompactionTester --bootstrap-server {} --messages 200000 --topics 2 \

@@ -36,7 +36,7 @@ fn kind(number: usize) -> &'static str {
 }
 
 pub(super) fn run(binary: &Path, home: &Path) -> Result<()> {
-    let mut three = Three::start_each([Path::new(KAFKA_NODE), binary, binary], home, &[SETTINGS])?;
+    let mut three = Three::start_under(&[], [Path::new(KAFKA_NODE), binary, binary], home, &[SETTINGS])?;
     let (bootstrap, tool) = (three.bootstrap(), binary.display().to_string());
     let mut load = Load::start(&bootstrap, home, Producers::Idempotent)?;
     let (mut seen, mut topics, mut rounds) = (BTreeSet::new(), Vec::new(), 0);

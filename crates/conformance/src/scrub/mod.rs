@@ -17,7 +17,7 @@ use clap::Args;
 
 use crate::chaos::faults::Random;
 use crate::chaos::replicas;
-use crate::node::{Node, fresh_dir};
+use crate::node::{Node, files_of, fresh_dir};
 use crate::program::Printed as _;
 use crate::three::Three;
 use harm::HARMS;
@@ -87,9 +87,7 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     );
     drop(three);
     let home = home.join("single");
-    let mut node = Node::with_id(1, binary, &home, &home.join("data"), &SETTINGS)?;
-    node.format()?;
-    node.start()?;
+    let node = Node::with_id(1, binary, &home, &home.join("data"), &SETTINGS)?.serving()?;
     Ok(play("one node", node.bootstrap().to_owned(), vec![home]) && is_clean)
 }
 
@@ -146,12 +144,7 @@ impl Stage<'_> {
 
     /// A sealed segment with entries in its index that was not damaged before.
     fn choose(&mut self, home: &Path) -> Result<PathBuf> {
-        let entries = fs::read_dir(home.join(format!("data/{TOPIC}-0")))?;
-        let mut segments = entries
-            .map(|entry| Ok(entry?.path()))
-            .collect::<Result<Vec<_>>>()?;
-        segments.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
-        segments.sort();
+        let mut segments = files_of(&home.join(format!("data/{TOPIC}-0")), &["log"])?;
         segments.pop();
         let is_indexed =
             |path: &Path| fs::metadata(path.with_extension("index")).is_ok_and(|it| it.len() > 0);
