@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
+use crate::layout::patiently;
 use crate::node::{Node, free_port, fresh_dir, output_file};
 use crate::program::{Owned, Printed as _};
 
@@ -76,16 +77,9 @@ fn prometheus(home: &Path, target: &str, port: u16) -> Result<Owned> {
         .spawn()
         .context("prometheus is needed (Debian's package prometheus)")?;
     let running = Owned(child);
-    let deadline = Instant::now() + PATIENCE;
     // It listens before it has opened its storage, and refuses queries until then.
-    while has_values(port, "up").is_err() {
-        ensure!(
-            Instant::now() < deadline,
-            "prometheus does not start; see {}",
-            home.join("prometheus.log").display()
-        );
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    patiently(PATIENCE, Duration::from_millis(50), || has_values(port, "up"))
+        .with_context(|| format!("prometheus does not start; see {}/prometheus.log", home.display()))?;
     Ok(running)
 }
 

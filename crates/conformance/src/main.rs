@@ -19,6 +19,7 @@ mod operations;
 mod program;
 mod raw;
 mod rolling;
+mod rounds;
 mod script;
 mod scrub;
 mod security;

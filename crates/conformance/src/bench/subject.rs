@@ -16,6 +16,7 @@ use super::Bench;
 use super::java::KAFKA;
 use super::process::Stray;
 use super::rows::{Row, Work};
+use crate::layout::patiently;
 use crate::node::{Node, free_port, fresh_dir, output_file};
 use crate::program::{Owned, Printed as _};
 
@@ -337,22 +338,16 @@ fn kafka_port() -> Result<u16> {
 
 /// Asks for ApiVersions until there is an answer.
 fn wait_for_answer(bootstrap: &str) -> Result<()> {
-    let deadline = Instant::now() + START_MAX;
-    while Instant::now() < deadline {
-        if api_versions(bootstrap).is_ok() {
-            return Ok(());
-        }
-        std::thread::sleep(Duration::from_millis(1));
-    }
-    bail!("no answer from {bootstrap} after {START_MAX:?}")
+    patiently(START_MAX, Duration::from_millis(1), || api_versions(bootstrap))
+        .with_context(|| format!("no answer from {bootstrap}"))
 }
 
 /// One ApiVersions, version 0, and the length of its answer.
-fn api_versions(bootstrap: &str) -> std::io::Result<()> {
+fn api_versions(bootstrap: &str) -> Result<()> {
     let mut stream = TcpStream::connect(bootstrap)?;
     stream.set_read_timeout(Some(START_MAX))?;
     stream.write_all(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\xff\xff")?;
-    stream.read_exact(&mut [0; 4])
+    Ok(stream.read_exact(&mut [0; 4])?)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,18 +1,16 @@
 //! What each round found, kept across runs of the same binary, and the figures of each kind.
 
-use std::fs::OpenOptions;
-use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 
 use super::faults::Kind;
 use super::history::{Anomaly, Broken};
+use crate::rounds::Rounds;
 
 /// A file of rounds, a line each.
 pub(crate) struct Ledger {
-    path: PathBuf,
-    binary: String,
+    file: Rounds,
     rounds: Vec<Round>,
 }
 
@@ -47,117 +45,49 @@ impl Round {
         self
     }
 
-    /// Both together.
-    fn and(self, other: Round) -> Round {
-        Round {
-            kind: self.kind,
-            acknowledged: self.acknowledged + other.acknowledged,
-            lost: self.lost + other.lost,
-            duplicated: self.duplicated + other.duplicated,
-            out_of_order: self.out_of_order + other.out_of_order,
-            others: self.others + other.others,
-            pause_ms: self.pause_ms.max(other.pause_ms),
-            resumed_ms: None,
-        }
-    }
-
-    fn figures(&self, rounds: usize) -> String {
-        let Round {
-            kind,
-            acknowledged,
-            lost,
-            duplicated,
-            out_of_order,
-            others,
-            pause_ms,
-            ..
-        } = self;
-        format!(
-            "{kind}: {rounds} rounds, {acknowledged} acknowledged, {lost} lost, {duplicated} duplicated, \
-             {out_of_order} out of order, {others} other faults, {pause_ms} ms at most without a write"
-        )
-    }
-
     fn is_clean(&self) -> bool {
         self.lost + self.duplicated + self.out_of_order + self.others == 0
     }
 
     fn line(&self) -> String {
         let resumed = self.resumed_ms.map_or("-".to_owned(), |ms| ms.to_string());
-        let Round {
-            kind,
-            acknowledged,
-            lost,
-            duplicated,
-            out_of_order,
-            others,
-            pause_ms,
-            ..
-        } = self;
-        format!(
-            "{kind}\t{acknowledged}\t{lost}\t{duplicated}\t{out_of_order}\t{others}\t{pause_ms}\t{resumed}"
-        )
+        let counts = [
+            self.acknowledged,
+            self.lost,
+            self.duplicated,
+            self.out_of_order,
+            self.others,
+        ];
+        let counts = counts.map(|count| count.to_string()).join("\t");
+        format!("{}\t{counts}\t{}\t{resumed}", self.kind, self.pause_ms)
     }
 
-    fn parse(fields: &[&str]) -> Option<Round> {
-        let [
-            kind,
-            acknowledged,
-            lost,
-            duplicated,
-            out_of_order,
-            others,
-            pause_ms,
-            resumed_ms,
-        ] = fields
-        else {
-            return None;
-        };
+    fn parse(line: &str) -> Option<Round> {
+        let mut fields = line.split('\t');
         Some(Round {
-            kind: (*kind).to_owned(),
-            acknowledged: acknowledged.parse().ok()?,
-            lost: lost.parse().ok()?,
-            duplicated: duplicated.parse().ok()?,
-            out_of_order: out_of_order.parse().ok()?,
-            others: others.parse().ok()?,
-            pause_ms: pause_ms.parse().ok()?,
-            resumed_ms: resumed_ms.parse().ok(),
+            kind: fields.next()?.to_owned(),
+            acknowledged: fields.next()?.parse().ok()?,
+            lost: fields.next()?.parse().ok()?,
+            duplicated: fields.next()?.parse().ok()?,
+            out_of_order: fields.next()?.parse().ok()?,
+            others: fields.next()?.parse().ok()?,
+            pause_ms: fields.next()?.parse().ok()?,
+            resumed_ms: fields.next()?.parse().ok(),
         })
     }
-}
-
-/// What tells one build of a binary from another: its size and its time.
-pub(crate) fn build_of(binary: &Path) -> Result<String> {
-    let meta = binary
-        .metadata()
-        .with_context(|| format!("no binary at {}", binary.display()))?;
-    let built = meta.modified()?.duration_since(std::time::UNIX_EPOCH)?.as_secs();
-    Ok(format!("{}-{built}", meta.len()))
 }
 
 impl Ledger {
     /// Reads what earlier runs of the same binary found, or forgets it.
     pub(crate) fn open(path: &Path, binary: &Path, restart: bool) -> Result<Ledger> {
-        if restart && path.exists() {
-            std::fs::remove_file(path)?;
-        }
-        let binary = build_of(binary)?;
-        let text = std::fs::read_to_string(path).unwrap_or_default();
-        let lines = text.lines().map(|line| line.split('\t').collect::<Vec<_>>());
-        let rounds = lines.filter(|fields| fields.first() == Some(&&*binary));
-        Ok(Ledger {
-            path: path.to_owned(),
-            rounds: rounds
-                .filter_map(|fields| Round::parse(fields.get(1..)?))
-                .collect(),
-            binary,
-        })
+        let (file, earlier) = Rounds::open(path, binary, restart)?;
+        let rounds = earlier.iter().filter_map(|line| Round::parse(line)).collect();
+        Ok(Ledger { file, rounds })
     }
 
     /// Appends a round.
     pub(crate) fn note(&mut self, round: Round) -> Result<()> {
-        let mut file = OpenOptions::new().create(true).append(true).open(&self.path)?;
-        writeln!(file, "{}\t{}", self.binary, round.line())?;
+        self.file.append(&round.line())?;
         self.rounds.push(round);
         Ok(())
     }
@@ -179,15 +109,7 @@ impl Ledger {
     /// The figures of each kind, on a line each.
     pub(crate) fn summary(&self) -> Vec<String> {
         let kinds = Kind::ALL.map(Kind::name).into_iter().chain(["final", "control"]);
-        let of = |kind| {
-            self.rounds
-                .iter()
-                .filter(move |round| round.kind == kind)
-                .cloned()
-        };
-        let mut lines: Vec<String> = kinds
-            .filter_map(|kind| Some(of(kind).reduce(Round::and)?.figures(of(kind).count())))
-            .collect();
+        let mut lines: Vec<String> = kinds.filter_map(|kind| self.figures(kind)).collect();
         let controls = self
             .rounds
             .iter()
@@ -200,6 +122,23 @@ impl Ledger {
             ));
         }
         lines
+    }
+
+    /// Of all rounds of a kind together, if there were any.
+    fn figures(&self, kind: &str) -> Option<String> {
+        let rounds = || self.rounds.iter().filter(|round| round.kind == kind);
+        let sum = |count: fn(&Round) -> usize| rounds().map(count).sum::<usize>();
+        let pause_ms = rounds().map(|round| round.pause_ms).max()?;
+        Some(format!(
+            "{kind}: {} rounds, {} acknowledged, {} lost, {} duplicated, {} out of order, {} other faults, \
+             {pause_ms} ms at most without a write",
+            rounds().count(),
+            sum(|round| round.acknowledged),
+            sum(|round| round.lost),
+            sum(|round| round.duplicated),
+            sum(|round| round.out_of_order),
+            sum(|round| round.others)
+        ))
     }
 
     fn resumed(&self) -> impl Iterator<Item = u64> {

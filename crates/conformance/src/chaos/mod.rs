@@ -26,11 +26,11 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 
 use crate::node::fresh_dir;
+pub(crate) use crate::rounds::build_of;
 use clocks::Clocks;
 use cluster::{Cluster, HEARTBEAT_MS, SESSION_MS};
 use faults::{Kind, Random};
 use history::{Anomaly, Broken};
-pub(crate) use ledger::build_of;
 use ledger::{Ledger, Round};
 use load::{Load, Producers};
 

@@ -1,97 +1,68 @@
 //! What each round of a campaign found, kept across runs of the same binary.
 
 use std::collections::BTreeMap;
-use std::fs::OpenOptions;
-use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Result;
 
+use crate::rounds::Rounds;
+
 /// A file of lines `binary<TAB>kind<TAB>anomalies<TAB>first anomaly`.
 pub(crate) struct Ledger {
-    path: PathBuf,
-    binary: String,
-    passed: BTreeMap<String, u32>,
-    broken: BTreeMap<String, u32>,
+    file: Rounds,
+    /// How many rounds there were, by whether they broke a promise and by their kind.
+    counts: BTreeMap<(bool, String), u32>,
 }
 
 impl Ledger {
-    /// Reads what earlier runs of the same binary (by size and time of build) found, or forgets it.
+    /// Reads what earlier runs of the same binary found, or forgets it.
     pub(crate) fn open(path: &Path, binary: &Path, restart: bool) -> Result<Ledger> {
-        if restart && path.exists() {
-            std::fs::remove_file(path)?;
-        }
-        let meta = binary.metadata()?;
-        let built = meta.modified()?.duration_since(std::time::UNIX_EPOCH)?.as_secs();
-        let binary = format!("{}-{built}", meta.len());
-        let mut ledger = Ledger {
-            path: path.to_owned(),
-            binary,
-            passed: BTreeMap::new(),
-            broken: BTreeMap::new(),
-        };
-        for line in std::fs::read_to_string(path).unwrap_or_default().lines() {
-            if let [binary, kind, anomalies, ..] = line.split('\t').collect::<Vec<_>>().as_slice()
-                && *binary == ledger.binary
-            {
-                ledger.count(kind, *anomalies != "0");
+        let (file, earlier) = Rounds::open(path, binary, restart)?;
+        let mut counts = BTreeMap::new();
+        for line in earlier {
+            if let [kind, anomalies, ..] = line.split('\t').collect::<Vec<_>>()[..] {
+                *counts.entry((anomalies != "0", kind.to_owned())).or_insert(0_u32) += 1;
             }
         }
-        Ok(ledger)
-    }
-
-    fn count(&mut self, kind: &str, is_broken: bool) {
-        let counts = if is_broken {
-            &mut self.broken
-        } else {
-            &mut self.passed
-        };
-        *counts.entry(kind.to_owned()).or_default() += 1;
+        Ok(Ledger { file, counts })
     }
 
     /// Rounds of this kind that found nothing wrong.
     pub(crate) fn passed(&self, kind: &str) -> u32 {
-        self.passed.get(kind).copied().unwrap_or(0)
+        self.counts.get(&(false, kind.to_owned())).copied().unwrap_or(0)
     }
 
     /// Appends a round.
     pub(crate) fn note(&mut self, kind: &str, anomalies: &[String]) -> Result<()> {
-        let first = anomalies
-            .first()
-            .map_or("", String::as_str)
-            .replace(['\t', '\n'], " ");
-        let mut file = OpenOptions::new().create(true).append(true).open(&self.path)?;
-        writeln!(file, "{}\t{kind}\t{}\t{first}", self.binary, anomalies.len())?;
-        self.count(kind, !anomalies.is_empty());
-        println!(
-            "{kind} {}: {}",
-            self.passed(kind),
-            if first.is_empty() { "kept" } else { &first }
-        );
+        let first = anomalies.first().map_or("", String::as_str);
+        let first = first.replace(['\t', '\n'], " ");
+        self.file
+            .append(&format!("{kind}\t{}\t{first}", anomalies.len()))?;
+        let is_broken = !anomalies.is_empty();
+        *self.counts.entry((is_broken, kind.to_owned())).or_default() += 1;
+        let found = if is_broken { first.as_str() } else { "kept" };
+        println!("{kind} {}: {found}", self.passed(kind));
         Ok(())
     }
 
     /// Whether no round of this binary broke a promise.
     pub(crate) fn is_clean(&self) -> bool {
-        self.broken.is_empty()
+        self.counts.keys().all(|(is_broken, _)| !is_broken)
     }
 
     /// How many rounds of each kind kept every promise, and how many did not, on one line.
     pub(crate) fn summary(&self) -> String {
-        let rounds = |counts: &BTreeMap<String, u32>, word| {
-            let each: Vec<String> = counts
+        let rounds = |wanted: bool, word: &str| {
+            let counts = self
+                .counts
                 .iter()
-                .map(|(kind, count)| format!("{count} {kind} {word}"))
-                .collect();
-            each.join(", ")
+                .filter(|((is_broken, _), _)| *is_broken == wanted);
+            let each = counts.map(|((_, kind), count)| format!("{count} {kind} {word}"));
+            each.collect::<Vec<_>>().join(", ")
         };
         match self.is_clean() {
-            true => rounds(&self.passed, "kept"),
-            false => format!(
-                "{}; {}",
-                rounds(&self.passed, "kept"),
-                rounds(&self.broken, "broken")
-            ),
+            true => rounds(false, "kept"),
+            false => format!("{}; {}", rounds(false, "kept"), rounds(true, "broken")),
         }
     }
 }

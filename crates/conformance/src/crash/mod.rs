@@ -24,6 +24,7 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use rustix::process::Signal;
 
+use crate::chaos::faults::Random;
 use crate::node::{Node, fresh_dir};
 use crate::thinned::{self, Thinned};
 use damage::{DAMAGES, Damage};
@@ -82,7 +83,7 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         binary,
         ledger: Ledger::open(&home.join("ledger.tsv"), binary, options.restart)?,
         home,
-        moments: Moments(options.seed),
+        moments: Random(options.seed),
     };
     campaign.kills(options.kills)?;
     campaign.cuts(options.cuts)?;
@@ -226,7 +227,8 @@ impl Thinning {
 struct Campaign<'c> {
     binary: &'c Path,
     home: PathBuf,
-    moments: Moments,
+    /// The moments at which things die.
+    moments: Random,
     ledger: Ledger,
 }
 
@@ -248,7 +250,7 @@ impl Campaign<'_> {
         let node = Node::new(self.binary, &dir, &data, &settings)?;
         let mut run = Thinning::start(node, dir, data, partitions)?;
         for round in 0..rounds {
-            run.loaded.load.go_on_for(self.moments.between(300, 2500))?;
+            run.loaded.load.go_on_for(self.moments.ms(300, 2500))?;
             run.aim(round)?;
             run.loaded.node.kill()?;
             run.hold()?;
@@ -279,7 +281,7 @@ impl Campaign<'_> {
         )?;
         let mut run = Thinning::start(node, dir, data, partitions)?;
         for round in 0..rounds {
-            run.loaded.load.go_on_for(self.moments.between(300, 2000))?;
+            run.loaded.load.go_on_for(self.moments.ms(300, 2000))?;
             run.aim(round)?;
             cut_power(&mut run.loaded.node, &image)?;
             run.hold()?;
@@ -287,7 +289,7 @@ impl Campaign<'_> {
             if round % 4 == 1 {
                 // The power goes once more while the broker recovers.
                 run.loaded.node.launch()?;
-                std::thread::sleep(self.moments.between(0, 400));
+                std::thread::sleep(self.moments.ms(0, 400));
                 cut_power(&mut run.loaded.node, &image)?;
             }
             run.revive(&mut self.ledger, "cut", leftovers)?;
@@ -323,13 +325,13 @@ impl Campaign<'_> {
         let node = Node::new(self.binary, &dir, &data, &settings)?.under(limit);
         let mut run = Thinning::start(node, dir, data, partitions)?;
         for round in todo {
-            run.loaded.load.go_on_for(self.moments.between(300, 1000))?;
+            run.loaded.load.go_on_for(self.moments.ms(300, 1000))?;
             // Only the client that makes topics, which takes a refusal for a fault.
             run.loaded.load.hold()?;
             run.loaded.load.wait_until_held()?;
             let shortage = shortages[round as usize % shortages.len()];
             if let Some(wrong) =
-                shortage.happen(&run.loaded.node, &image, round, self.moments.between(500, 2500))?
+                shortage.happen(&run.loaded.node, &image, round, self.moments.ms(500, 2500))?
             {
                 return record(&mut self.ledger, kind, Ok(vec![wrong]));
             }
@@ -352,7 +354,7 @@ impl Campaign<'_> {
         node.format()?;
         cut_power(&mut node, &image)?;
         node.launch()?;
-        std::thread::sleep(self.moments.between(0, 300));
+        std::thread::sleep(self.moments.ms(0, 300));
         cut_power(&mut node, &image)?;
         let started = node.start();
         node.kill()?;
@@ -385,7 +387,7 @@ impl Campaign<'_> {
         let [partitions, _] = PARTITIONS;
         let node = Node::new(self.binary, &dir, &data, &[&of_topic(partitions)])?;
         let mut loaded = Loaded::start(node, dir, partitions)?;
-        loaded.load.go_on_for(self.moments.between(1500, 4000))?;
+        loaded.load.go_on_for(self.moments.ms(1500, 4000))?;
         match is_cut {
             true => cut_power(&mut loaded.node, &image)?,
             false => loaded.node.kill()?,
@@ -421,7 +423,7 @@ impl Campaign<'_> {
             let settings = [&*of_topic(partitions), "log.durability=pagecache"];
             let node = Node::new(self.binary, &dir, &image.mount_point().join("data"), &settings)?;
             let mut loaded = Loaded::start(node, dir, partitions)?;
-            loaded.load.go_on_for(self.moments.between(1500, 3000))?;
+            loaded.load.go_on_for(self.moments.ms(1500, 3000))?;
             cut_power(&mut loaded.node, &image)?;
             loaded.node.start()?;
             let found = loaded.history.check(&loaded.node, &loaded.dir, TOPIC);
@@ -450,17 +452,4 @@ fn record(ledger: &mut Ledger, kind: &str, found: Result<Vec<String>>) -> Result
         bail!("{kind}: {} broken promises, the first: {first}", anomalies.len());
     }
     Ok(())
-}
-
-/// The moments at which things die, from a seed (xorshift).
-struct Moments(u64);
-
-impl Moments {
-    fn between(&mut self, low_ms: u64, high_ms: u64) -> Duration {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut x = self.0;
-        x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        Duration::from_millis(low_ms + (x ^ (x >> 31)) % (high_ms - low_ms))
-    }
 }

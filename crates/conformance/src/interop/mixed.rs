@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
@@ -14,6 +14,7 @@ use super::call;
 use crate::chaos::history::Broken;
 use crate::chaos::load::{Load, Producers};
 use crate::chaos::wait_for_writes;
+use crate::layout;
 use crate::node::KAFKA_NODE;
 use crate::three::Three;
 
@@ -96,13 +97,7 @@ fn kept(broken: &[Broken]) -> Result<()> {
 }
 
 fn patiently<T>(attempt: impl Fn() -> Result<T>) -> Result<T> {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        match attempt() {
-            Err(_) if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(300)),
-            outcome => return outcome,
-        }
-    }
+    layout::patiently(PATIENCE, Duration::from_millis(300), attempt)
 }
 
 /// Counted from 0.

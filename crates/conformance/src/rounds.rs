@@ -1,0 +1,43 @@
+//! The file in which a campaign keeps its rounds, so that it goes on where it stopped: a line each, behind the build it is of.
+
+use std::fs::{self, OpenOptions};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result};
+
+/// The lines of one build.
+pub(crate) struct Rounds {
+    path: PathBuf,
+    build: String,
+}
+
+impl Rounds {
+    /// Yields also what earlier runs of the same binary have noted, unless that is to be forgotten.
+    pub(crate) fn open(path: &Path, binary: &Path, restart: bool) -> Result<(Rounds, Vec<String>)> {
+        if restart && path.exists() {
+            fs::remove_file(path)?;
+        }
+        let (path, build) = (path.to_owned(), build_of(binary)?);
+        let text = fs::read_to_string(&path).unwrap_or_default();
+        let own = text
+            .lines()
+            .filter_map(|line| line.strip_prefix(&build)?.strip_prefix('\t'));
+        let earlier = own.map(str::to_owned).collect();
+        Ok((Rounds { path, build }, earlier))
+    }
+
+    pub(crate) fn append(&self, line: &str) -> Result<()> {
+        let mut file = OpenOptions::new().create(true).append(true).open(&self.path)?;
+        Ok(writeln!(file, "{}\t{line}", self.build)?)
+    }
+}
+
+/// What tells one build of a binary from another: its size and its time.
+pub(crate) fn build_of(binary: &Path) -> Result<String> {
+    let meta = binary
+        .metadata()
+        .with_context(|| format!("no binary at {}", binary.display()))?;
+    let built = meta.modified()?.duration_since(std::time::UNIX_EPOCH)?.as_secs();
+    Ok(format!("{}-{built}", meta.len()))
+}
