@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 
 use crate::raw::{Answer, Frame, receive};
+use crate::requests;
 
 const ANSWER_MAX: Duration = Duration::from_secs(120);
 
@@ -61,21 +62,7 @@ pub(crate) fn call(address: &str, request: Frame) -> Result<Vec<u8>> {
 
 /// The partitions of one topic, or of all, by Metadata 12.
 pub(crate) fn partitions(address: &str, topic: Option<&str>) -> Result<Vec<Partition>> {
-    let mut request = Frame::new(3, 12);
-    match topic {
-        Some(topic) => {
-            request.array(1);
-            request.i64(0);
-            request.i64(0);
-            request.bytes(topic.as_bytes());
-            request.end();
-        }
-        None => request.null(),
-    }
-    request.i8(0);
-    request.i8(0);
-    request.end();
-    let bytes = call(address, request)?;
+    let bytes = call(address, requests::metadata(topic))?;
     let mut answer = Answer::new(&bytes);
     let _throttle = answer.i32()?;
     for _ in 0..count(&mut answer)? {

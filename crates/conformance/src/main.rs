@@ -18,6 +18,7 @@ mod node;
 mod operations;
 mod program;
 mod raw;
+mod requests;
 mod rolling;
 mod rounds;
 mod script;

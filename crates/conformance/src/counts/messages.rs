@@ -65,61 +65,6 @@ pub(super) fn fetch(fetch: Fetch<'_>) -> Vec<u8> {
     frame.finish()
 }
 
-/// Metadata 12 of one topic.
-pub(super) fn metadata(topic: &str) -> Vec<u8> {
-    let mut frame = Frame::new(3, 12);
-    frame.array(1);
-    frame.i64(0);
-    frame.i64(0);
-    frame.bytes(topic.as_bytes());
-    frame.end();
-    frame.i8(0);
-    frame.i8(0);
-    frame.end();
-    frame.finish()
-}
-
-/// FindCoordinator 3 of a group.
-pub(super) fn find_coordinator(group: &str) -> Vec<u8> {
-    let mut frame = Frame::new(10, 3);
-    frame.bytes(group.as_bytes());
-    frame.i8(0);
-    frame.end();
-    frame.finish()
-}
-
-/// JoinGroup 6 of a member; a new one has no id.
-pub(super) fn join_group(group: &str, member: &str) -> Vec<u8> {
-    let mut frame = Frame::new(11, 6);
-    frame.bytes(group.as_bytes());
-    frame.i32(1_800_000);
-    frame.i32(1_800_000);
-    frame.bytes(member.as_bytes());
-    frame.varint(0);
-    frame.bytes(b"consumer");
-    frame.array(1);
-    frame.bytes(b"range");
-    frame.bytes(b"");
-    frame.end();
-    frame.end();
-    frame.finish()
-}
-
-/// SyncGroup 4 of the only member.
-pub(super) fn sync_group(group: &str, generation: i32, member: &str) -> Vec<u8> {
-    let mut frame = Frame::new(14, 4);
-    frame.bytes(group.as_bytes());
-    frame.i32(generation);
-    frame.bytes(member.as_bytes());
-    frame.varint(0);
-    frame.array(1);
-    frame.bytes(member.as_bytes());
-    frame.bytes(b"");
-    frame.end();
-    frame.end();
-    frame.finish()
-}
-
 /// Heartbeat 4.
 pub(super) fn heartbeat(group: &str, generation: i32, member: &str) -> Vec<u8> {
     let mut frame = Frame::new(12, 4);

@@ -13,6 +13,7 @@ use super::messages::{self, Fetch};
 use crate::node::Node;
 use crate::program::Printed as _;
 use crate::raw::{Answer, receive};
+use crate::requests;
 
 /// The longest that an answer takes, under callgrind on a busy machine.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
@@ -232,7 +233,7 @@ impl Trace {
             }),
             Kind::IdleSession => self.begin_session()?,
             Kind::Heartbeat => self.join()?,
-            Kind::Metadata { topic } => messages::metadata(topic),
+            Kind::Metadata { topic } => requests::metadata(Some(topic)).finish(),
         };
         Ok(())
     }
@@ -339,14 +340,14 @@ impl Trace {
 
     /// Becomes the only member of a group; its heartbeat.
     fn join(&mut self) -> Result<Vec<u8>> {
-        self.request = messages::find_coordinator(GROUP);
+        self.request = requests::find_coordinator(GROUP).finish();
         self.ask_until_served()?;
         // The first answer only gives the id.
-        self.request = messages::join_group(GROUP, "");
+        self.request = requests::join_group(GROUP, "", b"").finish();
         let (_, member) = self.joined()?;
-        self.request = messages::join_group(GROUP, &member);
+        self.request = requests::join_group(GROUP, &member, b"").finish();
         let (generation, member) = self.joined()?;
-        self.request = messages::sync_group(GROUP, generation, &member);
+        self.request = requests::sync_group(GROUP, generation, &member, &[(member.as_str(), "")]).finish();
         self.ask_until_served()?;
         Ok(messages::heartbeat(GROUP, generation, &member))
     }

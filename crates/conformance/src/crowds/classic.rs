@@ -5,11 +5,11 @@ use rustix::process::{Resource, getrlimit};
 
 use super::{Crowd, FULL, Line};
 use crate::raw::{Answer, Frame};
+use crate::requests;
 
 const MEMBER_ID_REQUIRED: i16 = 79;
 /// The one that asks for ids, and the neighbour's.
 const OTHER_CONNECTIONS: u64 = 2;
-const TIMEOUT_MS: i32 = 1_800_000;
 
 struct Member {
     number: usize,
@@ -39,21 +39,8 @@ pub(super) fn subscription(crowd: &Crowd<'_>, member: usize) -> Vec<u8> {
     bytes.0
 }
 
-/// JoinGroup 6.
 fn join(crowd: &Crowd<'_>, member: usize, id: &str) -> Frame {
-    let mut frame = Frame::new(11, 6);
-    frame.bytes(crowd.group.as_bytes());
-    frame.i32(TIMEOUT_MS);
-    frame.i32(TIMEOUT_MS);
-    frame.bytes(id.as_bytes());
-    frame.null();
-    frame.bytes(b"consumer");
-    frame.array(1);
-    frame.bytes(b"range");
-    frame.bytes(&subscription(crowd, member));
-    frame.end();
-    frame.end();
-    frame
+    requests::join_group(crowd.group, id, &subscription(crowd, member))
 }
 
 fn joined(answer: &[u8]) -> Result<Joined> {
@@ -66,23 +53,6 @@ fn joined(answer: &[u8]) -> Result<Joined> {
         id,
         members: answer.length()?.unwrap_or(0),
     })
-}
-
-/// SyncGroup 4. Each is assigned its own id: the coordinator does not read that.
-fn sync(crowd: &Crowd<'_>, generation: i32, id: &str, assigned: &[Member]) -> Frame {
-    let mut frame = Frame::new(14, 4);
-    frame.bytes(crowd.group.as_bytes());
-    frame.i32(generation);
-    frame.bytes(id.as_bytes());
-    frame.null();
-    frame.array(assigned.len());
-    for Member { id, .. } in assigned {
-        frame.bytes(id.as_bytes());
-        frame.bytes(id.as_bytes());
-        frame.end();
-    }
-    frame.end();
-    frame
 }
 
 /// LeaveGroup 4.
@@ -152,9 +122,11 @@ pub(super) fn gather(crowd: &Crowd<'_>, settled: &mut dyn FnMut()) -> Result<usi
     let Some(leader) = views.first().filter(|view| view.members == members.len()) else {
         bail!("the leader does not know all {} members", members.len());
     };
+    // Each is assigned its own id: the coordinator does not read that.
+    let all: Vec<(&str, &str)> = members.iter().map(|it| (&*it.id, &*it.id)).collect();
     for Member { id, .. } in &members {
-        let assigned = if *id == leader.id { &members[..] } else { &[] };
-        let answer = line.call(sync(crowd, leader.generation, id, assigned))?;
+        let assigned = if *id == leader.id { &all[..] } else { &[] };
+        let answer = line.call(requests::sync_group(crowd.group, leader.generation, id, assigned))?;
         let mut answer = Answer::new(&answer);
         answer.i32()?;
         answer.no_error()?;

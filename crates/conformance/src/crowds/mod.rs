@@ -19,6 +19,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use crate::bench::process::{peak_resident_mb, tree_resident_mb};
 use crate::node::{Node, fresh_dir};
 use crate::raw::{Answer, Frame, receive};
+use crate::requests;
 
 /// How large, and which.
 #[derive(Args)]
@@ -268,10 +269,5 @@ fn prepare(crowd: &Crowd<'_>) -> Result<()> {
             "topic {name} is not made: error {code}"
         );
     }
-    // FindCoordinator 3.
-    let mut request = Frame::new(10, 3);
-    request.bytes(crowd.group.as_bytes());
-    request.i8(0);
-    request.end();
-    line.call(request).map(drop)
+    line.call(requests::find_coordinator(crowd.group)).map(drop)
 }
