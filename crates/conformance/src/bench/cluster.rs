@@ -1,6 +1,5 @@
 //! Three nodes beside three nodes: each record has a copy on all of them before it is acknowledged.
 
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -9,8 +8,8 @@ use serde_json::Value;
 use super::Bench;
 use super::ledger::Figures;
 use super::process::{Stray, children_cpu, tree_cpu};
-use super::rows::{CLUSTER_PRODUCE, Produce};
-use super::session::{finish, number, produce_words, put, start};
+use super::rows::{ALL_BATCH_16K, ALL_BATCH_64K, CLUSTER_PRODUCE};
+use super::session::{finish, load_command, start};
 use super::subject::{Running, Subject};
 use crate::node::fresh_dir;
 use crate::three::Three;
@@ -63,16 +62,13 @@ impl Cluster {
         })
     }
 
-    fn load(&self, bench: &Bench, words: &[&str], topic: &str, settings: &[&str]) -> Result<Value> {
+    fn load(&self, bench: &Bench, words: &str, topic: &str, settings: &[&str]) -> Result<Value> {
         let bootstrap = match &self.nodes {
             Nodes::Three(three) => three.bootstrap(),
             Nodes::Ceiling(running) => running.bootstrap().to_owned(),
         };
-        let mut command = Command::new(bench.tools.join("load"));
-        command
-            .args(words)
-            .args(["--bootstrap", &bootstrap, "--topic", topic, "--partitions", "6"]);
-        command.args(settings.iter().flat_map(|setting| ["--set", setting]));
+        let partitions = CLUSTER_PRODUCE.partitions;
+        let mut command = load_command(bench, &bootstrap, words, topic, partitions, settings);
         finish(start(&mut command)?)
     }
 
@@ -90,50 +86,28 @@ impl Drop for Cluster {
 
 /// Batches of 64 KiB.
 pub(super) fn produce_64k(bench: &Bench, subject: Subject) -> Result<Figures> {
-    produce(bench, subject, &["acks=all", "linger.ms=5", "batch.size=65536"])
+    produce(bench, subject, ALL_BATCH_64K)
 }
 
 /// Batches of 16 KiB.
 pub(super) fn produce_16k(bench: &Bench, subject: Subject) -> Result<Figures> {
-    produce(bench, subject, &["acks=all", "linger.ms=5", "batch.size=16384"])
+    produce(bench, subject, ALL_BATCH_16K)
 }
 
 fn produce(bench: &Bench, subject: Subject, settings: &[&str]) -> Result<Figures> {
     let cluster = Cluster::start(bench, subject)?;
-    let replicated = ["topic", "--replication", "3"];
-    cluster.load(bench, &replicated, "warm", &[])?;
+    let replicated = "topic --replication 3";
+    cluster.load(bench, replicated, "warm", &[])?;
     std::thread::sleep(Duration::from_secs(1));
     // A Java virtual machine gets faster for so many records; the others need fewer.
     let warm_up = match subject {
-        Subject::Kafka => "6000000",
-        _ => "1500000",
+        Subject::Kafka => "produce --records 6000000",
+        _ => "produce --records 1500000",
     };
-    cluster.load(bench, &["produce", "--records", warm_up], "warm", settings)?;
-    cluster.load(bench, &replicated, "measured", &[])?;
+    cluster.load(bench, warm_up, "warm", settings)?;
+    cluster.load(bench, replicated, "measured", &[])?;
     std::thread::sleep(Duration::from_secs(1));
-    measure(bench, &cluster, &CLUSTER_PRODUCE, settings)
-}
-
-fn measure(bench: &Bench, cluster: &Cluster, work: &Produce, settings: &[&str]) -> Result<Figures> {
-    let words = produce_words(work);
-    let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let (brokers, clients) = (cluster.cpu()?, children_cpu()?);
-    let told = cluster.load(bench, &words, "measured", settings)?;
-    let millions = work.records as f64 / 1e6;
-    let mut figures = Figures::new();
-    put(&mut figures, "MB/s", number(&told, "/MB~1s")?);
-    let cpu = [
-        ("broker", cluster.cpu()? - brokers),
-        ("client", children_cpu()? - clients),
-    ];
-    for (who, seconds) in cpu {
-        put(
-            &mut figures,
-            &format!("{who} CPU s per million"),
-            seconds / millions,
-        );
-    }
-    put(&mut figures, "ack p50 ms", number(&told, "/ack ms/p50")?);
-    put(&mut figures, "ack p99 ms", number(&told, "/ack ms/p99")?);
-    Ok(figures)
+    let told = cluster.load(bench, &CLUSTER_PRODUCE.words(), "measured", settings)?;
+    CLUSTER_PRODUCE.figures(&told, cluster.cpu()? - brokers, children_cpu()? - clients)
 }

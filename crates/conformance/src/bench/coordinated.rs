@@ -6,6 +6,7 @@ use anyhow::Result;
 
 use super::java::KAFKA;
 use super::ledger::Figures;
+use super::rows::ALL_BATCH_64K;
 use super::session::{Session, finish, start};
 
 /// What each broker is started with for these rows: the session that the classic members ask for, and that
@@ -54,13 +55,8 @@ pub(super) fn share(session: &Session<'_>) -> Result<Figures> {
         numbers: &["4", SHARED_RECORDS, "12"],
     };
     session.on_topic(load.partitions, &[], |topic| {
-        let settings = ["acks=all", "linger.ms=5", "batch.size=65536"];
-        session.load(
-            &["produce", "--records", SHARED_RECORDS],
-            topic,
-            load.partitions,
-            &settings,
-        )?;
+        let words = format!("produce --records {SHARED_RECORDS}");
+        session.load(&words, topic, load.partitions, ALL_BATCH_64K)?;
         load.measure(session, topic)
     })
 }

@@ -33,61 +33,27 @@ const MEBIBYTE: f64 = 1.048_576;
 impl Throughput {
     /// `500000 records sent, 150000.0 records/sec (28.61 MB/sec), 3.42 ms avg latency, ..., 12 ms 99th, ...`.
     pub(super) fn produce(&self, bootstrap: &str, topic: &str) -> Result<Figures> {
-        let (records, size) = (self.records.to_string(), self.size.to_string());
-        let head = [
-            "kafka-producer-perf-test",
-            "--bootstrap-server",
-            bootstrap,
-            "--topic",
-            topic,
-        ];
-        let rest = [
-            "--num-records",
-            &records,
-            "--record-size",
-            &size,
-            "--throughput",
-            "-1",
-            "--command-property",
-        ];
-        let text = tool(&[&head[..], &rest, self.producer].concat())?;
-        parse_produce(&text)
+        let words = format!(
+            "kafka-producer-perf-test --num-records {} --record-size {} --throughput -1 --command-property",
+            self.records, self.size
+        );
+        parse_produce(&tool(&words, self.producer, bootstrap, topic)?)
     }
 
     /// MB/s, the fourth column of the tool's table.
     pub(super) fn consume(&self, bootstrap: &str, topic: &str) -> Result<f64> {
-        let records = self.records.to_string();
-        let head = [
-            "kafka-consumer-perf-test",
-            "--bootstrap-server",
-            bootstrap,
-            "--topic",
-            topic,
-        ];
-        let rest = ["--num-records", &records, "--hide-header"];
-        parse_consume(&tool(&[&head[..], &rest, self.consumer].concat())?)
+        let words = format!(
+            "kafka-consumer-perf-test --num-records {} --hide-header",
+            self.records
+        );
+        parse_consume(&tool(&words, self.consumer, bootstrap, topic)?)
     }
 }
 
 /// Latencies of records sent and awaited one by one.
 pub(super) fn end_to_end(bootstrap: &str, topic: &str, records: u64, size: u64) -> Result<Figures> {
-    let (records, size) = (records.to_string(), size.to_string());
-    let head = [
-        "kafka-e2e-latency",
-        "--bootstrap-server",
-        bootstrap,
-        "--topic",
-        topic,
-    ];
-    let rest = [
-        "--num-records",
-        &records,
-        "--producer-acks",
-        "all",
-        "--record-size",
-        &size,
-    ];
-    parse_end_to_end(&tool(&[&head[..], &rest].concat())?)
+    let words = format!("kafka-e2e-latency --num-records {records} --producer-acks all --record-size {size}");
+    parse_end_to_end(&tool(&words, &[], bootstrap, topic)?)
 }
 
 fn parse_produce(text: &str) -> Result<Figures> {
@@ -148,15 +114,16 @@ fn parse_end_to_end(text: &str) -> Result<Figures> {
     Ok(figures)
 }
 
-fn tool(arguments: &[&str]) -> Result<String> {
-    let output = Command::new(KAFKA).arg("run").args(arguments).output()?;
+/// What a tool prints. Its name and flags stand between spaces.
+fn tool(words: &str, more: &[&str], bootstrap: &str, topic: &str) -> Result<String> {
+    let mut command = Command::new(KAFKA);
+    command.arg("run").args(words.split(' ')).args(more);
+    let output = command
+        .args(["--bootstrap-server", bootstrap, "--topic", topic])
+        .output()?;
     if !output.status.success() {
         let errors = String::from_utf8_lossy(&output.stderr);
-        bail!(
-            "{}: {}",
-            arguments.join(" "),
-            errors.lines().last().unwrap_or_default()
-        );
+        bail!("{words}: {}", errors.lines().last().unwrap_or_default());
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

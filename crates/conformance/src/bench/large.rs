@@ -13,12 +13,12 @@ use rustix::time::{ClockId, clock_gettime};
 use super::Bench;
 use super::ledger::Figures;
 use super::process::{peak_resident_mb, tree_cpu};
-use super::session::{Session, finish, number, put, start as start_load};
+use super::rows::ALL_BATCH_64K;
+use super::session::{Session, finish, named, number, put, start as start_load};
 use super::subject::{Running, Subject};
 use crate::node::{KAFKA_NODE, files_of, fresh_dir};
 use crate::program::Printed as _;
 
-const BATCHES: &[&str] = &["acks=all", "linger.ms=5", "batch.size=65536"];
 /// Of the topic that is compacted.
 const PARTITIONS: u32 = 4;
 const COMPACTION_MAX: Duration = Duration::from_secs(1800);
@@ -51,14 +51,14 @@ impl Stock {
             "produce --size 1024 --records {records} --keys {}",
             records.div_ceil(4)
         );
-        session.load(&split(&words), "stock", PARTITIONS, BATCHES)?;
+        session.load(&words, "stock", PARTITIONS, ALL_BATCH_64K)?;
         // All of it is in closed segments after these.
         configure(&session, "--topic stock segment.ms=1")?;
         session.load(
-            &split("produce --records 100 --keys 100"),
+            "produce --records 100 --keys 100",
             "stock",
             PARTITIONS,
-            BATCHES,
+            ALL_BATCH_64K,
         )?;
         session.running.stop()?;
         // Or the first broker's calm would be spent behind the writing of these.
@@ -74,14 +74,10 @@ impl Drop for Stock {
     }
 }
 
-fn split(words: &str) -> Vec<&str> {
-    words.split(' ').collect()
-}
-
 fn configure(session: &Session<'_>, words: &str) -> Result<()> {
     let mut command = Command::new(&session.bench.binary);
     command.args(["config", "set", "-b", session.running.bootstrap()]);
-    command.args(split(words)).printed().map(drop)
+    command.args(words.split(' ')).printed().map(drop)
 }
 
 /// Copies a data directory; closed segments, which nobody writes to, are linked.
@@ -132,8 +128,8 @@ struct Stretch {
 /// Produces 5 MB/s while something is done.
 fn beside_a_stream(session: &Session<'_>, work: impl FnOnce() -> Result<()>) -> Result<Stretch> {
     let now = || Duration::try_from(clock_gettime(ClockId::Monotonic));
-    let words = split("produce --size 1024 --rate 4883 --records 1 --window");
-    let mut producing = start_load(&mut session.command(&words, "stream", 4, BATCHES))?;
+    let words = "produce --size 1024 --rate 4883 --records 1 --window";
+    let mut producing = start_load(&mut session.command(words, "stream", 4, ALL_BATCH_64K))?;
     std::thread::sleep(Duration::from_secs(1));
     let pid = session.running.pid()?;
     let (from, before) = (now()?, tree_cpu(pid)?);
@@ -164,7 +160,7 @@ pub(super) fn compaction(bench: &Bench, subject: Subject) -> Result<Figures> {
     session.create("stream", 4, &[])?;
     // Many requests of few bytes, for a virtual machine to compile their way.
     session.load(
-        &split("produce --size 16 --records 300000"),
+        "produce --size 16 --records 300000",
         "stream",
         4,
         &["batch.num.messages=10"],
@@ -196,7 +192,7 @@ pub(super) fn compaction(bench: &Bench, subject: Subject) -> Result<Figures> {
         ("p99 against before", busy.p99 / calm.p99),
     ];
     session.end()?;
-    Ok(figures.map(|(name, value)| (name.to_owned(), value)).into())
+    Ok(named(figures))
 }
 
 /// Starts of 10,000 partitions. Each kill follows a clean start, so the recovery points are at the ends of the logs: what
@@ -210,7 +206,7 @@ pub(super) fn start(bench: &Bench, subject: Subject) -> Result<Figures> {
         let words = format!("produce --records 1000000 --size {size}");
         topics
             .iter()
-            .try_for_each(|topic| session.load(&split(&words), topic, 5_000, BATCHES).map(|_| ()))
+            .try_for_each(|topic| session.load(&words, topic, 5_000, ALL_BATCH_64K).map(|_| ()))
     };
     let mut figures = Figures::new();
     let mut restarts = |running: &mut Running, clean: &str, unclean: &str| -> Result<()> {

@@ -11,15 +11,15 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::fs::{Advice, fadvise};
 
 use super::ledger::Figures;
-use super::rows::Produce;
-use super::session::{Session, finish, number, produce_words, put, start};
+use super::rows::{ALL_BATCH_64K, Produce};
+use super::session::{Session, finish, named, number, start};
 use crate::program::Owned;
 
 const KIB: Produce = Produce {
     partitions: 4,
     records: 0,
     size: 1024,
-    settings: &["acks=all", "linger.ms=5", "batch.size=65536"],
+    settings: ALL_BATCH_64K,
     topic: &[],
     keys: None,
     rate: None,
@@ -55,9 +55,7 @@ pub(super) fn crowd(session: &Session<'_>) -> Result<Figures> {
             ..KIB
         };
         session.on_topic(work.partitions, &[], |topic| {
-            let mut words = produce_words(&work);
-            words.extend(["--tick-ms", "5", "--producers", producers].map(str::to_owned));
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            let words = format!("{} --tick-ms 5 --producers {producers}", work.words());
             number(
                 &session.load(&words, topic, work.partitions, work.settings)?,
                 "/ack ms/p99",
@@ -68,11 +66,11 @@ pub(super) fn crowd(session: &Session<'_>) -> Result<Figures> {
     let held = hold_idle(session, "1000")?;
     let many = p99("50", 977)?;
     drop(held);
-    let mut figures = Figures::new();
-    put(&mut figures, "ack p99 ms", many);
-    put(&mut figures, "ack p99 ms of 4 producers", few);
-    put(&mut figures, "p99 against 4 producers", many / few);
-    Ok(figures)
+    Ok(named([
+        ("ack p99 ms", many),
+        ("ack p99 ms of 4 producers", few),
+        ("p99 against 4 producers", many / few),
+    ]))
 }
 
 pub(super) fn warm_backlog(session: &Session<'_>) -> Result<Figures> {
@@ -95,37 +93,30 @@ fn backlog(session: &Session<'_>, prepare: fn(&Path) -> Result<()>) -> Result<Fi
         rate: Some(97_656),
         ..KIB
     };
-    let words = produce_words(&stream);
-    let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let words = stream.words();
     let calm = session.on_topic(4, &[], |topic| session.load(&words, topic, 4, stream.settings))?;
     let calm = number(&calm, "/ack ms/p99")?;
-    words.push("--window");
+    let words = words + " --window";
     session.on_topic(4, &[], |backlog| {
-        let fill = produce_words(&stock);
-        let fill: Vec<&str> = fill.iter().map(String::as_str).collect();
-        session.load(&fill, backlog, 4, stock.settings)?;
+        session.load(&stock.words(), backlog, 4, stock.settings)?;
         prepare(&session.running.dir)?;
         session.on_topic(4, &[], |topic| {
             let mut producing = start(&mut session.command(&words, topic, 4, stream.settings))?;
             thread::sleep(STREAM_RUNS_AFTER);
-            let drained = session.load(&["consume", "--records", "2000000"], backlog, 4, &[])?;
+            let drained = session.load("consume --records 2000000", backlog, 4, &[])?;
             let [from, to] = [number(&drained, "/from ns")?, number(&drained, "/to ns")?];
             let window = producing.stdin.as_mut().context("the input is a pipe")?;
             write!(window, "{from:.0} {to:.0}")?;
             // To wait for it closes its input, which ends it.
             let produced = finish(producing)?;
             let p99 = number(&produced, "/ack ms/p99")?;
-            let mut figures = Figures::new();
-            put(
-                &mut figures,
-                "records counted",
-                number(&produced, "/ack ms/count")?,
-            );
-            put(&mut figures, "consume MB/s", number(&drained, "/MB~1s")?);
-            put(&mut figures, "ack p99 ms", p99);
-            put(&mut figures, "ack p99 ms when calm", calm);
-            put(&mut figures, "p99 against calm", p99 / calm);
-            Ok(figures)
+            Ok(named([
+                ("records counted", number(&produced, "/ack ms/count")?),
+                ("consume MB/s", number(&drained, "/MB~1s")?),
+                ("ack p99 ms", p99),
+                ("ack p99 ms when calm", calm),
+                ("p99 against calm", p99 / calm),
+            ]))
         })
     })
 }
@@ -156,11 +147,9 @@ pub(super) fn slow_consumers(session: &Session<'_>) -> Result<Figures> {
         ..KIB
     };
     session.on_topic(4, &[], |topic| {
-        let words = produce_words(&stock);
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        session.load(&words, topic, 4, stock.settings)?;
+        session.load(&stock.words(), topic, 4, stock.settings)?;
         let before = session.resident_mb()?;
-        let held = hold(session.command(&["slow", "--connections", "50"], topic, 4, &[]))?;
+        let held = hold(session.command("slow --connections 50", topic, 4, &[]))?;
         let (more, used) = session.metered(|| {
             let mut most = session.resident_mb()?;
             for _ in 0..20 {
@@ -170,18 +159,13 @@ pub(super) fn slow_consumers(session: &Session<'_>) -> Result<Figures> {
             Ok(most - before)
         })?;
         drop(held);
-        let mut figures = Figures::new();
-        put(&mut figures, "resident MB more", more);
-        put(
-            &mut figures,
-            "resident MB beyond the bound",
-            (more - 50.0 * SLOW_BOUND_MB).max(0.0),
-        );
-        put(
-            &mut figures,
-            "broker CPU % of a core",
-            used.broker_cpu / 5.0 * 100.0,
-        );
-        Ok(figures)
+        Ok(named([
+            ("resident MB more", more),
+            (
+                "resident MB beyond the bound",
+                (more - 50.0 * SLOW_BOUND_MB).max(0.0),
+            ),
+            ("broker CPU % of a core", used.broker_cpu / 5.0 * 100.0),
+        ]))
     })
 }

@@ -57,8 +57,8 @@ pub(super) struct Latency {
     pub(super) size: u64,
 }
 
-const ALL_BATCH_64K: &[&str] = &["acks=all", "linger.ms=5", "batch.size=65536"];
-const ALL_BATCH_16K: &[&str] = &["acks=all", "linger.ms=5", "batch.size=16384"];
+pub(super) const ALL_BATCH_64K: &[&str] = &["acks=all", "linger.ms=5", "batch.size=65536"];
+pub(super) const ALL_BATCH_16K: &[&str] = &["acks=all", "linger.ms=5", "batch.size=16384"];
 
 /// The start of every producing row.
 const PRODUCE: Produce = Produce {

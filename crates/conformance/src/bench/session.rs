@@ -12,7 +12,7 @@ use super::Bench;
 use super::java::{self, Tool};
 use super::ledger::Figures;
 use super::process::{children_cpu, loopback_bytes, tree_cpu, tree_resident_mb};
-use super::rows::{Latency, Produce, Row, Work};
+use super::rows::{ALL_BATCH_64K, Latency, Produce, Row, Work};
 use super::subject::Running;
 
 /// Deleted files are off the disk after so long.
@@ -82,38 +82,32 @@ impl Session<'_> {
         self.create(&topic, partitions, settings)?;
         let outcome = work(&topic);
         if outcome.is_ok() {
-            self.load(&["topic", "--delete"], &topic, 1, &[])?;
+            self.load("topic --delete", &topic, 1, &[])?;
             thread::sleep(DELETED_AFTER);
         }
         outcome
     }
 
     pub(super) fn create(&self, topic: &str, partitions: u32, settings: &[&str]) -> Result<()> {
-        self.load(&["topic"], topic, partitions, settings)?;
+        self.load("topic", topic, partitions, settings)?;
         thread::sleep(Duration::from_millis(500));
         Ok(())
     }
 
     /// The command of a load against this broker.
-    pub(super) fn command(&self, words: &[&str], topic: &str, partitions: u32, settings: &[&str]) -> Command {
-        let mut command = Command::new(self.bench.tools.join("load"));
-        command.args(words);
-        command.args(["--bootstrap", self.running.bootstrap(), "--topic", topic]);
-        command.args(["--partitions", &partitions.to_string()]);
-        for setting in settings {
-            command.args(["--set", setting]);
-        }
-        command
+    pub(super) fn command(&self, words: &str, topic: &str, partitions: u32, settings: &[&str]) -> Command {
+        load_command(
+            self.bench,
+            self.running.bootstrap(),
+            words,
+            topic,
+            partitions,
+            settings,
+        )
     }
 
     /// Runs a load to its end.
-    pub(super) fn load(
-        &self,
-        words: &[&str],
-        topic: &str,
-        partitions: u32,
-        settings: &[&str],
-    ) -> Result<Value> {
+    pub(super) fn load(&self, words: &str, topic: &str, partitions: u32, settings: &[&str]) -> Result<Value> {
         finish(start(&mut self.command(words, topic, partitions, settings))?)
     }
 
@@ -135,72 +129,37 @@ impl Session<'_> {
     }
 
     fn produce(&self, work: &Produce, topic: &str) -> Result<Figures> {
-        let words = produce_words(work);
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let words = work.words();
         let (told, used) = self.metered(|| self.load(&words, topic, work.partitions, work.settings))?;
-        let (millions, bytes) = (work.records as f64 / MILLION, (work.records * work.size) as f64);
-        let mut figures = Figures::new();
-        put(&mut figures, "MB/s", number(&told, "/MB~1s")?);
-        put(
-            &mut figures,
-            "broker CPU s per million",
-            used.broker_cpu / millions,
-        );
-        put(
-            &mut figures,
-            "broker CPU s per wire GB",
-            used.broker_cpu / used.wire_bytes * GB,
-        );
-        put(
-            &mut figures,
-            "client CPU s per million",
-            used.client_cpu / millions,
-        );
-        put(&mut figures, "ack p50 ms", number(&told, "/ack ms/p50")?);
-        put(&mut figures, "ack p99 ms", number(&told, "/ack ms/p99")?);
+        let mut figures = work.figures(&told, used.broker_cpu, used.client_cpu)?;
+        let per_wire_gb = used.broker_cpu / used.wire_bytes * GB;
+        put(&mut figures, "broker CPU s per wire GB", per_wire_gb);
         if work.then_consume {
-            let records = work.records.to_string();
-            let words = ["consume", "--records", &records];
+            let words = format!("consume --records {}", work.records);
             let (told, used) = self.metered(|| self.load(&words, topic, work.partitions, &[]))?;
-            put(&mut figures, "consume MB/s", number(&told, "/MB~1s")?);
-            put(
-                &mut figures,
-                "consume broker CPU s per GB",
-                used.broker_cpu / bytes * GB,
-            );
-            put(
-                &mut figures,
-                "consume client CPU s per GB",
-                used.client_cpu / bytes * GB,
-            );
+            let bytes = (work.records * work.size) as f64;
+            figures.extend(named([
+                ("consume MB/s", number(&told, "/MB~1s")?),
+                ("consume broker CPU s per GB", used.broker_cpu / bytes * GB),
+                ("consume client CPU s per GB", used.client_cpu / bytes * GB),
+            ]));
         }
         put(&mut figures, "resident MB", self.resident_mb()?);
         Ok(figures)
     }
 
     fn latency(&self, work: &Latency, topic: &str) -> Result<Figures> {
-        let (records, rate, size) = (
-            work.records.to_string(),
-            work.rate.to_string(),
-            work.size.to_string(),
-        );
-        let words = ["latency", "--records", &records, "--rate", &rate, "--size", &size];
+        let Latency { records, rate, size } = *work;
+        let words = format!("latency --records {records} --rate {rate} --size {size}");
         let (told, used) = self.metered(|| self.load(&words, topic, 1, &["acks=all"]))?;
-        let mut figures = Figures::new();
+        let cpu = used.broker_cpu / records as f64 * MILLION;
+        let mut figures = named([("broker CPU s per million", cpu)]);
         for kind in ["ack", "end to end"] {
             for at in ["p50", "p99", "p99.9", "max"] {
-                put(
-                    &mut figures,
-                    &format!("{kind} {at} ms"),
-                    number(&told, &format!("/{kind} ms/{at}"))?,
-                );
+                let ms = number(&told, &format!("/{kind} ms/{at}"))?;
+                figures.insert(format!("{kind} {at} ms"), ms);
             }
         }
-        put(
-            &mut figures,
-            "broker CPU s per million",
-            used.broker_cpu / work.records as f64 * MILLION,
-        );
         Ok(figures)
     }
 
@@ -210,35 +169,55 @@ impl Session<'_> {
             Tool::Throughput(work) => work,
             Tool::EndToEnd { records, size } => return java::end_to_end(bootstrap, topic, records, size),
         };
-        let (mut figures, used) = self.metered(|| work.produce(bootstrap, topic))?;
+        let (mut figures, writing) = self.metered(|| work.produce(bootstrap, topic))?;
+        let (consumed, reading) = self.metered(|| work.consume(bootstrap, topic))?;
         let (millions, bytes) = (work.records as f64 / MILLION, (work.records * work.size) as f64);
-        put(
-            &mut figures,
-            "broker CPU s per million",
-            used.broker_cpu / millions,
-        );
-        let (consumed, used) = self.metered(|| work.consume(bootstrap, topic))?;
-        put(&mut figures, "consume MB/s", consumed);
-        put(
-            &mut figures,
-            "consume broker CPU s per GB",
-            used.broker_cpu / bytes * GB,
-        );
+        figures.extend(named([
+            ("broker CPU s per million", writing.broker_cpu / millions),
+            ("consume MB/s", consumed),
+            ("consume broker CPU s per GB", reading.broker_cpu / bytes * GB),
+        ]));
         Ok(figures)
     }
 }
 
-/// The arguments of `load` for a producing row.
-pub(super) fn produce_words(work: &Produce) -> Vec<String> {
-    let mut words = vec!["produce".to_owned()];
-    let numbers = [("--records", Some(work.records)), ("--size", Some(work.size))];
-    let chosen = [("--keys", work.keys), ("--rate", work.rate)];
-    for (flag, value) in numbers.into_iter().chain(chosen) {
-        if let Some(value) = value {
-            words.extend([flag.to_owned(), value.to_string()]);
-        }
+impl Produce {
+    /// The arguments of `load`.
+    pub(super) fn words(&self) -> String {
+        let mut words = format!("produce --records {} --size {}", self.records, self.size);
+        words.extend(self.keys.map(|keys| format!(" --keys {keys}")));
+        words.extend(self.rate.map(|rate| format!(" --rate {rate}")));
+        words
     }
-    words
+
+    /// Of what `load` told, and the seconds of the processor that it took.
+    pub(super) fn figures(&self, told: &Value, broker_cpu: f64, client_cpu: f64) -> Result<Figures> {
+        let millions = self.records as f64 / MILLION;
+        Ok(named([
+            ("MB/s", number(told, "/MB~1s")?),
+            ("broker CPU s per million", broker_cpu / millions),
+            ("client CPU s per million", client_cpu / millions),
+            ("ack p50 ms", number(told, "/ack ms/p50")?),
+            ("ack p99 ms", number(told, "/ack ms/p99")?),
+        ]))
+    }
+}
+
+/// The command of a load; `words` stand between spaces.
+pub(super) fn load_command(
+    bench: &Bench,
+    bootstrap: &str,
+    words: &str,
+    topic: &str,
+    partitions: u32,
+    settings: &[&str],
+) -> Command {
+    let mut command = Command::new(bench.tools.join("load"));
+    command.args(words.split(' '));
+    command.args(["--bootstrap", bootstrap, "--topic", topic]);
+    command.args(["--partitions", &partitions.to_string()]);
+    command.args(settings.iter().flat_map(|setting| ["--set", setting]));
+    command
 }
 
 /// Lets a fresh broker, and the memory under its files, get warm.
@@ -246,11 +225,8 @@ pub(super) fn warm_up(bench: &Bench, running: Running, records: u64) -> Result<S
     let session = Session::new(bench, running);
     let mut left = records;
     while left > 0 {
-        let slice = left.min(WARM_UP_SLICE).to_string();
-        let settings = ["acks=all", "linger.ms=5", "batch.size=65536"];
-        session.on_topic(4, &[], |topic| {
-            session.load(&["produce", "--records", &slice], topic, 4, &settings)
-        })?;
+        let words = format!("produce --records {}", left.min(WARM_UP_SLICE));
+        session.on_topic(4, &[], |topic| session.load(&words, topic, 4, ALL_BATCH_64K))?;
         left = left.saturating_sub(WARM_UP_SLICE);
     }
     Ok(session)
@@ -299,6 +275,10 @@ pub(super) fn number(told: &Value, pointer: &str) -> Result<f64> {
     told.pointer(pointer)
         .and_then(Value::as_f64)
         .with_context(|| format!("no {pointer} in {told}"))
+}
+
+pub(super) fn named<const N: usize>(figures: [(&str, f64); N]) -> Figures {
+    figures.map(|(name, value)| (name.to_owned(), value)).into()
 }
 
 pub(super) fn put(figures: &mut Figures, name: &str, value: f64) {
