@@ -58,20 +58,15 @@ pub(crate) fn step(name: &str, body: impl FnOnce() -> Result<()>) -> Result<()> 
 
 /// Whether a program is there to be run.
 pub(crate) fn is_installed(program: &str) -> bool {
-    Command::new(program)
-        .arg("--version")
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status()
-        .is_ok_and(|status| status.success())
+    tells_its_version(Command::new(program))
 }
 
 /// Whether cargo has a subcommand of that name.
 pub(crate) fn has_subcommand(name: &str) -> bool {
-    cargo(name)
-        .arg("--version")
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status()
-        .is_ok_and(|status| status.success())
+    tells_its_version(cargo(name))
+}
+
+fn tells_its_version(mut command: Command) -> bool {
+    let output = command.arg("--version").output();
+    output.is_ok_and(|output| output.status.success())
 }

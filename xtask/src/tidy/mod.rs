@@ -40,21 +40,21 @@ impl Complaint {
 }
 
 /// Everything out of order in the tree, less what the list of exceptions grants.
-fn check_tree(root: &Path) -> Result<Vec<Complaint>> {
-    let sources = Source::read_tree(root)?;
-    let mut complaints = sizes::check(&sources);
-    complaints.extend(opening::check(&sources));
+fn check_tree(root: &Path, sources: &[Source]) -> Result<Vec<Complaint>> {
+    let mut complaints = sizes::check(sources);
+    complaints.extend(opening::check(sources));
     complaints.extend(layers::check(&layers::packages(root)?));
     complaints.extend(index::check(root)?);
-    complaints.extend(cited::check(root, &sources)?);
+    complaints.extend(cited::check(root, sources)?);
     let granted = exceptions::read(&root.join("xtask/tidy-exceptions.tsv"))?;
     Ok(exceptions::apply(&granted, complaints))
 }
 
 /// Checks the tree, prints what is out of order and how many lines each room has, and fails on a complaint.
 pub(crate) fn tidy(root: &Path) -> Result<()> {
-    eprintln!("{}", budgets::usage(&Source::read_tree(root)?));
-    report(&check_tree(root)?)
+    let sources = Source::read_tree(root)?;
+    eprintln!("{}", budgets::usage(&sources));
+    report(&check_tree(root, &sources)?)
 }
 
 /// Prints complaints, and fails if there are any.
@@ -73,7 +73,9 @@ fn report(complaints: &[Complaint]) -> Result<()> {
 mod tests {
     #[test]
     fn the_tree_is_tidy() {
-        let complaints = super::check_tree(&crate::run::root()).unwrap();
+        let root = crate::run::root();
+        let sources = super::Source::read_tree(&root).unwrap();
+        let complaints = super::check_tree(&root, &sources).unwrap();
         assert!(complaints.is_empty(), "{complaints:#?}");
     }
 }
