@@ -7,6 +7,7 @@ mod campaign;
 mod changed;
 mod dist;
 mod docs;
+mod features;
 mod ledger;
 mod run;
 mod sim;
@@ -23,10 +24,12 @@ const HELP: &str = "cargo xtask CHORE
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs
   tidy                    layers, sizes, the index of ARCHITECTURE.md, the opening of files; prints the lines of each room
   docs [--check]          writes docs/generated from the binary's own tables, or says whether it is current
+  features                writes docs/generated/features.md alone, from what the suites found last; builds no broker
 
   dist                    one static binary with its manual, completions and unit for systemd, in target/dist and packed
 
-  conformance [ARGS..]    foreign clients against the built binary; ARGS go to its `suites`
+  conformance [ARGS..]    foreign clients against the built binary; ARGS go to its `suites`:
+                          [SUITE..] [--on one,one-tls,three,three-tls,own] [--only PREFIX..] [--again]
   crash [ARGS..]          kill -9 and power cuts under load; ARGS go to its `crash`
   chaos [ARGS..]          nodes, disks and links of a cluster fail under load; ARGS go to its `chaos`
   operations [ARGS..]     a cluster grows, moves, drains, loses disks and restarts under five client libraries, and is
@@ -91,19 +94,9 @@ fn chore() -> Result<()> {
         ("tidy", []) => tidy::tidy(&run::root()),
         ("docs", []) => docs::write(),
         ("docs", [check]) if check == "--check" => docs::check(),
+        ("features", []) => docs::write_features(),
         ("dist", []) => dist::dist(),
-        ("conformance", rest) => campaign::conformance("suites", rest),
-        ("crash", rest) => campaign::conformance("crash", rest),
-        ("chaos", rest) => campaign::conformance("chaos", rest),
-        ("operations", rest) => campaign::conformance("operations", rest),
-        ("scrub", rest) => campaign::conformance("scrub", rest),
-        ("crowds", rest) => campaign::conformance("crowds", rest),
-        ("differ", rest) => campaign::conformance("differ", rest),
-        ("rolling", rest) => campaign::conformance("rolling", rest),
-        ("upgrade", rest) => campaign::conformance("upgrade", rest),
-        ("exactly-once", rest) => campaign::conformance("exactly-once", rest),
-        ("security", rest) => campaign::conformance("security", rest),
-        ("interop", rest) => campaign::conformance("interop", rest),
+        (_, rest) if campaign::JUDGES.contains(&chore) => campaign::conformance(chore, rest),
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),
         ("sim", rest) => sim::sim(rest),

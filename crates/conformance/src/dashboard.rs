@@ -4,38 +4,27 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
+use crate::layout::patiently;
 use crate::node::{Node, free_port, fresh_dir, output_file};
+use crate::program::{Owned, Printed as _};
 
 const DASHBOARD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/grafana/gracchus.json");
 const TOPIC: &str = "watched";
 /// For how long a curve may be empty: rates need two looks at a broker, and some values are those of its last minute.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A process that ends with the run.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// Runs a broker with a little traffic, and asks Prometheus for each curve.
 pub(crate) fn run(binary: &Path, work: &Path) -> Result<bool> {
     let home = fresh_dir(&work.join("dashboard"))?;
     let metrics = format!("127.0.0.1:{}", free_port()?);
     let listener = format!("http.listener={metrics}");
-    let mut node = Node::new(binary, &home, &home.join("data"), &[&listener])?;
-    node.format()?;
-    node.start()?;
+    let mut node = Node::new(binary, &home, &home.join("data"), &[&listener])?.serving()?;
     let port = free_port()?;
     let _prometheus = prometheus(&home, &metrics, port)?;
     produce(binary, &node)?;
@@ -65,7 +54,7 @@ pub(crate) fn run(binary: &Path, work: &Path) -> Result<bool> {
 }
 
 /// A Prometheus that looks at the broker twice a second.
-fn prometheus(home: &Path, target: &str, port: u16) -> Result<Running> {
+fn prometheus(home: &Path, target: &str, port: u16) -> Result<Owned> {
     let config = home.join("prometheus.yml");
     fs::write(
         &config,
@@ -87,17 +76,10 @@ fn prometheus(home: &Path, target: &str, port: u16) -> Result<Running> {
         .stderr(output)
         .spawn()
         .context("prometheus is needed (Debian's package prometheus)")?;
-    let running = Running(child);
-    let deadline = Instant::now() + PATIENCE;
+    let running = Owned(child);
     // It listens before it has opened its storage, and refuses queries until then.
-    while has_values(port, "up").is_err() {
-        ensure!(
-            Instant::now() < deadline,
-            "prometheus does not start; see {}",
-            home.join("prometheus.log").display()
-        );
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    patiently(PATIENCE, Duration::from_millis(50), || has_values(port, "up"))
+        .with_context(|| format!("prometheus does not start; see {}/prometheus.log", home.display()))?;
     Ok(running)
 }
 
@@ -122,32 +104,19 @@ fn curves() -> Result<Vec<String>> {
 }
 
 /// A group of one member, which reads for as long as the run lasts.
-fn consumer(binary: &Path, node: &Node) -> Result<Running> {
+fn consumer(binary: &Path, node: &Node) -> Result<Owned> {
     let child = Command::new(binary)
-        .args([
-            "consume",
-            TOPIC,
-            "--group",
-            "watchers",
-            "--from-beginning",
-            "-b",
-            node.bootstrap(),
-        ])
+        .args(["consume", TOPIC, "--group", "watchers", "--from-beginning"])
+        .args(["-b", node.bootstrap()])
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()?;
-    Ok(Running(child))
+    Ok(Owned(child))
 }
 
 fn produce(binary: &Path, node: &Node) -> Result<()> {
-    let status = Command::new(binary)
-        .args(["produce", TOPIC, "--value", "seen", "-b", node.bootstrap()])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .status()?;
-    ensure!(status.success(), "gracchus produce failed");
-    Ok(())
+    let words = ["produce", TOPIC, "--value", "seen", "-b", node.bootstrap()];
+    Command::new(binary).args(words).printed().map(drop)
 }
 
 fn has_values(port: u16, expression: &str) -> Result<bool> {

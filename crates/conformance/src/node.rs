@@ -1,6 +1,6 @@
 //! One broker process with its configuration file, directory and log.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, OpenOptions};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -10,8 +10,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::program::Printed as _;
+
 /// In place of a binary of ours: Apache Kafka.
 pub(crate) const KAFKA_NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/kafka-node");
+const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
 /// The line that harnesses wait for.
 const READY: &str = "Kafka Server started";
 /// The longest start that counts as a start.
@@ -124,25 +127,12 @@ impl Node {
 
     /// The same with more arguments.
     pub(crate) fn format_with(&self, arguments: &[&str]) -> Result<()> {
-        let output = Command::new(&self.binary)
-            .args([
-                "storage",
-                "format",
-                "--ignore-formatted",
-                "-t",
-                "MkU3OEVBNTcwNTJENDM2Qg",
-                "-c",
-            ])
+        Command::new(&self.binary)
+            .args(["storage", "format", "--ignore-formatted", "-t", CLUSTER_ID, "-c"])
             .arg(self.properties())
             .args(arguments)
-            .output()?;
-        if !output.status.success() {
-            bail!(
-                "format failed: {}",
-                String::from_utf8_lossy(&output.stderr).trim()
-            );
-        }
-        Ok(())
+            .printed()
+            .map(drop)
     }
 
     /// Starts the process without waiting for it to serve.
@@ -162,6 +152,13 @@ impl Node {
             .spawn()?;
         self.child = Some(child);
         Ok(())
+    }
+
+    /// The same node, formatted and started.
+    pub(crate) fn serving(mut self) -> Result<Node> {
+        self.format()?;
+        self.start()?;
+        Ok(self)
     }
 
     /// Starts the process and waits until it says that it serves.
@@ -282,6 +279,19 @@ pub(crate) fn fresh_dir(path: &Path) -> Result<PathBuf> {
     }
     fs::create_dir_all(path)?;
     Ok(path.canonicalize()?)
+}
+
+/// The files of a folder that have one of these extensions, by name: for segments the oldest first.
+pub(crate) fn files_of(folder: &Path, extensions: &[&str]) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))?;
+    let mut files: Vec<PathBuf> = entries.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;
+    files.retain(|file| {
+        extensions
+            .iter()
+            .any(|it| file.extension() == Some(OsStr::new(it)))
+    });
+    files.sort();
+    Ok(files)
 }
 
 /// A new file for a child's output.

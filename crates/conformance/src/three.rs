@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use crate::node::Node;
+use crate::program::Printed as _;
 
 /// The script that fetches, starts and calls Apache Kafka.
 pub(crate) const KAFKA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers/kafka");
@@ -27,38 +28,44 @@ pub(crate) struct Three {
 impl Three {
     /// Formats and starts our nodes under an empty folder; `settings` are lines of server.properties.
     pub(crate) fn start(binary: &Path, home: &Path, settings: &[&str]) -> Result<Three> {
-        Three::start_each([binary; 3], home, settings)
+        Three::start_under(&[], [binary; 3], home, settings)
     }
 
-    /// The same with a program for each node.
-    pub(crate) fn start_each(binaries: [&Path; 3], home: &Path, settings: &[&str]) -> Result<Three> {
-        Three::start_under(&[], binaries, home, settings)
-    }
-
-    /// The same behind the words of another program.
+    /// The same with a program for each node, behind the words of another program.
     pub(crate) fn start_under(
         words: &[&str],
         binaries: [&Path; 3],
         home: &Path,
         settings: &[&str],
     ) -> Result<Three> {
+        Three::start_from(1, words, binaries, home, settings)
+    }
+
+    /// The same with ids that begin at `first`.
+    pub(crate) fn start_from(
+        first: u32,
+        words: &[&str],
+        binaries: [&Path; 3],
+        home: &Path,
+        settings: &[&str],
+    ) -> Result<Three> {
         let port = free_ports()?;
-        let controller = |id: u16| port + id - 1 + TO_CONTROLLER;
-        let voters = (1..=NODES).map(|id| format!("{id}@127.0.0.1:{}", controller(id)));
+        let ids_and_ports = || (first..).zip(port..port + NODES);
+        let voters = ids_and_ports().map(|(id, port)| format!("{id}@127.0.0.1:{}", port + TO_CONTROLLER));
         let quorum = format!(
             "controller.quorum.voters={}",
             voters.collect::<Vec<_>>().join(",")
         );
         let mut nodes = Vec::new();
-        for (id, binary) in (1..=NODES).zip(binaries) {
-            let own = format!("PLAINTEXT://127.0.0.1:{}", port + id - 1);
+        for ((id, port), binary) in ids_and_ports().zip(binaries) {
+            let own = format!("PLAINTEXT://127.0.0.1:{port}");
             let listeners = format!(
                 "listeners={own},CONTROLLER://127.0.0.1:{}\nadvertised.listeners={own}",
-                controller(id)
+                port + TO_CONTROLLER
             );
             let home = home.join(id.to_string());
             let all = [&[&*quorum, &*listeners], settings].concat();
-            let node = Node::with_id(id.into(), binary, &home, &home.join("data"), &all)?;
+            let node = Node::with_id(id, binary, &home, &home.join("data"), &all)?;
             let mut node = node.under(words.iter().map(|&word| word.into()).collect());
             node.format()?;
             node.launch()?;
@@ -84,12 +91,9 @@ impl Three {
         start
             .args([NODES.to_string(), three.port.to_string()])
             .args(settings);
-        let output = start.output()?;
-        ensure!(
-            output.status.success(),
-            "Apache Kafka did not start; see {}",
-            home.display()
-        );
+        start
+            .printed()
+            .with_context(|| format!("Apache Kafka did not start; see {}", home.display()))?;
         Ok(three)
     }
 
@@ -154,10 +158,7 @@ impl Three {
 
 impl Drop for Three {
     fn drop(&mut self) {
-        // The run is over; what is left is removed with the folder of the next one.
-        for node in &mut self.nodes {
-            let _ = node.kill();
-        }
+        // Ours end by themselves. What is left is removed with the folder of the next run.
         if self.nodes.is_empty() {
             let _ = Command::new(KAFKA).arg("stop").arg(&self.home).status();
         }

@@ -3,22 +3,23 @@
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
-use std::process::Child;
+use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use rustix::fs::{Advice, fadvise};
 
 use super::ledger::Figures;
-use super::rows::Produce;
-use super::session::{Session, finish, number, produce_words, put, start};
+use super::rows::{ALL_BATCH_64K, Produce};
+use super::session::{Session, finish, named, number, start};
+use crate::program::Owned;
 
 const KIB: Produce = Produce {
     partitions: 4,
     records: 0,
     size: 1024,
-    settings: &["acks=all", "linger.ms=5", "batch.size=65536"],
+    settings: ALL_BATCH_64K,
     topic: &[],
     keys: None,
     rate: None,
@@ -28,29 +29,20 @@ const KIB: Produce = Produce {
 /// A producer that was just started has its connections, and sends at its rate, after so long.
 const STREAM_RUNS_AFTER: Duration = Duration::from_secs(1);
 
-/// Connections that do nothing, until dropped.
-pub(super) struct Held(Child);
-
-impl Held {
-    /// Starts `load idle` or `load slow` and waits until its connections stand.
-    pub(super) fn start(mut command: std::process::Command) -> Result<Held> {
-        let mut child = start(&mut command)?;
-        let mut line = String::new();
-        BufReader::new(child.stdout.take().context("the output is a pipe")?).read_line(&mut line)?;
-        let held = Held(child);
-        if !line.contains("ready") {
-            anyhow::bail!("the connections could not be made");
-        }
-        Ok(held)
-    }
+/// Starts `load idle` or `load slow` and waits until its connections stand. They do nothing, until this is dropped.
+fn hold(mut command: Command) -> Result<Owned> {
+    let (mut held, mut line) = (Owned(start(&mut command)?), String::new());
+    BufReader::new(held.0.stdout.take().context("the output is a pipe")?).read_line(&mut line)?;
+    ensure!(line.contains("ready"), "the connections could not be made");
+    Ok(held)
 }
 
-impl Drop for Held {
-    fn drop(&mut self) {
-        // It may have gone by itself, which is as well.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// So many connections that ask nothing.
+pub(super) fn hold_idle(session: &Session<'_>, connections: &str) -> Result<Owned> {
+    let mut idle = Command::new(session.bench.tools.join("load"));
+    idle.args(["idle", "--connections", connections]);
+    idle.args(["--bootstrap", session.running.bootstrap()]);
+    hold(idle)
 }
 
 /// Many producers beside idle connections, against few that send as much.
@@ -63,9 +55,7 @@ pub(super) fn crowd(session: &Session<'_>) -> Result<Figures> {
             ..KIB
         };
         session.on_topic(work.partitions, &[], |topic| {
-            let mut words = produce_words(&work);
-            words.extend(["--tick-ms", "5", "--producers", producers].map(str::to_owned));
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            let words = format!("{} --tick-ms 5 --producers {producers}", work.words());
             number(
                 &session.load(&words, topic, work.partitions, work.settings)?,
                 "/ack ms/p99",
@@ -73,22 +63,14 @@ pub(super) fn crowd(session: &Session<'_>) -> Result<Figures> {
         })
     };
     let few = p99("4", 12_207)?;
-    let mut idle = std::process::Command::new(session.bench.tools.join("load"));
-    idle.args([
-        "idle",
-        "--connections",
-        "1000",
-        "--bootstrap",
-        session.running.bootstrap(),
-    ]);
-    let held = Held::start(idle)?;
+    let held = hold_idle(session, "1000")?;
     let many = p99("50", 977)?;
     drop(held);
-    let mut figures = Figures::new();
-    put(&mut figures, "ack p99 ms", many);
-    put(&mut figures, "ack p99 ms of 4 producers", few);
-    put(&mut figures, "p99 against 4 producers", many / few);
-    Ok(figures)
+    Ok(named([
+        ("ack p99 ms", many),
+        ("ack p99 ms of 4 producers", few),
+        ("p99 against 4 producers", many / few),
+    ]))
 }
 
 pub(super) fn warm_backlog(session: &Session<'_>) -> Result<Figures> {
@@ -111,37 +93,30 @@ fn backlog(session: &Session<'_>, prepare: fn(&Path) -> Result<()>) -> Result<Fi
         rate: Some(97_656),
         ..KIB
     };
-    let words = produce_words(&stream);
-    let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let words = stream.words();
     let calm = session.on_topic(4, &[], |topic| session.load(&words, topic, 4, stream.settings))?;
     let calm = number(&calm, "/ack ms/p99")?;
-    words.push("--window");
+    let words = words + " --window";
     session.on_topic(4, &[], |backlog| {
-        let fill = produce_words(&stock);
-        let fill: Vec<&str> = fill.iter().map(String::as_str).collect();
-        session.load(&fill, backlog, 4, stock.settings)?;
+        session.load(&stock.words(), backlog, 4, stock.settings)?;
         prepare(&session.running.dir)?;
         session.on_topic(4, &[], |topic| {
             let mut producing = start(&mut session.command(&words, topic, 4, stream.settings))?;
             thread::sleep(STREAM_RUNS_AFTER);
-            let drained = session.load(&["consume", "--records", "2000000"], backlog, 4, &[])?;
+            let drained = session.load("consume --records 2000000", backlog, 4, &[])?;
             let [from, to] = [number(&drained, "/from ns")?, number(&drained, "/to ns")?];
             let window = producing.stdin.as_mut().context("the input is a pipe")?;
             write!(window, "{from:.0} {to:.0}")?;
             // To wait for it closes its input, which ends it.
             let produced = finish(producing)?;
             let p99 = number(&produced, "/ack ms/p99")?;
-            let mut figures = Figures::new();
-            put(
-                &mut figures,
-                "records counted",
-                number(&produced, "/ack ms/count")?,
-            );
-            put(&mut figures, "consume MB/s", number(&drained, "/MB~1s")?);
-            put(&mut figures, "ack p99 ms", p99);
-            put(&mut figures, "ack p99 ms when calm", calm);
-            put(&mut figures, "p99 against calm", p99 / calm);
-            Ok(figures)
+            Ok(named([
+                ("records counted", number(&produced, "/ack ms/count")?),
+                ("consume MB/s", number(&drained, "/MB~1s")?),
+                ("ack p99 ms", p99),
+                ("ack p99 ms when calm", calm),
+                ("p99 against calm", p99 / calm),
+            ]))
         })
     })
 }
@@ -172,11 +147,9 @@ pub(super) fn slow_consumers(session: &Session<'_>) -> Result<Figures> {
         ..KIB
     };
     session.on_topic(4, &[], |topic| {
-        let words = produce_words(&stock);
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        session.load(&words, topic, 4, stock.settings)?;
+        session.load(&stock.words(), topic, 4, stock.settings)?;
         let before = session.resident_mb()?;
-        let held = Held::start(session.command(&["slow", "--connections", "50"], topic, 4, &[]))?;
+        let held = hold(session.command("slow --connections 50", topic, 4, &[]))?;
         let (more, used) = session.metered(|| {
             let mut most = session.resident_mb()?;
             for _ in 0..20 {
@@ -186,18 +159,13 @@ pub(super) fn slow_consumers(session: &Session<'_>) -> Result<Figures> {
             Ok(most - before)
         })?;
         drop(held);
-        let mut figures = Figures::new();
-        put(&mut figures, "resident MB more", more);
-        put(
-            &mut figures,
-            "resident MB beyond the bound",
-            (more - 50.0 * SLOW_BOUND_MB).max(0.0),
-        );
-        put(
-            &mut figures,
-            "broker CPU % of a core",
-            used.broker_cpu / 5.0 * 100.0,
-        );
-        Ok(figures)
+        Ok(named([
+            ("resident MB more", more),
+            (
+                "resident MB beyond the bound",
+                (more - 50.0 * SLOW_BOUND_MB).max(0.0),
+            ),
+            ("broker CPU % of a core", used.broker_cpu / 5.0 * 100.0),
+        ]))
     })
 }

@@ -1,9 +1,9 @@
 //! The trace: which requests are sent, in what order, over which connection.
 
-use std::io::Write;
+use std::io::Write as _;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, bail};
@@ -11,7 +11,9 @@ use anyhow::{Result, bail};
 use super::Cost;
 use super::messages::{self, Fetch};
 use crate::node::Node;
+use crate::program::Printed as _;
 use crate::raw::{Answer, receive};
+use crate::requests;
 
 /// The longest that an answer takes, under callgrind on a busy machine.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
@@ -231,7 +233,7 @@ impl Trace {
             }),
             Kind::IdleSession => self.begin_session()?,
             Kind::Heartbeat => self.join()?,
-            Kind::Metadata { topic } => messages::metadata(topic),
+            Kind::Metadata { topic } => requests::metadata(Some(topic)).finish(),
         };
         Ok(())
     }
@@ -338,14 +340,14 @@ impl Trace {
 
     /// Becomes the only member of a group; its heartbeat.
     fn join(&mut self) -> Result<Vec<u8>> {
-        self.request = messages::find_coordinator(GROUP);
+        self.request = requests::find_coordinator(GROUP).finish();
         self.ask_until_served()?;
         // The first answer only gives the id.
-        self.request = messages::join_group(GROUP, "");
+        self.request = requests::join_group(GROUP, "", b"").finish();
         let (_, member) = self.joined()?;
-        self.request = messages::join_group(GROUP, &member);
+        self.request = requests::join_group(GROUP, &member, b"").finish();
         let (generation, member) = self.joined()?;
-        self.request = messages::sync_group(GROUP, generation, &member);
+        self.request = requests::sync_group(GROUP, generation, &member, &[(member.as_str(), "")]).finish();
         self.ask_until_served()?;
         Ok(messages::heartbeat(GROUP, generation, &member))
     }
@@ -387,16 +389,12 @@ impl Trace {
 }
 
 fn make_topic(binary: &Path, bootstrap: &str, topic: &str, partitions: u32, durability: &str) -> Result<()> {
-    let status = Command::new(binary)
+    Command::new(binary)
         .args(["topic", "create", topic, "--partitions", &partitions.to_string()])
         .args(["--config", &format!("durability={durability}")])
         .args(["--bootstrap-server", bootstrap])
-        .stdout(Stdio::null())
-        .status()?;
-    match status.success() {
-        true => Ok(()),
-        false => bail!("the topic {topic} could not be made"),
-    }
+        .printed()
+        .map(drop)
 }
 
 /// Whether no thread of a process runs, could run, or waits for a disk.
