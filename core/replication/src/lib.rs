@@ -6,6 +6,7 @@
 
 mod by_image;
 mod deadlines;
+mod doubts;
 mod error;
 mod fetcher;
 mod inbox;
@@ -16,6 +17,7 @@ mod waits;
 
 pub use by_image::RoleByImage;
 pub use deadlines::{DeadlineKey, Deadlines};
+pub use doubts::is_counted_on;
 pub use error::{
     AppendRefused, CutRefused, DeletionRefused, FetchRefused, FollowRefused, LeaderRefusal, OffsetsRefused,
 };

@@ -144,6 +144,8 @@ pub(crate) enum Change {
     /// `durability` of a topic.
     Durability(&'static str, &'static str),
     Reassign(Reassignment),
+    /// Any replica may lead a partition that has no leader.
+    ElectUncleanly(TopicPartition),
 }
 
 /// An answer.

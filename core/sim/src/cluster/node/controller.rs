@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::controller::{
-    Context, Decision, Mode, Settings, TopicError, TopicReference, alter_partition, assign_replicas_to_dirs,
-    create_topics, delete_topics, heartbeat, register_broker,
+    Context, Decision, ElectionType, Mode, Settings, TopicError, TopicReference, alter_partition,
+    assign_replicas_to_dirs, create_topics, delete_topics, elect_leaders, heartbeat, register_broker,
 };
 use metadata::image::ConfigKind;
 use model::{Offset, Uuid};
@@ -164,6 +164,11 @@ impl Node {
                 Question::Administer(Change::Minimum(minimum)) => set_minimum(&context, minimum, planted),
                 Question::Administer(Change::Durability(topic, value)) => set_durability(topic, value),
                 Question::Administer(Change::Reassign(wanted)) => reassign(&context, wanted),
+                Question::Administer(Change::ElectUncleanly(tp)) => {
+                    let elected =
+                        elect_leaders(&context, ElectionType::Unclean, Some(&[(tp.topic, tp.partition)]));
+                    answer_with(elected, |_| Answer::Administered(false))
+                }
                 _ => Decision::without_records(Answer::NotController),
             };
             plant_in_records(planted, &context, &mut decision.records);

@@ -153,7 +153,7 @@ impl Node {
     }
 
     /// Whether the metadata has a replica in a directory that a new disk has replaced.
-    fn is_in_lost_dir(&self, partition: &Partition) -> bool {
+    pub(crate) fn is_in_lost_dir(&self, partition: &Partition) -> bool {
         let told = partition.directory_of(self.id).zip(self.spare());
         told.is_some_and(|(told, spare)| ![self.directory_id, spare, DIRECTORY_UNASSIGNED].contains(&told))
     }
@@ -163,11 +163,8 @@ impl Node {
         !self.has_directory() || self.is_in_lost_dir(partition)
     }
 
-    /// Whether somebody may count on what a replica had: it is eligible (M15), or its leader may remember it (M5).
     fn is_counted_on(&self, key: Key, partition: &Partition) -> bool {
-        let until = self.failures.used_until.get(&key);
-        until.is_some_and(|epoch| partition.leader_epoch <= *epoch)
-            || partition.eligible_leader_replicas.contains(&self.id)
+        replication::is_counted_on(partition, self.id, self.failures.used_until.get(&key).copied())
     }
 
     fn is_led_elsewhere(&self, partition: &Partition) -> bool {

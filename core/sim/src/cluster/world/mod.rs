@@ -9,10 +9,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use controller::CreateTopic;
 use metadata::Image;
-use model::{BrokerId, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
+use model::{BrokerId, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicPartition};
 use quorum::raft::ReplicaKey;
 use replication::Acks;
-use storage::{Random, SimDisk, SimFaults};
+use storage::{JournalKey, Random, SimDisk, SimFaults};
 
 use super::Options;
 use super::clients::GroupKind;
@@ -533,14 +533,39 @@ impl World {
 
     /// The topics are made, once there are brokers for them; later the minimum is changed.
     fn administer(&mut self) {
-        if self.rests && self.has_topic {
-            return;
-        }
         let nodes = self.hosts.values().filter_map(|host| host.node.as_ref());
         let mut active = nodes.filter(|node| node.quorum.is_active());
         let Some(active) = active.next().map(|node| node.id) else {
             return self.post(100, Event::Administer);
         };
+        let change = match self.rests && self.has_topic {
+            true => self.lost_when_empty().map(Change::ElectUncleanly),
+            false => Some(self.draw_change()),
+        };
+        let Some(change) = change else {
+            return self.post(1_000, Event::Administer);
+        };
+        self.tell(|| format!("an administrator wants {change:?}"));
+        let question = Question::Administer(change);
+        self.ask(Asker::Administrator, active, Flight::Client, question);
+    }
+
+    /// A partition that was made while one broker alone counted as serving, whose disk was gone by then. No controller can
+    /// know that nothing is lost with it: an administrator has to say so.
+    fn lost_when_empty(&self) -> Option<TopicPartition> {
+        self.metadata.topics.partitions().find_map(|(topic, index, it)| {
+            let key = JournalKey {
+                topic_id: topic.id,
+                topic_partition: TopicPartition::new(topic.name.clone(), index),
+            };
+            let is_gone = |id: &BrokerId| self.node(*id).is_some_and(|node| node.is_in_lost_dir(it));
+            let nobody_may_lead = it.isr.is_empty() && it.eligible_leader_replicas.is_empty();
+            let is_lost = nobody_may_lead && it.last_known_elr.iter().any(is_gone);
+            (is_lost && self.witness.count(&key) == 0).then_some(key.topic_partition)
+        })
+    }
+
+    fn draw_change(&mut self) -> Change {
         let replicas = self.options.nodes.min(3);
         let setup = self.config.setup;
         let create = |name: &str, num_partitions| {
@@ -559,7 +584,7 @@ impl World {
                 ..CreateTopic::default()
             }
         };
-        let change = match self.random.below(4) {
+        match self.random.below(4) {
             _ if !self.has_topic => {
                 let topics = self.first_topics().into_iter();
                 Change::CreateTopics(
@@ -581,14 +606,7 @@ impl World {
             }
             1 => Change::DeleteTopic(FLEETING),
             _ => Change::CreateTopics(vec![create(FLEETING, 1)]),
-        };
-        self.tell(|| format!("an administrator wants {change:?}"));
-        self.ask(
-            Asker::Administrator,
-            active,
-            Flight::Client,
-            Question::Administer(change),
-        );
+        }
     }
 
     fn start(&mut self, id: BrokerId) -> Result<(), Violation> {
