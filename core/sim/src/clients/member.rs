@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use coordinator::{
-    Answer, CommitOffsets, GroupError, Heartbeat, JoinGroup, Joined, Newcomers, OffsetToCommit, Protocol,
-    Rejoins, SyncGroup,
+    Answer, CommitOffsets, GroupError, Heartbeat, JoinGroup, Joined, Machine as _, Newcomers, OffsetToCommit,
+    Protocol, Rejoins, SyncGroup,
 };
 use model::Uuid;
 

@@ -513,13 +513,8 @@ impl Opening {
             remove_segments(&std::mem::take(&mut self.segments))?;
             drop_snapshots_above(&*disk, &self.dir, Offset::NONE)?;
             self.producers = ProducersAt::default();
-            let segment = Segment::create(
-                &disk,
-                &self.dir,
-                log_start_offset,
-                self.config.index_limits(),
-                self.now_ms,
-            )?;
+            let limits = self.config.index_limits();
+            let segment = Segment::create(&disk, &self.dir, log_start_offset, limits, self.now_ms)?;
             self.segments.push(Arc::new(segment));
             self.log_end_offset = log_start_offset;
         }

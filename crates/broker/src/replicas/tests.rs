@@ -411,7 +411,7 @@ fn rule_111_running_out_of_descriptors_is_no_fault_of_the_disk() {
 fn rule_111_a_folder_that_found_no_descriptor_is_removed_later() {
     let disk = SimDisk::new(1);
     let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
-    fixture.replicas().upkeep.stop();
+    fixture.replicas().upkeep.stop.call();
     let id = fixture.topic("orders", 1, &[]);
     let dir = partition(&fixture, "orders", 0).dir().clone();
     fixture.delete_topic(id);
@@ -440,7 +440,7 @@ fn two_segments(fixture: &mut Fixture, settings: &[(&str, &str)]) -> Arc<HostedP
 fn rule_111_retention_goes_on_behind_a_partition_that_lacks_something() {
     let disk = SimDisk::new(1);
     let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
-    fixture.replicas().upkeep.stop();
+    fixture.replicas().upkeep.stop.call();
     // Its only segment can go when there is a new one.
     fixture.topic("first", 1, &[("retention.bytes", "0")]);
     commit(&partition(&fixture, "first", 0), b"one");
@@ -479,7 +479,7 @@ fn a_segment_whose_age_cannot_be_read_fails_no_directory_and_goes_by_size() {
     two_segments(&mut fixture, &[]);
     fixture.close();
     fixture.open().unwrap();
-    fixture.replicas().upkeep.stop();
+    fixture.replicas().upkeep.stop.call();
     fixture.set("orders", "retention.bytes", "1");
     for kind in ["log", "timeindex"] {
         let name = format!("data/orders-0/00000000000000000000.{kind}");
@@ -494,7 +494,7 @@ fn a_segment_whose_age_cannot_be_read_fails_no_directory_and_goes_by_size() {
 fn rule_110_deleted_records_make_room_though_their_checkpoint_finds_none() {
     let disk = SimDisk::new(1);
     let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
-    fixture.replicas().upkeep.stop();
+    fixture.replicas().upkeep.stop.call();
     let orders = two_segments(&mut fixture, &[]);
     disk.set_faults(SimFaults {
         capacity: 0,
@@ -511,7 +511,7 @@ fn rule_110_deleted_records_make_room_though_their_checkpoint_finds_none() {
 fn rule_111_rolled_segments_give_up_their_descriptors_when_there_is_no_other() {
     let disk = SimDisk::new(1);
     let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
-    fixture.replicas().upkeep.stop();
+    fixture.replicas().upkeep.stop.call();
     fixture.topic("orders", 1, &[("segment.bytes", "1048576")]);
     let orders = partition(&fixture, "orders", 0);
     orders.never_sync();

@@ -129,7 +129,7 @@ fn may_cordon(change: &AlterConfigs) -> bool {
 fn tell_of_late_cordons(change: &AlterConfigs, result: &mut Answered) {
     if result.error_code == 0 && may_cordon(change) {
         let why = "The settings are made, but the controller does not place replicas by these cordons yet: ask again.";
-        *result = Answered::new(change, Err((ErrorCode::RequestTimedOut, why.to_owned())));
+        *result = Answered::new(change, Err(Refusal::fixed(ErrorCode::RequestTimedOut, why)));
     }
 }
 
