@@ -5,6 +5,7 @@
 mod access;
 mod advice;
 mod balancing;
+mod book;
 mod cluster;
 mod descriptors;
 mod exit_codes;
