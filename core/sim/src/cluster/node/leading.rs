@@ -51,7 +51,16 @@ impl Node {
                 self.produces.insert(ticket, accepted.appended.first_offset);
                 hosted.replica.park_produce(accepted.required, ticket);
             }
-            Err(refused) => self.answer(ticket, Answer::Produced(Err(refused.code()))),
+            Err(refused) => {
+                let code = match refused.code() {
+                    // As the broker says it: what seems to be missing may be at a leader that this one has not heard of.
+                    ErrorCode::OutOfOrderSequenceNumber if self.session_end_ms <= now_ms => {
+                        ErrorCode::NotLeaderOrFollower
+                    }
+                    code => code,
+                };
+                self.answer(ticket, Answer::Produced(Err(code)));
+            }
         }
     }
 

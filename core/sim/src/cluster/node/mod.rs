@@ -183,6 +183,9 @@ pub(crate) struct Node {
     incarnation_id: Uuid,
     stage: Stage,
     epoch: Option<BrokerEpoch>,
+    /// When its last heartbeat left, and until when no controller fences it.
+    beat_ms: i64,
+    session_end_ms: i64,
     held: VecDeque<Held>,
     to_load: VecDeque<Box<Committed>>,
     is_syncing: bool,
@@ -243,6 +246,8 @@ impl Node {
             incarnation_id,
             stage: Stage::Joins,
             epoch: None,
+            beat_ms: 0,
+            session_end_ms: 0,
             held: VecDeque::new(),
             to_load: VecDeque::new(),
             is_syncing: false,
@@ -345,7 +350,7 @@ impl Node {
                 self.is_syncing = false;
                 self.became_durable(&durable);
             }
-            Alarm::Beat => self.beat(),
+            Alarm::Beat => self.beat(now_ms),
             Alarm::Fetch(leader) => {
                 if let Some(followed) = self.followed.get_mut(&leader) {
                     followed.is_waiting = false;

@@ -96,7 +96,7 @@ impl Node {
                 }
                 self.note_incarnation()?;
                 self.stage = Stage::Registers(self.registration(kept));
-                self.beat();
+                self.beat(now_ms);
             }
             Stage::Waits(epoch) if self.knows_itself(epoch) => {
                 self.logs.dir.note_lives(Some(epoch), None).map_err(halt)?;
@@ -110,7 +110,7 @@ impl Node {
                     self.drop_topic(id)?;
                 }
                 self.act_on(&image, &Delta::of_whole(&image), now_ms)?;
-                self.beat();
+                self.beat(now_ms);
             }
             _ => {}
         }
@@ -200,7 +200,7 @@ impl Node {
     }
 
     /// Gives a sign of life, or asks to be registered.
-    pub(super) fn beat(&mut self) {
+    pub(super) fn beat(&mut self, now_ms: i64) {
         let wish = match &self.stage {
             Stage::Registers(registration) => {
                 let question = Question::Register(registration.clone());
@@ -214,6 +214,7 @@ impl Node {
             Stage::Joins | Stage::Waits(_) | Stage::HasLeft => return,
         };
         let Some(epoch) = self.epoch else { return };
+        self.beat_ms = now_ms;
         self.amend(epoch);
         self.tell_places(epoch);
         let beat = BrokerHeartbeat {
@@ -262,6 +263,9 @@ impl Node {
     }
 
     pub(super) fn beaten(&mut self, answer: Option<Answer>) {
+        if matches!(&answer, Some(Answer::Beat(Ok(reply))) if !reply.is_fenced) {
+            self.session_end_ms = self.beat_ms + super::controller::SESSION_MS;
+        }
         let pause = match answer {
             Some(Answer::Beat(Ok(reply))) if reply.should_shut_down => {
                 self.stage = Stage::HasLeft;
