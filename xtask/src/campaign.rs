@@ -4,7 +4,7 @@ use crate::ledger::{Ledger, RESULTS, commit};
 use crate::run::{cargo, root, run};
 use anyhow::{Context, Result, bail};
 use std::fs;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
 pub(crate) const JUDGES: [&str; 12] = [
@@ -63,10 +63,40 @@ pub(crate) fn dashboard() -> Result<()> {
 /// The binary as gate and campaigns judge it: built soon, and fast enough.
 const JUDGED: &str = "build --profile counts --locked --package gracchus-cli --package gracchus-conformance";
 
-fn judge() -> Result<Command> {
+/// Builds it; where it is.
+pub(crate) fn build_judged() -> Result<std::path::PathBuf> {
     run(&mut cargo(JUDGED))?;
+    Ok(target_dir().join("counts"))
+}
+
+/// That build, in the time that others leave unused: a compiler works on one core for long stretches, and tests mostly wait.
+/// Who needs it waits for its lock, and is told what went wrong by building again.
+pub(crate) struct BuildAhead(Option<Child>);
+
+impl BuildAhead {
+    pub(crate) fn start() -> BuildAhead {
+        let build = cargo(JUDGED);
+        let mut idle = Command::new("nice");
+        idle.args(["-n", "19"])
+            .arg(build.get_program())
+            .args(build.get_args());
+        BuildAhead(idle.current_dir(root()).stderr(Stdio::null()).spawn().ok())
+    }
+}
+
+impl Drop for BuildAhead {
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.0 {
+            // It may have ended long ago.
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+fn judge() -> Result<Command> {
     // Run as built: `cargo run` for one package would build its dependencies once more, with other features.
-    let built = target_dir().join("counts");
+    let built = build_judged()?;
     let mut judge = Command::new(built.join("conformance"));
     judge
         .arg("--binary")

@@ -7,6 +7,7 @@ use anyhow::{Result, bail};
 /// Whether the tree is fit to land.
 pub(crate) fn verify() -> Result<()> {
     form()?;
+    let _ahead = campaign::BuildAhead::start();
     step("clippy", || {
         run(&mut cargo(
             "clippy --workspace --all-targets --locked -- -D warnings",

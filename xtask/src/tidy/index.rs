@@ -34,7 +34,15 @@ pub(super) fn check(root: &Path) -> Result<Vec<Complaint>> {
 
 fn pages(root: &Path) -> Result<Vec<PathBuf>> {
     let mut pages = Vec::new();
-    for folder in ["", "docs", "docs/adr", "docs/generated", "docs/operations"] {
+    for folder in [
+        "",
+        "docs",
+        "docs/adr",
+        "docs/clients",
+        "docs/contributing",
+        "docs/generated",
+        "docs/operations",
+    ] {
         let Ok(entries) = fs::read_dir(root.join(folder)) else {
             continue;
         };
