@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::roster::{Member, Offer, held_bytes};
+use super::roster::{Member, Offer, held_bytes, overhead_bytes};
 use super::{Group, Phase};
 use crate::error::GroupError;
 use crate::request::{JoinGroup, JoinRefused, Joined, Newcomers, Rejoins};
@@ -45,7 +45,7 @@ impl<T> Group<T> {
             }
             context.refuse_join(Some(token), error, &request.member);
             // Who finds no room does not come back: the others need not wait for its id to lapse.
-            if error == GroupError::GroupFull && self.pending.remove(&request.member).is_some() {
+            if error == GroupError::GroupFull && self.pending.remove(&request.member) {
                 self.complete_join_if_all_joined(context);
             }
         } else if request.member.is_empty() {
@@ -88,12 +88,20 @@ impl<T> Group<T> {
             &request.client_id,
             request.instance.as_deref(),
         );
-        let replaced = self.replaced_bytes(request);
+        let (replaced, replaced_overhead) = self.replaced_bytes(request);
         // Members that took all would leave a group that can never be assigned.
         let most = context.config.max_group_bytes;
         let crowds_out = offered > replaced
             && (self.roster.held_bytes() - replaced).saturating_add(offered) > most - most / 16;
-        if too_many || crowds_out || !self.may_hold(context, offered, replaced) {
+        let id = if request.member.is_empty() {
+            &request.new_member
+        } else {
+            &request.member
+        };
+        // Also of who only asks for an id, which takes less: it could not come back.
+        let takes = offered.saturating_add(overhead_bytes(id, &request.protocols));
+        let fills_node = takes.saturating_sub(replaced + replaced_overhead) > context.free_bytes;
+        if too_many || crowds_out || fills_node || !self.may_hold(context, offered, replaced) {
             Err(GroupError::GroupFull)
         } else {
             Ok(())
@@ -107,14 +115,16 @@ impl<T> Group<T> {
         total <= context.config.max_group_bytes && bytes.saturating_sub(replaced) <= context.free_bytes
     }
 
-    /// What the member holds already that the request is from.
-    fn replaced_bytes(&self, request: &JoinGroup) -> usize {
+    /// What the member holds already that the request is from, and its overhead.
+    fn replaced_bytes(&self, request: &JoinGroup) -> (usize, usize) {
         let former = match &request.instance {
             Some(instance) => self.roster.by_instance(instance),
             None => Some(&request.member),
         };
-        let replaced = former.and_then(|former| self.roster.get(former));
-        replaced.map_or(0, Member::held_bytes)
+        let replaced = former.and_then(|id| Some((id, self.roster.get(id)?)));
+        replaced.map_or((0, 0), |(id, member)| {
+            (member.held_bytes(), overhead_bytes(id, &member.offer.protocols))
+        })
     }
 
     fn join_newcomer(&mut self, context: &mut Context<'_, T>, request: JoinGroup, token: T) {
@@ -127,7 +137,7 @@ impl<T> Group<T> {
             (Some(_), Some(present), _) => self.replace_static(context, request, present, token),
             (None, _, Newcomers::MustComeBack) => {
                 let lapses = context.now.after(request.session_timeout_ms);
-                self.pending.insert(Arc::clone(&id), lapses);
+                self.pending.insert(&id, lapses);
                 self.wake_by(lapses);
                 context.refuse_join(Some(token), GroupError::MemberIdRequired, &id);
             }
@@ -137,7 +147,7 @@ impl<T> Group<T> {
 
     fn join_known(&mut self, context: &mut Context<'_, T>, request: JoinGroup, token: T) {
         let id = Arc::clone(&request.member);
-        if request.instance.is_none() && self.pending.contains_key(&id) {
+        if request.instance.is_none() && self.pending.contains(&id) {
             return self.admit(context, request, id, token);
         }
         if let Err(error) = self.roster.identify(&id, request.instance.as_deref()) {

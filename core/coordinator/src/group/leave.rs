@@ -44,7 +44,7 @@ impl<T> Group<T> {
                     .ok_or(GroupError::UnknownMember)?,
             )
         } else {
-            if !self.pending.contains_key(&leaving.member) {
+            if !self.pending.contains(&leaving.member) {
                 self.roster
                     .identify(&leaving.member, leaving.instance.as_deref())?;
             }

@@ -9,17 +9,19 @@
 mod alive;
 mod join;
 mod leave;
+mod pending;
 mod rebalance;
 mod roster;
 mod sync;
 mod timers;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 pub(crate) use join::Replaced;
+use pending::Pending;
 use roster::{Member, Offer, Roster};
 pub(crate) use sync::Assigned;
 
@@ -98,8 +100,7 @@ pub(crate) struct Group<T> {
     roster: Roster<T>,
     /// The bytes of the assignments: of those last written, whoever has left since.
     assigned_bytes: usize,
-    /// Ids given out, and when they lapse if nobody comes back with them.
-    pending: BTreeMap<Arc<str>, i64>,
+    pending: Pending,
     /// When the group must be looked at, at the latest, by the steady clock.
     pub(crate) wake: Option<i64>,
 }
@@ -117,7 +118,7 @@ impl<T> Group<T> {
             state_since_ms: Some(now.wall_ms),
             roster: Roster::new(),
             assigned_bytes: 0,
-            pending: BTreeMap::new(),
+            pending: Pending::default(),
             wake: None,
         }
     }
@@ -173,7 +174,7 @@ impl<T> Group<T> {
 
     /// Whoever was told to come back with an id comes as a stranger now.
     pub(crate) fn forget_pending(&mut self) {
-        self.pending.clear();
+        self.pending = Pending::default();
     }
 
     /// The log has forgotten the group. Where nobody is in, it begins anew.
@@ -190,6 +191,12 @@ impl<T> Group<T> {
     /// What the members say and are assigned, in bytes.
     pub(crate) fn held_bytes(&self) -> usize {
         self.roster.held_bytes() + self.assigned_bytes
+    }
+
+    /// What it takes in memory beside that: this counts against the node, and not against the group.
+    pub(crate) fn overhead_bytes(&self) -> usize {
+        let protocol_type = self.protocol_type.as_deref().map_or(0, str::len);
+        protocol_type + self.roster.overhead_bytes() + self.pending.bytes()
     }
 
     /// Checks who a request claims to be from, and of which generation.

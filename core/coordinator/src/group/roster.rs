@@ -90,6 +90,7 @@ pub(crate) struct Roster<T> {
     /// Protocol to the number of members that offer it.
     supported: Tally<Arc<str>>,
     held_bytes: usize,
+    overhead_bytes: usize,
     joining: usize,
 }
 
@@ -102,6 +103,11 @@ pub(crate) fn held_bytes(protocols: &[Protocol], client_id: &str, instance: Opti
     })
 }
 
+/// About what a member takes beside that: its id, and the places that it and its protocols have in maps.
+pub(crate) fn overhead_bytes(id: &str, protocols: &[Protocol]) -> usize {
+    512 + id.len() + 128 * protocols.len()
+}
+
 impl<T> Roster<T> {
     pub(crate) fn new() -> Roster<T> {
         Roster {
@@ -109,6 +115,7 @@ impl<T> Roster<T> {
             instances: BTreeMap::new(),
             supported: Tally::default(),
             held_bytes: 0,
+            overhead_bytes: 0,
             joining: 0,
         }
     }
@@ -153,6 +160,11 @@ impl<T> Roster<T> {
         self.held_bytes
     }
 
+    /// What they take beside that.
+    pub(crate) fn overhead_bytes(&self) -> usize {
+        self.overhead_bytes
+    }
+
     /// The member that goes by a `group.instance.id`.
     pub(crate) fn by_instance(&self, instance: &str) -> Option<&Arc<str>> {
         self.instances.get(instance)
@@ -176,7 +188,7 @@ impl<T> Roster<T> {
         if let Some(instance) = &member.instance {
             self.instances.insert(Arc::clone(instance), Arc::clone(&id));
         }
-        self.count(&member, 1);
+        self.count(&id, &member, 1);
         self.joining += usize::from(member.is_joining());
         self.members.insert(id, member);
     }
@@ -187,7 +199,7 @@ impl<T> Roster<T> {
         if let Some(instance) = &member.instance {
             self.instances.remove(instance);
         }
-        self.count(&member, -1);
+        self.count(id, &member, -1);
         let joining = member.joining.take();
         self.joining -= usize::from(joining.is_some());
         Some(RemovedMember {
@@ -202,9 +214,9 @@ impl<T> Roster<T> {
         let Some(mut member) = self.members.remove(id) else {
             return;
         };
-        self.count(&member, -1);
+        self.count(id, &member, -1);
         member.offer = offer;
-        self.count(&member, 1);
+        self.count(id, &member, 1);
         self.members.insert(Arc::from(id), member);
     }
 
@@ -262,13 +274,15 @@ impl<T> Roster<T> {
     }
 
     /// Counts a member in or out.
-    fn count(&mut self, member: &Member<T>, change: isize) {
+    fn count(&mut self, id: &str, member: &Member<T>, change: isize) {
         for protocol in &member.offer.protocols {
             self.supported.add(&protocol.name, change);
         }
         self.held_bytes = self
             .held_bytes
             .saturating_add_signed(change * member.held_bytes().cast_signed());
+        let overhead = overhead_bytes(id, &member.offer.protocols).cast_signed();
+        self.overhead_bytes = self.overhead_bytes.saturating_add_signed(change * overhead);
     }
 }
 

@@ -51,9 +51,8 @@ impl<T> Group<T> {
 
     /// Ids that nobody came back with lapse; a rebalance may have waited for just them.
     fn pending_are_due(&mut self, context: &mut Context<'_, T>) {
-        let now = context.now.steady_ms;
         let before = self.pending.len();
-        self.pending.retain(|_, lapses| *lapses > now);
+        self.pending.lapse(context.now.steady_ms);
         if self.pending.len() < before {
             self.complete_join_if_all_joined(context);
         }
@@ -87,7 +86,7 @@ impl<T> Group<T> {
         phase
             .into_iter()
             .chain(members)
-            .chain(self.pending.values().copied())
+            .chain(self.pending.next_lapse())
             .min()
     }
 }

@@ -45,6 +45,15 @@ pub(crate) struct Ledger {
     pending: BTreeMap<i64, BTreeMap<OffsetPlace, CommittedOffset>>,
     /// The weight of all offsets, those of open transactions too.
     offset_bytes: usize,
+    /// The weight of all classic groups.
+    classic_bytes: usize,
+}
+
+/// About what a classic group takes here, where it stays when its members have gone. Those count in the room.
+fn classic_weight(group: &str, metadata: Option<&GroupMetadata>) -> usize {
+    metadata.map_or(0, |it| {
+        512 + group.len() + it.protocol_type.as_deref().map_or(0, str::len)
+    })
 }
 
 /// About what an offset takes in memory.
@@ -111,6 +120,11 @@ impl Ledger {
         self.offset_bytes
     }
 
+    /// The same of classic groups, without their members.
+    pub(crate) fn classic_bytes(&self) -> usize {
+        self.classic_bytes
+    }
+
     /// The groups by name.
     pub(crate) fn groups(&self) -> &BTreeMap<Arc<str>, LedgerGroup> {
         &self.groups
@@ -129,6 +143,11 @@ impl Ledger {
     /// Takes one committed record. `record_offset` is its place in the partition; `producer` is set where the record belongs
     /// to a transaction, whose marker decides about it later.
     pub(crate) fn apply(&mut self, record_offset: i64, producer: Option<i64>, record: Record) {
+        if let Record::Group { group, metadata } = &record {
+            let before = self.groups.get(group).and_then(|entry| entry.classic.as_ref());
+            self.classic_bytes -= classic_weight(group, before);
+            self.classic_bytes += classic_weight(group, metadata.as_ref());
+        }
         let Record::Offset {
             group,
             topic,

@@ -191,6 +191,7 @@ impl<T> Machine<T> for GroupShard<T> {
     /// What the members of all groups say and are assigned, in bytes.
     fn held_bytes(&self) -> usize {
         self.room.held_bytes()
+            + self.ledger.classic_bytes()
             + self.consumers.held_bytes()
             + self.shares.held_bytes()
             + self.streams.held_bytes()

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::recorded::Recorded;
+use super::room::seat_bytes;
 use super::{Completion, Context, Decision, GroupShard, Step};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
@@ -113,7 +114,8 @@ impl<T> GroupShard<T> {
         };
         let founding = founding_records(&id, entry, recorded, now);
         let mut decision = Decision::new();
-        let context = &mut decision.context(now, &self.config, self.free_bytes());
+        let free_bytes = self.free_bytes().saturating_sub(seat_bytes(&id));
+        let context = &mut decision.context(now, &self.config, free_bytes);
         group.join(context, request, token);
         if group.is_deserted() {
             return decision;

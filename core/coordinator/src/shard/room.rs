@@ -7,8 +7,10 @@ use crate::group::Group;
 use crate::ledger::Ledger;
 use crate::recorded::{Kind, RecordedGroup};
 
-/// What a group takes by itself, about, that unlike a classic one stays in the room without members.
-const GROUP_BYTES: usize = 2 << 10;
+/// What a group in the room takes by itself, about.
+pub(super) fn seat_bytes(id: &str) -> usize {
+    2_048 + id.len()
+}
 
 /// A group of any kind.
 pub(crate) trait Occupant {
@@ -28,7 +30,7 @@ impl<T> Occupant for Group<T> {
     }
 
     fn held_bytes(&self) -> usize {
-        Group::held_bytes(self)
+        seat_bytes(&self.id) + Group::held_bytes(self) + self.overhead_bytes()
     }
 }
 
@@ -42,7 +44,7 @@ impl<K: Kind> Occupant for RecordedGroup<K> {
     }
 
     fn held_bytes(&self) -> usize {
-        GROUP_BYTES + self.id.len() + self.bytes()
+        seat_bytes(&self.id) + self.bytes()
     }
 }
 

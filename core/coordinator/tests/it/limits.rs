@@ -134,13 +134,19 @@ a: sync a1 2 a1=123456789
 #[test]
 fn what_all_groups_hold_is_bounded_and_who_is_in_stays() {
     let config = GroupConfig {
-        max_node_bytes: 100,
+        max_node_bytes: 10_000,
         ..small()
     };
-    let mut stage = Stage::new(config);
+    let mut stage = Stage::new(config.clone());
     stage.run("a: join v3 offers=range:12345");
-    assert_eq!(stage.shard.held_bytes(), 16);
-    stage.shard.others_hold(70);
+    // A group's seat, its entry in the ledger, and a member with one protocol: each with its name.
+    let (seat, entry, member) = (2_048 + 1, 512 + 1, 512 + 2 + 128);
+    let held = seat + entry + member + "consumer".len() + 16;
+    assert_eq!(stage.shard.held_bytes(), held);
+    // Room for one more group, whose member says 14 bytes.
+    stage
+        .shard
+        .others_hold(config.max_node_bytes - held - (seat + member + 14));
     stage.output.clear();
     for line in [
         "b: join v3 g=h offers=range:1234",
@@ -163,7 +169,28 @@ fn what_all_groups_hold_is_bounded_and_who_is_in_stays() {
     for line in ["a: leave a1", "b: leave b2 g=h"] {
         stage.run(line);
     }
+    assert_eq!(stage.shard.held_bytes(), 2 * (entry + "consumer".len()));
+    stage.advance(2 * config.offsets_retention_check_interval_ms);
     assert_eq!(stage.shard.held_bytes(), 0);
+}
+
+#[test]
+fn ids_that_nobody_comes_back_with_count_against_the_node_until_they_lapse() {
+    let config = GroupConfig {
+        max_node_bytes: 50_000,
+        ..GroupConfig::default()
+    };
+    // Under ever new names, and under one.
+    for groups in [1_000, 1] {
+        let mut stage = Stage::new(config.clone());
+        for member in 0..1_000 {
+            stage.run(&format!("m{member}: join g=g{}", member % groups));
+        }
+        assert_eq!(stage.output.last().unwrap(), "m999: GroupFull");
+        assert!(stage.shard.held_bytes() <= config.max_node_bytes);
+        stage.advance(2 * config.offsets_retention_check_interval_ms);
+        assert_eq!(stage.shard.held_bytes(), 0);
+    }
 }
 
 #[test]
