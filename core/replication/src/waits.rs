@@ -11,8 +11,6 @@ use super::replica::Isolation;
 pub enum ProduceOutcome {
     /// The watermark has passed it; every replica has done it.
     Replicated,
-    /// The watermark has passed it, but too few replicas are left in sync (rule 55).
-    NotEnoughReplicas,
     /// The replica no longer leads (rule 57).
     NotLeader,
     /// The disk has failed (rule 57).

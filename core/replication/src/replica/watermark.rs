@@ -106,6 +106,7 @@ impl<P, F: Clone> Replica<P, F> {
         self.check_marks(stable, woken);
     }
 
+    /// Enough are in sync: the watermark has moved in this very step (rule 55).
     fn release_produces(&mut self, woken: &mut Vec<Woken<P, F>>) {
         while let Some(token) = self.produces.reached(self.high_watermark) {
             woken.push(Woken::Produce {

@@ -86,8 +86,7 @@ impl StateLog for HostedPartition {
 
 fn fate(outcome: ProduceOutcome) -> Fate {
     match outcome {
-        // Rule 55 is for producers: the records are in the log of everyone in sync.
-        ProduceOutcome::Replicated | ProduceOutcome::NotEnoughReplicas => Fate::Committed,
+        ProduceOutcome::Replicated => Fate::Committed,
         ProduceOutcome::NotLeader | ProduceOutcome::Offline => Fate::Lost,
     }
 }

@@ -65,7 +65,6 @@ impl Node {
                 self.orders.push(Order::Happened(Moment::Acknowledged));
                 Ok(first)
             }
-            ProduceOutcome::NotEnoughReplicas => Err(ErrorCode::NotEnoughReplicasAfterAppend),
             ProduceOutcome::NotLeader => Err(ErrorCode::NotLeaderOrFollower),
             ProduceOutcome::Offline => Err(ErrorCode::KafkaStorageError),
         };

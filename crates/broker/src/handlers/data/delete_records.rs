@@ -224,9 +224,7 @@ fn answer(names: Vec<(Str, usize)>, mut all: Vec<Asked>, ends: Vec<(usize, SlotE
             SlotEnd::Ended(ProduceOutcome::Replicated) => {
                 partition.low_watermark().ok_or(ErrorCode::NotLeaderOrFollower)
             }
-            SlotEnd::Ended(ProduceOutcome::NotLeader | ProduceOutcome::NotEnoughReplicas) => {
-                Err(ErrorCode::NotLeaderOrFollower)
-            }
+            SlotEnd::Ended(ProduceOutcome::NotLeader) => Err(ErrorCode::NotLeaderOrFollower),
             SlotEnd::Ended(ProduceOutcome::Offline) => Err(ErrorCode::KafkaStorageError),
             // They are deleted, and some replica has not said so yet.
             SlotEnd::TimedOut => {

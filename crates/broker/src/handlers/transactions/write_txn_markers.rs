@@ -187,8 +187,7 @@ fn mark(partition: &Arc<HostedPartition>, producer: ProducerIdentity, end: EndTr
     let (sender, receiver) = oneshot::channel();
     let told = move |outcome| {
         let _ = sender.send(match outcome {
-            // The marker is in the log of everyone in sync.
-            ProduceOutcome::Replicated | ProduceOutcome::NotEnoughReplicas => ErrorCode::None,
+            ProduceOutcome::Replicated => ErrorCode::None,
             ProduceOutcome::NotLeader => ErrorCode::NotLeaderOrFollower,
             ProduceOutcome::Offline => ErrorCode::KafkaStorageError,
         });

@@ -76,7 +76,6 @@ pub(super) fn with_ends(mut response: ProduceResponse, ends: Vec<(usize, SlotEnd
     for (slot, end) in ends {
         let code = match end {
             SlotEnd::Ended(ProduceOutcome::Replicated) => continue,
-            SlotEnd::Ended(ProduceOutcome::NotEnoughReplicas) => ErrorCode::NotEnoughReplicasAfterAppend,
             SlotEnd::Ended(ProduceOutcome::NotLeader) => ErrorCode::NotLeaderOrFollower,
             SlotEnd::Ended(ProduceOutcome::Offline) => ErrorCode::KafkaStorageError,
             SlotEnd::TimedOut => ErrorCode::RequestTimedOut,
