@@ -39,9 +39,9 @@ pub(crate) async fn run(args: HealthArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let mut signals = StopSignals::listen()?;
     let mut last = None;
-    loop {
+    let signal = loop {
         let health = tokio::select! {
-            _ = signals.stopped() => break,
+            code = signals.stopped() => break Some(code),
             health = Health::of(&client) => health,
         };
         match health {
@@ -55,16 +55,19 @@ pub(crate) async fn run(args: HealthArgs) -> anyhow::Result<()> {
             Err(error) => return Err(error.into()),
         }
         if !args.watch {
-            break;
+            break None;
         }
         tokio::select! {
-            _ = signals.stopped() => break,
+            code = signals.stopped() => break Some(code),
             () = tokio::time::sleep(PAUSE) => {}
         }
-    }
-    let is_well = last.is_none_or(|health| health.is_well());
-    anyhow::ensure!(is_well, Exit(LEFT_TO_SEE_TO));
-    Ok(())
+    };
+    exit_code(last.as_ref(), signal).map_or(Ok(()), |code| Err(Exit(code).into()))
+}
+
+/// `None` where all is well. The last look decides; a cluster that was never seen is not well.
+fn exit_code(last: Option<&Health>, signal: Option<u8>) -> Option<u8> {
+    last.map_or(signal, |health| (!health.is_well()).then_some(LEFT_TO_SEE_TO))
 }
 
 /// What is amiss; lists that are empty are what one wants.
@@ -397,6 +400,14 @@ mod tests {
         let line = "log directory /b of broker 2 is offline: it is tried again\n";
         assert!(!health.is_well() && health.report().contains(line));
         assert_eq!(health.json()["offline_log_dirs"][0]["broker"], 2);
+    }
+
+    #[test]
+    fn a_signal_before_the_first_look_is_no_success() {
+        let (well, ill) = (judged(&[], &[&[1, 2, 3]], 1), judged(&[2], &[&[1, 2, 3]], 1));
+        assert_eq!(exit_code(None, Some(130)), Some(130));
+        assert_eq!(exit_code(Some(&well), Some(130)), None);
+        assert_eq!(exit_code(Some(&ill), None), Some(LEFT_TO_SEE_TO));
     }
 
     #[test]
