@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde_json::{Value, json};
+use storage::{Disk, RealDisk};
 
 /// The source that the lines of an input are.
 const LINES: &str = "lines";
@@ -294,10 +295,12 @@ impl ProgressFile {
         )
     }
 
-    /// Replaces what it holds, as a whole or not at all.
+    /// Replaces what it holds, as a whole or not at all, and durably.
     pub(crate) fn save(&self, progress: &Progress) -> anyhow::Result<()> {
-        let mut beside = self.path.clone().into_os_string();
-        beside.push(".new");
+        self.save_on(&RealDisk, progress)
+    }
+
+    fn save_on(&self, disk: &dyn Disk, progress: &Progress) -> anyhow::Result<()> {
         let Way {
             topic,
             topic_id,
@@ -305,8 +308,9 @@ impl ProgressFile {
         } = &self.way;
         let content =
             json!({ "topic": topic, "topic_id": topic_id, "input": input, "written": progress.to_json() });
-        std::fs::write(&beside, format!("{content}\n"))
-            .and_then(|()| std::fs::rename(&beside, &self.path))
+        // A bare name has no folder that could be synced.
+        std::path::absolute(&self.path)
+            .and_then(|path| disk.replace(&path, format!("{content}\n").as_bytes()))
             .with_context(|| format!("{} cannot be written", self.path.display()))
     }
 }
@@ -395,6 +399,27 @@ mod tests {
         );
         assert_eq!(lines(&mut first, &longer, &[]), (Vec::new(), true));
         assert!(!lines(&mut first, &["1", "2", "3", "4", "5", "7"], &[]).1);
+    }
+
+    #[test]
+    fn progress_that_was_saved_outlives_a_power_cut() {
+        let file = ProgressFile {
+            path: PathBuf::from("/progress"),
+            way: Way {
+                topic: "a".to_owned(),
+                topic_id: "1".to_owned(),
+                input: "text".to_owned(),
+            },
+        };
+        let mut progress = Progress::default();
+        progress.written(Origin::line(7), 1);
+        for seed in 0..20 {
+            let disk = storage::SimDisk::new(seed);
+            file.save_on(&disk, &progress).unwrap();
+            disk.crash();
+            let kept: Value = serde_json::from_slice(&disk.read(&file.path).unwrap()).unwrap();
+            assert_eq!(kept["written"], progress.to_json());
+        }
     }
 
     #[test]

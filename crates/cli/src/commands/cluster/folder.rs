@@ -233,10 +233,8 @@ pub(super) fn add(
     let changes = Changes::from(changes.map(|(key, value)| (key.to_owned(), value)));
     let settings = rewrite(&read_file(&first.properties())?, &changes, "gracchus cluster add");
     // With its file it is a node of the cluster: that is there whole or not at all.
-    let beside = node.dir.join("server.properties.new");
     std::fs::create_dir_all(&node.dir)?;
-    std::fs::write(&beside, settings)?;
-    std::fs::rename(beside, node.properties())?;
+    RealDisk.replace(&node.properties(), &settings)?;
     Ok(node)
 }
 
