@@ -243,7 +243,7 @@ impl Replicas {
                 partitions: SESSION_PARTITIONS_MAX,
                 eviction_ms: SESSION_EVICTION_MS,
             })),
-            upkeep: upkeep::Upkeep::new(&open.config),
+            upkeep: upkeep::Upkeep::default(),
             cleaners: cleaner::Cleaners::new(&open.config.cleaner),
             moves: moving::Moves::new(open.config.log_dir_moves),
             unhosted: Mutex::default(),
@@ -284,7 +284,9 @@ impl Replicas {
         let mut threads = self.threads.lock();
         self.dirs.iter().try_for_each(HostedDir::start_threads)?;
         threads.push(self.timers.start(halt)?);
-        threads.push(upkeep::start(self, halt)?);
+        for path in self.dirs.paths() {
+            threads.push(upkeep::start(self, path.to_owned(), halt)?);
+        }
         cleaner::start(self, &mut threads)?;
         Ok(())
     }

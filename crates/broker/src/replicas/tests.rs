@@ -420,10 +420,39 @@ fn rule_111_a_folder_that_found_no_descriptor_is_removed_later() {
             open_errors,
             ..SimFaults::default()
         });
-        fixture.replicas().remove_folders(i64::MAX);
+        fixture.replicas().remove_folders(dir.log_dir().path(), i64::MAX);
         disk.set_faults(SimFaults::default());
         assert_eq!(dir.log_dir().partition_folders().unwrap().len(), left);
     }
+}
+
+#[test]
+fn a_directory_whose_upkeep_hangs_holds_up_no_other() {
+    use std::time::{Duration, Instant};
+
+    let (first, second) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dirs = format!("{},{}", first.path().display(), second.path().display());
+    let mut fixture = Fixture::with(&[("log.dirs", &dirs)]);
+    fixture.topic("orders", 1, &[]);
+    let hung = partition(&fixture, "orders", 0);
+    let other = fixture.replicas().dirs.iter().last().unwrap().clone();
+    assert!(!Arc::ptr_eq(hung.dir(), &other));
+    let folder = second.path().join("gone-0.0-delete");
+    std::fs::create_dir(&folder).unwrap();
+    // Who looks after the partition waits for its lock, as behind a write that does not return.
+    let is_left = hung.with(|_, _| {
+        hung.look_after();
+        fixture
+            .replicas()
+            .upkeep
+            .remove_later(other.clone(), folder.clone(), 0);
+        let deadline = Instant::now() + Duration::from_secs(30);
+        while folder.exists() && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        folder.exists()
+    });
+    assert_eq!(is_left, Some(false));
 }
 
 /// A partition with two records in a segment each.
@@ -780,7 +809,7 @@ fn a_retired_folder_that_somebody_removed_is_no_fault_of_the_disk() {
         .collect();
     assert_eq!(retired.len(), 1);
     std::fs::remove_dir_all(&retired[0]).unwrap();
-    fixture.replicas().remove_folders(i64::MAX);
+    fixture.replicas().remove_folders(dir.log_dir().path(), i64::MAX);
     assert!(!dir.is_failed());
 }
 

@@ -1,6 +1,7 @@
-//! What is done now and then, on one thread: room on the disks, checkpoints, retention, expiry, late removals.
+//! What is done now and then: room on the disks, checkpoints, retention, expiry, late removals. Each entry of `log.dirs`
+//! has a thread for it, so that a disk that hangs holds up no other.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use crate::config::NodeConfig;
 use crate::dispatch::{now_ms, steady_ms};
 use crate::halt::Halt;
 
-/// How often the thread looks at the clock.
+/// How often a thread looks at the clock.
 const TICK: Duration = Duration::from_secs(1);
 
 /// What is done, and how often.
@@ -32,10 +33,12 @@ enum Task {
     ProducerExpiry,
 }
 
-/// The state of the thread.
+/// Each task with its interval and its next time by the steady clock: one that was set back would put off a flush.
+struct Schedule([(Task, i64, i64); 5]);
+
+/// What the threads share.
+#[derive(Default)]
 pub(super) struct Upkeep {
-    /// Each task with its interval and its next time by the steady clock: one that was set back would put off a flush.
-    schedule: Mutex<Vec<(Task, i64, i64)>>,
     removals: Mutex<Vec<Removal>>,
     pub(super) stop: Stop,
 }
@@ -48,7 +51,18 @@ struct Removal {
 }
 
 impl Upkeep {
-    pub(super) fn new(config: &NodeConfig) -> Upkeep {
+    /// Has a folder removed after a time.
+    pub(super) fn remove_later(&self, dir: Arc<HostedDir>, path: PathBuf, delay_ms: i64) {
+        self.removals.lock().push(Removal {
+            dir,
+            path,
+            at_ms: steady_ms().saturating_add(delay_ms),
+        });
+    }
+}
+
+impl Schedule {
+    fn new(config: &NodeConfig) -> Schedule {
         let logs = &config.logs;
         let tasks = [
             (Task::HighWatermarks, logs.high_watermark_checkpoint_interval_ms),
@@ -66,29 +80,11 @@ impl Upkeep {
             // As Apache Kafka: whoever starts a node on old data has this long before retention looks at it.
             _ => now_ms.saturating_add(logs.initial_task_delay_ms),
         };
-        Upkeep {
-            schedule: Mutex::new(
-                tasks
-                    .map(|(task, interval)| (task, interval, first(task, interval)))
-                    .into(),
-            ),
-            removals: Mutex::default(),
-            stop: Stop::default(),
-        }
+        Schedule(tasks.map(|(task, interval)| (task, interval, first(task, interval))))
     }
 
-    /// Has a folder removed after a time.
-    pub(super) fn remove_later(&self, dir: Arc<HostedDir>, path: PathBuf, delay_ms: i64) {
-        self.removals.lock().push(Removal {
-            dir,
-            path,
-            at_ms: steady_ms().saturating_add(delay_ms),
-        });
-    }
-
-    fn due(&self, steady_ms: i64) -> Vec<Task> {
-        let mut schedule = self.schedule.lock();
-        let due = schedule.iter_mut().filter(|(_, _, next)| *next <= steady_ms);
+    fn due(&mut self, steady_ms: i64) -> Vec<Task> {
+        let due = self.0.iter_mut().filter(|(_, _, next)| *next <= steady_ms);
         due.map(|(task, interval, next)| {
             *next = steady_ms.saturating_add(*interval);
             *task
@@ -97,40 +93,54 @@ impl Upkeep {
     }
 }
 
-/// Starts the thread; it ends when the stop of the upkeep is called.
-pub(super) fn start(replicas: &Arc<Replicas>, halt: &Arc<Halt>) -> std::io::Result<JoinHandle<()>> {
+/// Starts the thread for whichever directory is at a path; it ends when the stop of the upkeep is called.
+pub(super) fn start(
+    replicas: &Arc<Replicas>,
+    path: PathBuf,
+    halt: &Arc<Halt>,
+) -> std::io::Result<JoinHandle<()>> {
     let replicas = replicas.clone();
+    let mut schedule = Schedule::new(&replicas.config);
     spawn(halt, "upkeep", move || {
         while replicas.upkeep.stop.pause(TICK).is_some() {
             let now = now_ms();
-            replicas.each_tick(now);
-            for task in replicas.upkeep.due(steady_ms()) {
-                replicas.run_task(task, now);
+            if let Some(dir) = replicas.working_at(&path) {
+                replicas.each_tick(dir, now);
+            }
+            replicas.remove_folders(&path, steady_ms());
+            for task in schedule.due(steady_ms()) {
+                if let Some(dir) = replicas.working_at(&path) {
+                    dir.run_task(task, now);
+                }
             }
         }
     })
 }
 
 impl Replicas {
-    fn each_tick(self: &Arc<Self>, now_ms: i64) {
-        for dir in self.dirs.working() {
-            dir.check_space();
-            dir.adjust_ballast();
-            dir.free_descriptors();
-            for partition in dir.take_looked_after() {
-                partition.upkeep(now_ms);
-                self.watch_lag(&partition);
-            }
-        }
-        self.remove_folders(steady_ms());
+    fn working_at(&self, path: &Path) -> Option<&Arc<HostedDir>> {
+        self.dirs.working().find(|dir| dir.log_dir().path() == path)
     }
 
-    pub(super) fn remove_folders(&self, steady_ms: i64) {
+    fn each_tick(self: &Arc<Self>, dir: &Arc<HostedDir>, now_ms: i64) {
+        dir.check_space();
+        dir.adjust_ballast();
+        dir.free_descriptors();
+        for partition in dir.take_looked_after() {
+            partition.upkeep(now_ms);
+            self.watch_lag(&partition);
+        }
+    }
+
+    /// Those that are due in one log directory.
+    pub(super) fn remove_folders(&self, log_dir: &Path, steady_ms: i64) {
         let due: Vec<Removal> = self
             .upkeep
             .removals
             .lock()
-            .extract_if(.., |it| it.at_ms <= steady_ms)
+            .extract_if(.., |it| {
+                it.at_ms <= steady_ms && it.dir.log_dir().path() == log_dir
+            })
             .collect();
         for Removal { dir, path, .. } in due {
             match dir.log_dir().remove_folder(&path) {
@@ -147,29 +157,27 @@ impl Replicas {
             }
         }
     }
-
-    fn run_task(&self, task: Task, now_ms: i64) {
-        for dir in self.dirs.working() {
-            let written = match task {
-                Task::HighWatermarks => dir.checkpoint_high_watermarks(),
-                Task::RecoveryPoints => dir.checkpoint_recovery_points(),
-                Task::LogStarts => dir.checkpoint_log_starts(),
-                Task::Retention => dir.delete_old_segments(now_ms),
-                Task::ProducerExpiry => {
-                    dir.members()
-                        .iter()
-                        .for_each(|partition| partition.expire_producers(now_ms));
-                    Ok(())
-                }
-            };
-            if let Err(error) = written {
-                dir.upkeep_failed(&error);
-            }
-        }
-    }
 }
 
 impl HostedDir {
+    fn run_task(&self, task: Task, now_ms: i64) {
+        let written = match task {
+            Task::HighWatermarks => self.checkpoint_high_watermarks(),
+            Task::RecoveryPoints => self.checkpoint_recovery_points(),
+            Task::LogStarts => self.checkpoint_log_starts(),
+            Task::Retention => self.delete_old_segments(now_ms),
+            Task::ProducerExpiry => {
+                self.members()
+                    .iter()
+                    .for_each(|partition| partition.expire_producers(now_ms));
+                Ok(())
+            }
+        };
+        if let Err(error) = written {
+            self.upkeep_failed(&error);
+        }
+    }
+
     /// Writes the watermarks down, if one moved.
     pub(super) fn checkpoint_high_watermarks(&self) -> std::io::Result<()> {
         let watermarks = || self.offsets(|replica| Some(replica.high_watermark_to_note()));

@@ -4,7 +4,7 @@
 //! kept, emptied, so that readers need no lock, and so that its id is known.
 
 use std::iter::successors;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -56,6 +56,11 @@ impl Dirs {
 
     pub(super) fn slots(&self) -> &[Arc<Slot>] {
         &self.0
+    }
+
+    /// The path of each entry, whatever has become of it.
+    pub(in crate::replicas) fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.0.iter().map(|slot| slot.path.as_path())
     }
 
     /// The directories of now, those that have failed included.
