@@ -19,7 +19,7 @@ use crate::sessions::BrokerSessions;
 use crate::{Context, Decision};
 
 /// The level of `metadata.version` from which on controllers register (KIP-919).
-const CONTROLLER_REGISTRATION: i16 = 15;
+pub const CONTROLLER_REGISTRATION: i16 = 15;
 /// The level of `metadata.version` from which on records name log directories (KIP-858).
 const DIRECTORY_ASSIGNMENT: i16 = 17;
 /// The first ids, which stand for something else than a directory (KIP-858).

@@ -396,7 +396,10 @@ impl Opened {
         let me = Some(me).filter(|_| roles.is_controller());
         if !roles.is_broker() {
             load_in_time(&node);
-            return Ok(me.map_or(Ok(()), |me| register_controller(&node, me))?);
+            if let Some(me) = me {
+                register_controller(&node, me);
+            }
+            return Ok(());
         }
         let image = wait_for_quorum(&node)?;
         // Only the loader sets what runs: from here an older image could overwrite a newer one.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use controller::CONTROLLER_REGISTRATION;
 use metadata::Image;
 use model::{BrokerEpoch, ErrorCode};
 use tokio::runtime::{Builder, Runtime};
@@ -24,6 +25,7 @@ use crate::dispatch::{Node, steady_ms};
 use crate::handlers::cluster::broker_heartbeat::BrokerHeartbeat;
 use crate::handlers::cluster::broker_registration::BrokerRegistration;
 use crate::handlers::cluster::controller_registration::ControllerRegistration;
+use crate::metadata::MetadataCache;
 use crate::network::LogLimit;
 
 /// How often somebody who waits is told for what.
@@ -261,25 +263,28 @@ impl Lifecycle {
     }
 }
 
-/// Tells of a node that is a controller only, until the metadata has it.
-pub(crate) fn register_controller(
-    node: &Arc<Node>,
-    request: ControllerRegistrationRequest,
-) -> std::io::Result<()> {
-    let (runtime, node) = (runtime()?, Arc::downgrade(node));
-    std::thread::Builder::new()
-        .name("controller-registration".to_owned())
-        .spawn(move || {
-            runtime.block_on(async {
-                while let Some(node) = node.upgrade()
-                    && !tell_of_controller(&node, &request).await
-                {
-                    drop(node);
-                    sleep(BACK_OFF).await;
-                }
-            });
-        })?;
-    Ok(())
+/// Tells of a node that is a controller only, until the metadata has it or the node stops.
+pub(crate) fn register_controller(node: &Arc<Node>, request: ControllerRegistrationRequest) {
+    let (peers, node) = (&node.peers, node.clone());
+    peers.run(async move {
+        until_told(&node.metadata, || tell_of_controller(&node, &request)).await;
+    });
+}
+
+/// Tries again and again, but only while the cluster takes registrations of controllers.
+async fn until_told<F: Future<Output = bool>>(metadata: &MetadataCache, tell: impl Fn() -> F) {
+    loop {
+        metadata.wait_for(takes_controllers).await;
+        if tell().await {
+            return;
+        }
+        sleep(BACK_OFF).await;
+    }
+}
+
+fn takes_controllers(image: &Image) -> bool {
+    let level = image.features.metadata_version();
+    level.is_none_or(|level| level >= CONTROLLER_REGISTRATION)
 }
 
 /// Whether the metadata tells of this controller now.
@@ -447,9 +452,41 @@ impl Beating {
     /// Tells of this node as a controller, once.
     async fn register_controller(&mut self) {
         if let Some(request) = &self.controller
+            && takes_controllers(&self.node.metadata.image())
             && tell_of_controller(&self.node, request).await
         {
             self.controller = None;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::task::{Context, Waker};
+
+    use metadata::image::METADATA_VERSION;
+    use metadata::{Delta, MetadataRecord};
+    use wire::internal::metadata_log::FeatureLevelRecord;
+
+    use super::*;
+
+    #[test]
+    fn a_controller_does_not_ask_a_cluster_that_knows_no_registrations_of_controllers() {
+        for (feature_level, asks) in [(14, false), (15, true)] {
+            let record = MetadataRecord::FeatureLevel(FeatureLevelRecord {
+                name: METADATA_VERSION.into(),
+                feature_level,
+            });
+            let mut image = Image::default();
+            image.apply(&record, &mut Delta::default()).unwrap();
+            let (cache, has_asked) = (MetadataCache::new(Arc::new(image)), Cell::new(false));
+            let telling = std::pin::pin!(until_told(&cache, || {
+                has_asked.set(true);
+                std::future::ready(true)
+            }));
+            let is_done = telling.poll(&mut Context::from_waker(Waker::noop())).is_ready();
+            assert_eq!((has_asked.get(), is_done), (asks, asks));
         }
     }
 }
