@@ -209,8 +209,15 @@ pub fn register_broker(
         let mut dirs = existing.log_dirs.iter();
         dirs.any(|dir| registration.log_dirs.contains(dir))
     };
-    let is_taken =
-        existing.is_some_and(|existing| !has_its_lock(existing) && sessions.is_live(existing, now_ms));
+    // One that has registered and served since this one locked the directories has had the lock after it: this one has
+    // ended, and its request comes late.
+    let has_come_after = |existing: &Broker| {
+        let seen = registration.kept.kept_broker_epoch;
+        !existing.fenced && seen.is_some_and(|seen| seen < existing.epoch)
+    };
+    let is_taken = existing.is_some_and(|existing| {
+        (!has_its_lock(existing) || has_come_after(existing)) && sessions.is_live(existing, now_ms)
+    });
     if !is_same && is_taken {
         return Decision::refused(BrokerError::Duplicate(id));
     }

@@ -177,6 +177,28 @@ fn after_a_crash_a_broker_leads_cleanly_what_it_says_it_kept() {
 }
 
 #[test]
+fn a_first_registration_that_comes_late_does_not_put_out_a_successor_that_serves() {
+    let mut cluster = Cluster::of(1);
+    let kept = KeptLogs {
+        kept_broker_epoch: Some(epoch(&cluster, 1)),
+        ..KeptLogs::default()
+    };
+    let [ended, successor] = [7, 8].map(|process| BrokerRegistration {
+        incarnation_id: model::Uuid([process; 16]),
+        kept: kept.clone(),
+        ..registration(1)
+    });
+    let serving = cluster.join(&successor).unwrap();
+    cluster.start(1, serving);
+    let mut sessions = cluster.sessions.clone();
+    let late = cluster.decide(|context, _| register_broker(context, &mut sessions, 0, &ended));
+    assert_eq!(late, Err(BrokerError::Duplicate(BrokerId(1))));
+    assert_eq!(epoch(&cluster, 1), serving);
+    // Had it lived after all, it would get in once that session has ended.
+    assert!(cluster.join(&ended).is_ok());
+}
+
+#[test]
 fn a_registration_that_was_under_way_when_its_process_ended_costs_the_next_one_nothing() {
     let mut cluster = Cluster::of(1);
     make(&mut cluster, "t", &[1], &[]);
