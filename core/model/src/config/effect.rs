@@ -87,6 +87,17 @@ const REASONS: &[(&str, Effect)] = &[
         NotServedYet("compression of what coordinators write"),
     ),
     ("lz4.level", NoSuchPart("lz4 has one level here, the fastest")),
+    (
+        "replica.socket.receive.",
+        NoSuchPart("the system sizes the buffers of connections to leaders"),
+    ),
+    (
+        "unclean.leader.election.interval",
+        NoSuchPart(
+            "unclean elections are held when a leader goes, when a change of settings allows them, and with \
+             each check of leader imbalance",
+        ),
+    ),
     (".threads", NoSuchPart("there is no such pool of threads")),
     (
         ".linger.",

@@ -231,8 +231,6 @@ pub struct ReplicationConfig {
     pub lag_time_max_ms: i64,
     /// How long an answer of a leader is waited for.
     pub socket_timeout_ms: i64,
-    /// SO_RCVBUF of fetching connections; `None` for the system's choice.
-    pub socket_receive_buffer_bytes: Option<usize>,
     /// Which replica a consumer is sent to.
     pub selector: ReplicaSelector,
     /// How fast replicas that are not in sync may be copied.
@@ -250,7 +248,6 @@ impl ReplicationConfig {
             fetch_backoff_ms: reader.number("replica.fetch.backoff.ms"),
             lag_time_max_ms: reader.time("replica.lag.time.max.ms"),
             socket_timeout_ms: reader.time("replica.socket.timeout.ms"),
-            socket_receive_buffer_bytes: reader.size_if_given("replica.socket.receive.buffer.bytes"),
             selector: selector(reader),
             throttles: ThrottlesConfig::read(reader),
         };
@@ -299,10 +296,6 @@ pub struct LeadersConfig {
     pub auto_rebalance: bool,
     /// How often that is looked for.
     pub imbalance_check_interval_ms: i64,
-    /// Whether a replica that is not in sync may lead when no other is left, where the topic does not say.
-    pub unclean_election: bool,
-    /// How often partitions that could be led in that way are looked for.
-    pub unclean_election_interval_ms: i64,
 }
 
 impl LeadersConfig {
@@ -311,8 +304,6 @@ impl LeadersConfig {
         LeadersConfig {
             auto_rebalance: reader.flag("auto.leader.rebalance.enable"),
             imbalance_check_interval_ms: seconds.saturating_mul(1000),
-            unclean_election: reader.flag("unclean.leader.election.enable"),
-            unclean_election_interval_ms: reader.number("unclean.leader.election.interval.ms"),
         }
     }
 }

@@ -28,8 +28,7 @@ broker_keys! {
         "A follower that was not caught up for this long leaves the in-sync set.";
     "replica.selector.class" String NONE, ANY, ReadOnly,
         "Which replica a consumer is sent to: the leader, or with org.apache.kafka.common.replica.RackAwareReplicaSelector one in the rack that it names by client.rack.";
-    "replica.socket.receive.buffer.bytes" Int "65536", ANY, ReadOnly,
-        "SO_RCVBUF of connections to leaders; the system's choice when unset.";
+    "replica.socket.receive.buffer.bytes" Int "65536", ANY, ReadOnly, LATER;
     "replica.socket.timeout.ms" Int "30000", ANY, ReadOnly,
         "How long a follower waits for an answer of its leader.";
 }
