@@ -14,9 +14,9 @@ pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.Stan
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuthorizerConfig {
     /// The principals who may do everything.
-    pub super_users: BTreeSet<String>,
+    pub(crate) super_users: BTreeSet<String>,
     /// What holds for a resource that no ACL is about.
-    pub without_rules: Permission,
+    pub(crate) without_rules: Permission,
 }
 
 impl AuthorizerConfig {
@@ -53,9 +53,9 @@ pub struct AuditConfig {
     /// The size at which that is begun anew.
     pub max_bytes: u64,
     /// How many former ones are kept.
-    pub max_files: usize,
+    pub(crate) max_files: usize,
     /// Whether it also has what was allowed and changes nothing of the cluster.
-    pub has_data: bool,
+    pub(crate) has_data: bool,
 }
 
 impl AuditConfig {

@@ -15,13 +15,13 @@ pub struct CleanerConfig {
     /// How long they wait when there is nothing to do.
     pub backoff: Duration,
     /// The memory of each for the newest offsets of keys.
-    pub map_bytes: usize,
+    pub(crate) map_bytes: usize,
     /// How full that may be, from 0 to 1.
-    pub load_factor: f64,
+    pub(crate) load_factor: f64,
     /// How much each reads at a time.
-    pub read_bytes: usize,
+    pub(crate) read_bytes: usize,
     /// What all of them read and write in a second at most.
-    pub bytes_per_second: f64,
+    pub(crate) bytes_per_second: f64,
 }
 
 impl CleanerConfig {

@@ -94,16 +94,16 @@ pub struct QuorumConfig {
     /// Controllers to ask for the quorum; used where no voters are named.
     pub bootstrap_servers: Vec<Address>,
     /// Whether a controller that does not vote asks to.
-    pub auto_join: bool,
+    pub(crate) auto_join: bool,
     /// A candidate without a majority after this stands again; random time up to as much is added.
-    pub election_timeout_ms: i64,
+    pub(crate) election_timeout_ms: i64,
     /// A follower that heard nothing of the leader for this long asks for votes; a leader without a majority that fetches
     /// for one and a half times as long resigns.
-    pub fetch_timeout_ms: i64,
+    pub(crate) fetch_timeout_ms: i64,
     /// How long an answer of another controller is waited for.
-    pub request_timeout_ms: i64,
+    pub(crate) request_timeout_ms: i64,
     /// The pause after a request that failed.
-    pub retry_backoff_ms: i64,
+    pub(crate) retry_backoff_ms: i64,
 }
 
 impl QuorumConfig {
@@ -180,11 +180,11 @@ pub struct SessionsConfig {
     /// How often a broker says that it lives.
     pub heartbeat_interval_ms: i64,
     /// A broker that was silent for this long is fenced; the active controller's setting holds.
-    pub session_timeout_ms: i64,
+    pub(crate) session_timeout_ms: i64,
     /// How long a broker tries to register before it gives up.
-    pub initial_registration_timeout_ms: i64,
+    pub(crate) initial_registration_timeout_ms: i64,
     /// Whether a broker hands over what it leads before it stops.
-    pub controlled_shutdown: bool,
+    pub(crate) controlled_shutdown: bool,
 }
 
 impl SessionsConfig {
@@ -218,23 +218,23 @@ pub struct ReplicationConfig {
     /// Fetching threads to each leader.
     pub fetchers: usize,
     /// How long a leader may hold back an answer that is too small.
-    pub fetch_wait_max_ms: i64,
+    pub(crate) fetch_wait_max_ms: i64,
     /// What an answer should have at least, in bytes.
-    pub fetch_min_bytes: i32,
+    pub(crate) fetch_min_bytes: i32,
     /// The most bytes of one partition in an answer.
-    pub fetch_max_bytes: i32,
+    pub(crate) fetch_max_bytes: i32,
     /// The most bytes of an answer.
-    pub fetch_response_max_bytes: i32,
+    pub(crate) fetch_response_max_bytes: i32,
     /// The pause after a fetch that failed.
-    pub fetch_backoff_ms: i64,
+    pub(crate) fetch_backoff_ms: i64,
     /// A follower that was not caught up for this long leaves the in-sync set.
-    pub lag_time_max_ms: i64,
+    pub(crate) lag_time_max_ms: i64,
     /// How long an answer of a leader is waited for.
-    pub socket_timeout_ms: i64,
+    pub(crate) socket_timeout_ms: i64,
     /// Which replica a consumer is sent to.
-    pub selector: ReplicaSelector,
+    pub(crate) selector: ReplicaSelector,
     /// How fast replicas that are not in sync may be copied.
-    pub throttles: ThrottlesConfig,
+    pub(crate) throttles: ThrottlesConfig,
 }
 
 impl ReplicationConfig {
@@ -293,9 +293,9 @@ fn selector(reader: &Reader<'_>) -> ReplicaSelector {
 #[derive(Clone, Debug)]
 pub struct LeadersConfig {
     /// Whether leadership goes back to the preferred replicas by itself.
-    pub auto_rebalance: bool,
+    pub(crate) auto_rebalance: bool,
     /// How often that is looked for.
-    pub imbalance_check_interval_ms: i64,
+    pub(crate) imbalance_check_interval_ms: i64,
 }
 
 impl LeadersConfig {

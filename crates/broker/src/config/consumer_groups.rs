@@ -10,13 +10,13 @@ pub struct ConsumerGroupsConfig {
     /// Whether `group.coordinator.rebalance.protocols` names it.
     pub enabled: bool,
     /// The most members, if the operator says so.
-    pub max_size: Option<usize>,
+    pub(crate) max_size: Option<usize>,
     /// What members may choose from; the first is for those who do not.
-    pub assignors: Vec<Assignor>,
+    pub(crate) assignors: Vec<Assignor>,
     /// Which way groups with members may change their protocol.
     pub migration: MigrationPolicy,
     /// For groups that have no times of their own.
-    pub timing: Timing,
+    pub(crate) timing: Timing,
 }
 
 /// The times of a kind of group, by the keys of its session, its heartbeats and its assignments.

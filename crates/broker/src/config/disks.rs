@@ -8,11 +8,11 @@ use super::reader::Reader;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DisksConfig {
     /// For how long this broker may be named as the leader of what lies in one, before it halts.
-    pub failure_timeout: Duration,
+    pub(crate) failure_timeout: Duration,
     /// The pause before the first attempt to open one again.
-    pub retry_backoff: Duration,
+    pub(crate) retry_backoff: Duration,
     /// After so long its replicas are copied into the other directories; `None` where they never are.
-    pub rebuild_delay: Option<Duration>,
+    pub(crate) rebuild_delay: Option<Duration>,
 }
 
 impl DisksConfig {

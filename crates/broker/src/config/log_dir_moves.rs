@@ -6,7 +6,7 @@ use super::reader::Reader;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogDirMovesConfig {
     /// What all of them together copy in a second at most.
-    pub bytes_per_second: u64,
+    pub(crate) bytes_per_second: u64,
     /// How many replicas are copied at a time; `None`: as many as there are directories.
     pub threads: Option<usize>,
 }

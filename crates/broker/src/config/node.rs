@@ -45,7 +45,7 @@ pub struct NodeConfig {
     /// The name of the listener by which brokers reach each other, in capitals; of no use to a controller only.
     pub inter_broker_listener: String,
     /// `controller.listener.names`, in capitals; by the first of them a broker speaks to controllers.
-    pub controller_listeners: Vec<String>,
+    pub(crate) controller_listeners: Vec<String>,
     /// The quorum of controllers.
     pub quorum: QuorumConfig,
     /// How it keeps in touch with the controller.
@@ -53,11 +53,11 @@ pub struct NodeConfig {
     /// How followers fetch.
     pub replication: ReplicationConfig,
     /// Who leads.
-    pub leaders: LeadersConfig,
+    pub(crate) leaders: LeadersConfig,
     /// The data directories, at least one.
     pub log_dirs: Vec<PathBuf>,
     /// Those of the data directories that take no new partitions.
-    pub cordoned_log_dirs: Vec<PathBuf>,
+    pub(crate) cordoned_log_dirs: Vec<PathBuf>,
     /// What is done about one that fails.
     pub disks: DisksConfig,
     /// The directory of the metadata log.
@@ -67,7 +67,7 @@ pub struct NodeConfig {
     /// Logins.
     pub sasl: SaslConfig,
     /// TLS, and how other nodes are reached.
-    pub secured: SecuredConfig,
+    pub(crate) secured: SecuredConfig,
     /// Answers to fetches.
     pub fetch: FetchConfig,
     /// How topics come and go.
@@ -79,37 +79,37 @@ pub struct NodeConfig {
     /// Scrubbing.
     pub scrubber: ScrubberConfig,
     /// Balancing and draining.
-    pub balancer: balancer::Settings,
+    pub(crate) balancer: balancer::Settings,
     /// Moves between log directories.
-    pub log_dir_moves: LogDirMovesConfig,
+    pub(crate) log_dir_moves: LogDirMovesConfig,
     /// Idempotent producers.
-    pub producers: ProducersConfig,
+    pub(crate) producers: ProducersConfig,
     /// Groups and their offsets.
     pub groups: GroupsConfig,
     /// Groups of the consumer protocol.
-    pub consumer_groups: ConsumerGroupsConfig,
+    pub(crate) consumer_groups: ConsumerGroupsConfig,
     /// Share groups.
-    pub share_groups: ShareGroupsConfig,
+    pub(crate) share_groups: ShareGroupsConfig,
     /// Transactions.
-    pub transactions: TransactionsConfig,
+    pub(crate) transactions: TransactionsConfig,
     /// Delegation tokens.
     pub tokens: TokensConfig,
     /// Share groups, at the leaders of partitions.
-    pub share_partitions: SharePartitionsConfig,
+    pub(crate) share_partitions: SharePartitionsConfig,
     /// Streams groups.
-    pub streams_groups: StreamsGroupsConfig,
+    pub(crate) streams_groups: StreamsGroupsConfig,
     /// How quotas are reckoned.
     pub quotas: QuotasConfig,
     /// How ACLs are enforced, if they are.
     pub authorizer: Option<AuthorizerConfig>,
     /// The audit log, if there is one.
-    pub audit: Option<AuditConfig>,
+    pub(crate) audit: Option<AuditConfig>,
     /// Where metrics are pushed to, if anywhere.
-    pub collector: Option<CollectorConfig>,
+    pub(crate) collector: Option<CollectorConfig>,
     /// The most bytes of metrics that a client pushes at a time.
-    pub telemetry_max_bytes: usize,
+    pub(crate) telemetry_max_bytes: usize,
     /// The metadata log.
-    pub metadata_log: MetadataLogConfig,
+    pub(crate) metadata_log: MetadataLogConfig,
     /// What was given, for the defaults of topics and for DescribeConfigs.
     pub properties: Properties,
 }
@@ -129,43 +129,43 @@ impl std::fmt::Debug for NodeConfig {
 #[derive(Clone, Debug)]
 pub struct NetworkConfig {
     /// Threads that own connections.
-    pub network_threads: usize,
+    pub(crate) network_threads: usize,
     /// Threads for requests that may wait for a disk.
-    pub io_threads: usize,
+    pub(crate) io_threads: usize,
     /// Requests that may wait for an I/O thread.
-    pub queued_max_requests: usize,
+    pub(crate) queued_max_requests: usize,
     /// Bytes of requests in the broker; `None` for a quarter of the memory.
-    pub queued_max_request_bytes: Option<usize>,
+    pub(crate) queued_max_request_bytes: Option<usize>,
     /// Which versions of the APIs are served.
     pub versions: Versions,
     /// Where probes are answered.
-    pub http_listener: Option<Address>,
+    pub(crate) http_listener: Option<Address>,
     /// SO_SNDBUF; `None` for the system's choice.
-    pub socket_send_buffer_bytes: Option<usize>,
+    pub(crate) socket_send_buffer_bytes: Option<usize>,
     /// SO_RCVBUF; `None` for the system's choice.
-    pub socket_receive_buffer_bytes: Option<usize>,
+    pub(crate) socket_receive_buffer_bytes: Option<usize>,
     /// The largest request.
-    pub socket_request_max_bytes: usize,
+    pub(crate) socket_request_max_bytes: usize,
     /// Connections that may wait to be accepted.
-    pub socket_listen_backlog_size: i32,
+    pub(crate) socket_listen_backlog_size: i32,
     /// TCP_CONGESTION; `None` for the system's choice.
-    pub congestion_control: Option<String>,
+    pub(crate) congestion_control: Option<String>,
     /// Connections at one time.
-    pub max_connections: usize,
+    pub(crate) max_connections: usize,
     /// Connections of one address.
-    pub max_connections_per_ip: usize,
+    pub(crate) max_connections_per_ip: usize,
     /// Addresses with another limit.
-    pub max_connections_per_ip_overrides: Vec<(String, usize)>,
+    pub(crate) max_connections_per_ip_overrides: Vec<(String, usize)>,
     /// Connections taken a second, over all listeners.
-    pub max_connection_creation_rate: u32,
+    pub(crate) max_connection_creation_rate: u32,
     /// What listeners have for themselves, by their names in capitals.
-    pub of_listeners: BTreeMap<String, ListenerConfig>,
+    pub(crate) of_listeners: BTreeMap<String, ListenerConfig>,
     /// A silent connection is closed after this.
-    pub connections_max_idle_ms: i64,
+    pub(crate) connections_max_idle_ms: i64,
     /// A new connection without a complete request is closed after this; 0 for never.
-    pub first_request_timeout_ms: i64,
+    pub(crate) first_request_timeout_ms: i64,
     /// A client that does not read is disconnected after this; 0 for never.
-    pub write_timeout_ms: i64,
+    pub(crate) write_timeout_ms: i64,
 }
 
 /// Answers to fetches.
@@ -174,9 +174,9 @@ pub struct FetchConfig {
     /// The most bytes of one answer.
     pub max_bytes: i32,
     /// Incremental sessions kept.
-    pub session_cache_slots: usize,
+    pub(crate) session_cache_slots: usize,
     /// The most partitions one answer of DescribeTopicPartitions lists.
-    pub max_request_partition_size_limit: usize,
+    pub(crate) max_request_partition_size_limit: usize,
 }
 
 /// How topics come and go.
@@ -187,11 +187,11 @@ pub struct TopicsConfig {
     /// Replicas of a topic made without a number.
     pub default_replication_factor: i16,
     /// Whether asking for a topic makes it.
-    pub auto_create: bool,
+    pub(crate) auto_create: bool,
     /// Whether topics can be deleted.
-    pub delete_enable: bool,
+    pub(crate) delete_enable: bool,
     /// The most partitions of all topics together.
-    pub max_partitions: usize,
+    pub(crate) max_partitions: usize,
 }
 
 /// Upkeep of logs.
@@ -200,77 +200,77 @@ pub struct LogsConfig {
     /// What an acknowledgement means, where the topic does not say.
     pub durability: Durability,
     /// How often old segments are looked for.
-    pub retention_check_interval_ms: i64,
+    pub(crate) retention_check_interval_ms: i64,
     /// When the first look comes.
-    pub initial_task_delay_ms: i64,
+    pub(crate) initial_task_delay_ms: i64,
     /// How often recovery points are written down.
-    pub flush_offset_checkpoint_interval_ms: i64,
+    pub(crate) flush_offset_checkpoint_interval_ms: i64,
     /// How often log start offsets are written down.
-    pub flush_start_offset_checkpoint_interval_ms: i64,
+    pub(crate) flush_start_offset_checkpoint_interval_ms: i64,
     /// How often high watermarks are written down.
-    pub high_watermark_checkpoint_interval_ms: i64,
+    pub(crate) high_watermark_checkpoint_interval_ms: i64,
     /// Threads per directory that open and close logs.
-    pub recovery_threads_per_data_dir: usize,
+    pub(crate) recovery_threads_per_data_dir: usize,
 }
 
 /// Idempotent producers.
 #[derive(Clone, Debug)]
 pub struct ProducersConfig {
     /// How often forgotten producers are looked for.
-    pub id_expiration_check_interval_ms: i64,
+    pub(crate) id_expiration_check_interval_ms: i64,
 }
 
 /// Over which time quotas are averaged.
 #[derive(Clone, Copy, Debug)]
 pub struct QuotasConfig {
     /// Of bytes, time and connections.
-    pub window_ms: i64,
+    pub(crate) window_ms: i64,
     /// Of changes to the cluster.
-    pub controller_window_ms: i64,
+    pub(crate) controller_window_ms: i64,
 }
 
 /// Groups and their offsets.
 #[derive(Clone, Debug)]
 pub struct GroupsConfig {
     /// The shortest session timeout.
-    pub min_session_timeout_ms: i32,
+    pub(crate) min_session_timeout_ms: i32,
     /// The longest session timeout.
-    pub max_session_timeout_ms: i32,
+    pub(crate) max_session_timeout_ms: i32,
     /// How long a new group waits for more members.
-    pub initial_rebalance_delay_ms: i32,
+    pub(crate) initial_rebalance_delay_ms: i32,
     /// The most members.
-    pub max_size: usize,
+    pub(crate) max_size: usize,
     /// The longest metadata of an offset.
-    pub offset_metadata_max_bytes: usize,
+    pub(crate) offset_metadata_max_bytes: usize,
     /// Partitions of `__consumer_offsets`.
-    pub offsets_topic_num_partitions: i32,
+    pub(crate) offsets_topic_num_partitions: i32,
     /// Replicas of `__consumer_offsets`.
     pub offsets_topic_replication_factor: i16,
     /// Segments of `__consumer_offsets`.
-    pub offsets_topic_segment_bytes: i32,
+    pub(crate) offsets_topic_segment_bytes: i32,
     /// Offsets of a group without members are kept this long.
-    pub offsets_retention_ms: i64,
+    pub(crate) offsets_retention_ms: i64,
     /// How often old offsets are looked for.
-    pub offsets_retention_check_interval_ms: i64,
+    pub(crate) offsets_retention_check_interval_ms: i64,
     /// How long a commit may take.
-    pub offsets_commit_timeout_ms: i32,
+    pub(crate) offsets_commit_timeout_ms: i32,
 }
 
 /// The metadata log.
 #[derive(Clone, Debug)]
 pub struct MetadataLogConfig {
     /// A snapshot after this many bytes.
-    pub max_record_bytes_between_snapshots: u64,
+    pub(crate) max_record_bytes_between_snapshots: u64,
     /// A snapshot after this time; 0 for never.
-    pub max_snapshot_interval_ms: i64,
+    pub(crate) max_snapshot_interval_ms: i64,
     /// Segments.
-    pub segment_bytes: i32,
+    pub(crate) segment_bytes: i32,
     /// Segments, by age.
-    pub segment_ms: i64,
+    pub(crate) segment_ms: i64,
     /// What is kept beyond the newest snapshot; negative for everything.
-    pub retention_bytes: i64,
+    pub(crate) retention_bytes: i64,
     /// How long it is kept; negative for ever.
-    pub retention_ms: i64,
+    pub(crate) retention_ms: i64,
 }
 
 impl NodeConfig {

@@ -12,11 +12,11 @@ use super::reader::{Reader, THREADS_MAX};
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ListenerConfig {
     /// Connections at one time.
-    pub max_connections: Option<usize>,
+    pub(crate) max_connections: Option<usize>,
     /// Connections taken a second.
-    pub max_connection_creation_rate: Option<u32>,
+    pub(crate) max_connection_creation_rate: Option<u32>,
     /// Threads that serve its connections and no others.
-    pub network_threads: Option<usize>,
+    pub(crate) network_threads: Option<usize>,
 }
 
 impl ListenerConfig {

@@ -32,13 +32,13 @@ const FRAME_MAX: usize = 64 * 1024;
 #[derive(Clone, Debug)]
 pub struct SaslConfig {
     /// The largest frame of a login.
-    pub frame_max: usize,
+    pub(crate) frame_max: usize,
     /// A connection that has not logged in is closed after this.
-    pub login_timeout_ms: i64,
+    pub(crate) login_timeout_ms: i64,
     /// A refusal is held back for this long.
-    pub failure_delay_ms: i64,
+    pub(crate) failure_delay_ms: i64,
     /// The logins of one address that may fail a second.
-    pub failures_a_second: u32,
+    pub(crate) failures_a_second: u32,
     /// What each listener with SASL offers, by its name in capitals.
     pub listeners: BTreeMap<String, Vec<MechanismConfig>>,
     /// The file of JAAS, as it was at the start. What is wrong with it matters only to who needs it.
@@ -53,7 +53,7 @@ pub struct MechanismConfig {
     /// The entries of JAAS for it.
     pub entries: Vec<Entry>,
     /// The longest session; `None` for as long as the credential lasts.
-    pub max_reauth_ms: Option<i64>,
+    pub(crate) max_reauth_ms: Option<i64>,
     /// The `sasl.*` keys that are set for it and that it reads, without their prefixes.
     pub settings: BTreeMap<String, Secret>,
 }

@@ -8,7 +8,7 @@ use super::reader::Reader;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ScrubberConfig {
     /// What a pass reads of a log directory in a second at most; 0 where there are no passes.
-    pub bytes_per_second: u64,
+    pub(crate) bytes_per_second: u64,
     /// From the beginning of one pass to that of the next, at least.
     pub interval: Duration,
 }

@@ -18,9 +18,9 @@ pub struct SecuredConfig {
     /// What is given of those keys, for the node and for its listeners.
     pub(crate) given: Properties,
     /// The protocol of the first of `controller.listener.names`.
-    pub controller_protocol: SecurityProtocol,
+    pub(crate) controller_protocol: SecurityProtocol,
     /// Handshakes that one address may begin a second, on each listener.
-    pub handshake_rate_per_ip: u32,
+    pub(crate) handshake_rate_per_ip: u32,
 }
 
 /// The key in `listener.name.NAME.ssl.*`, if it has an effect.

@@ -9,27 +9,27 @@ use super::reader::Reader;
 #[derive(Clone, Debug)]
 pub struct ShareGroupsConfig {
     /// The most members of one.
-    pub max_size: usize,
+    pub(crate) max_size: usize,
     /// For groups that have no times of their own.
-    pub timing: Timing,
+    pub(crate) timing: Timing,
     /// Whether their state is kept at all, and not only known to the partitions' leaders.
-    pub keeps_state: bool,
+    pub(crate) keeps_state: bool,
     /// After so many changes the state of a share partition is written whole.
-    pub updates_per_snapshot: u32,
+    pub(crate) updates_per_snapshot: u32,
     /// How long a change may take to be committed.
-    pub write_timeout_ms: i32,
+    pub(crate) write_timeout_ms: i32,
     /// How old a snapshot may be that keeps the log from being pruned.
-    pub cold_interval_ms: i32,
+    pub(crate) cold_interval_ms: i32,
     /// How often the log is pruned.
-    pub prune_interval_ms: u64,
+    pub(crate) prune_interval_ms: u64,
     /// Partitions of `__share_group_state`.
-    pub topic_num_partitions: i32,
+    pub(crate) topic_num_partitions: i32,
     /// Replicas of `__share_group_state`.
-    pub topic_replication_factor: i16,
+    pub(crate) topic_replication_factor: i16,
     /// Segments of `__share_group_state`.
-    pub topic_segment_bytes: i32,
+    pub(crate) topic_segment_bytes: i32,
     /// Replicas that have to be in sync for a change.
-    pub topic_min_isr: i32,
+    pub(crate) topic_min_isr: i32,
 }
 
 impl ShareGroupsConfig {

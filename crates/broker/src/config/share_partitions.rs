@@ -6,17 +6,17 @@ use super::reader::Reader;
 #[derive(Clone, Debug)]
 pub struct SharePartitionsConfig {
     /// For how long a member holds a record, unless its group says otherwise; the next two likewise.
-    pub lock_ms: i64,
+    pub(crate) lock_ms: i64,
     /// How often a record is delivered.
-    pub delivery_limit: i16,
+    pub(crate) delivery_limit: i16,
     /// How many records of a partition may be in flight.
-    pub max_locks: i64,
+    pub(crate) max_locks: i64,
     /// The most share sessions.
-    pub max_sessions: usize,
+    pub(crate) max_sessions: usize,
     /// Whether a dead-letter topic that is not there is made.
-    pub makes_dead_letter_topics: bool,
+    pub(crate) makes_dead_letter_topics: bool,
     /// What the names of dead-letter topics begin with.
-    pub dead_letter_prefix: String,
+    pub(crate) dead_letter_prefix: String,
 }
 
 impl SharePartitionsConfig {

@@ -14,9 +14,9 @@ pub struct StreamsGroupsConfig {
     /// Whether `group.coordinator.rebalance.protocols` names them.
     pub enabled: bool,
     /// The most members, if the operator says so.
-    pub max_size: Option<usize>,
+    pub(crate) max_size: Option<usize>,
     /// Whether members are asked to describe their topologies.
-    pub keeps_descriptions: bool,
+    pub(crate) keeps_descriptions: bool,
     /// For groups that have no settings of their own.
     usual: StreamsSettings,
 }

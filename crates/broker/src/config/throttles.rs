@@ -8,9 +8,9 @@ use super::reader::Reader;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThrottlesConfig {
     /// For what it fetches.
-    pub incoming: ThrottleLimits,
+    pub(crate) incoming: ThrottleLimits,
     /// For what it sends.
-    pub outgoing: ThrottleLimits,
+    pub(crate) outgoing: ThrottleLimits,
 }
 
 impl ThrottlesConfig {

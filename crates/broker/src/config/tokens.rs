@@ -9,11 +9,11 @@ use super::reader::Reader;
 #[derive(Clone, Debug)]
 pub struct TokensConfig {
     /// What signs them; without it there are none.
-    pub secret_key: Option<Secret>,
+    pub(crate) secret_key: Option<Secret>,
     /// How long they hold.
-    pub lifetimes: TokenLifetimes,
+    pub(crate) lifetimes: TokenLifetimes,
     /// How often those that have expired are removed.
-    pub expiry_check_interval_ms: i64,
+    pub(crate) expiry_check_interval_ms: i64,
 }
 
 impl TokensConfig {

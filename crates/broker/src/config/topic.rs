@@ -15,13 +15,13 @@ pub struct TopicConfig {
     /// What an acknowledgement means.
     pub durability: Durability,
     /// In page-cache durability: sync after this many records.
-    pub flush_messages: u64,
+    pub(crate) flush_messages: u64,
     /// In page-cache durability: sync after this time.
-    pub flush_ms: i64,
+    pub(crate) flush_ms: i64,
     /// The in-sync replicas that acks=all needs.
-    pub min_insync_replicas: usize,
+    pub(crate) min_insync_replicas: usize,
     /// Whether a leader without all records is better than none.
-    pub unclean_election: bool,
+    pub(crate) unclean_election: bool,
 }
 
 impl TopicConfig {

@@ -6,25 +6,25 @@ use super::reader::Reader;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionsConfig {
     /// The longest time-out a producer may choose.
-    pub max_timeout_ms: i32,
+    pub(crate) max_timeout_ms: i32,
     /// How often transactions past their time-out are looked for.
-    pub check_interval_ms: i32,
+    pub(crate) check_interval_ms: i32,
     /// How long an id is kept that nobody uses.
-    pub id_expiration_ms: i64,
+    pub(crate) id_expiration_ms: i64,
     /// Whether the coordinator is asked for the first records of a transaction.
     pub verification: bool,
     /// How long a partition that joins a transaction waits for the step before.
-    pub add_patience_ms: i32,
+    pub(crate) add_patience_ms: i32,
     /// The pause before a coordinator is asked again that did not let it wait.
-    pub add_pause_ms: i32,
+    pub(crate) add_pause_ms: i32,
     /// Partitions of `__transaction_state`.
-    pub topic_num_partitions: i32,
+    pub(crate) topic_num_partitions: i32,
     /// Replicas of `__transaction_state`.
-    pub topic_replication_factor: i16,
+    pub(crate) topic_replication_factor: i16,
     /// Segments of `__transaction_state`.
-    pub topic_segment_bytes: i32,
+    pub(crate) topic_segment_bytes: i32,
     /// Replicas that have to be in sync for a decision.
-    pub topic_min_isr: i32,
+    pub(crate) topic_min_isr: i32,
 }
 
 impl TransactionsConfig {
