@@ -16,6 +16,7 @@ use model::Uuid;
 
 pub use record::{ShareRecord, Snapshot, StateEntry, Update};
 pub use shard::ShareShard;
+pub use wire::internal::share_state::StateBatch;
 
 use crate::catalog::{Catalog, NoTopics};
 use crate::error::WriteError;
@@ -60,19 +61,6 @@ impl FromStr for ShareKey {
         };
         key().ok_or(ShareStateError::Invalid("a key is group:topic id:partition"))
     }
-}
-
-/// Records in a row with which the same has happened.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct StateBatch {
-    /// The first.
-    pub first_offset: i64,
-    /// The last.
-    pub last_offset: i64,
-    /// 0 available, 2 acknowledged, 3 being archived, 4 archived.
-    pub delivery_state: i8,
-    /// How often they were handed out.
-    pub delivery_count: i16,
 }
 
 /// How far a group is in a partition.

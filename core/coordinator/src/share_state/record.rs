@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use wire::internal::key_type;
-use wire::internal::share_state::{
-    self as written, ShareSnapshotKey, ShareSnapshotValue, ShareUpdateKey, ShareUpdateValue,
-};
+use wire::internal::share_state::{ShareSnapshotKey, ShareSnapshotValue, ShareUpdateKey, ShareUpdateValue};
 use wire::{EncodeError, Keyed};
 
 use super::{ShareKey, ShareState, StateBatch};
@@ -74,7 +72,7 @@ impl ShareRecord {
                     leader_epoch: update.leader_epoch,
                     start_offset: update.start_offset,
                     delivery_complete_count: update.delivery_complete_count,
-                    state_batches: to_written(&update.batches),
+                    state_batches: update.batches.clone(),
                 };
                 return write(
                     &ShareUpdateKey {
@@ -135,7 +133,7 @@ fn snapshot_value(snapshot: &Snapshot) -> ShareSnapshotValue {
         create_timestamp: snapshot.created_ms,
         write_timestamp: snapshot.written_ms,
         group_log_end: snapshot.group_log_end,
-        state_batches: to_written(&state.batches),
+        state_batches: state.batches.clone(),
     }
 }
 
@@ -150,7 +148,7 @@ fn snapshot(value: ShareSnapshotValue) -> StateEntry {
             leader_epoch: value.leader_epoch,
             start_offset: value.start_offset,
             delivery_complete_count: value.delivery_complete_count,
-            batches: from_written(&value.state_batches),
+            batches: value.state_batches,
         }),
     })
 }
@@ -161,26 +159,6 @@ fn update(value: ShareUpdateValue) -> StateEntry {
         leader_epoch: value.leader_epoch,
         start_offset: value.start_offset,
         delivery_complete_count: value.delivery_complete_count,
-        batches: from_written(&value.state_batches),
+        batches: value.state_batches,
     })
-}
-
-fn to_written(batches: &[StateBatch]) -> Vec<written::StateBatch> {
-    let batches = batches.iter().map(|it| written::StateBatch {
-        first_offset: it.first_offset,
-        last_offset: it.last_offset,
-        delivery_state: it.delivery_state,
-        delivery_count: it.delivery_count,
-    });
-    batches.collect()
-}
-
-fn from_written(batches: &[written::StateBatch]) -> Vec<StateBatch> {
-    let batches = batches.iter().map(|it| StateBatch {
-        first_offset: it.first_offset,
-        last_offset: it.last_offset,
-        delivery_state: it.delivery_state,
-        delivery_count: it.delivery_count,
-    });
-    batches.collect()
 }

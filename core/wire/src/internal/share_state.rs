@@ -32,11 +32,12 @@ pub struct ShareSnapshotValue {
     pub group_log_end: i64,
 }
 
-/// An element of [`ShareSnapshotValue::state_batches`] and [`ShareUpdateValue::state_batches`].
-#[derive(Fields, Clone, Debug, PartialEq)]
+/// Records in a row with which the same has happened.
+#[derive(Fields, Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateBatch {
     pub first_offset: i64,
     pub last_offset: i64,
+    /// 0 available, 2 acknowledged, 3 being archived, 4 archived.
     pub delivery_state: i8,
     pub delivery_count: i16,
 }

@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use crate::internal::share_state::StateBatch;
+
 /// Asks to read the state of share partitions.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = ReadShareGroupState, versions = "0", flexible = "0+")]
@@ -50,13 +52,4 @@ pub struct PartitionResult {
     pub state_epoch: i32,
     pub start_offset: i64,
     pub state_batches: Vec<StateBatch>,
-}
-
-/// An element of [`PartitionResult::state_batches`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct StateBatch {
-    pub first_offset: i64,
-    pub last_offset: i64,
-    pub delivery_state: i8,
-    pub delivery_count: i16,
 }

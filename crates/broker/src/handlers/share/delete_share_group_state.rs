@@ -7,10 +7,10 @@ use model::acl::Operation;
 use wire::Str;
 use wire::messages::delete_share_group_state::{
     DeleteShareGroupStateRequest as Request, DeleteShareGroupStateResponse as Response, DeleteStateData,
-    DeleteStateResult, PartitionData, PartitionResult,
+    PartitionData,
 };
 
-use super::states::{from_fields, kept_out, nest, serve, to_fields};
+use super::states::{from_results, kept_out, nest, serve, to_results};
 use crate::coordinators::{StateApi, Told};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
@@ -40,17 +40,8 @@ fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)>
 }
 
 fn respond(told: Told<Arc<ShareState>>) -> Response {
-    let partition = |partition, answer| {
-        let (error_code, error_message, _) = to_fields(answer);
-        PartitionResult {
-            partition,
-            error_code,
-            error_message,
-        }
-    };
-    let topic = |topic_id, partitions| DeleteStateResult { topic_id, partitions };
     Response {
-        results: nest(told, partition, topic),
+        results: to_results(told),
     }
 }
 
@@ -72,13 +63,6 @@ impl StateApi for DeleteShareGroupState {
     }
 
     fn told(response: Response) -> Told<()> {
-        let mut told = Told::new();
-        for topic in response.results {
-            for it in topic.partitions {
-                let answer = from_fields(it.error_code, it.error_message, ());
-                told.insert((topic.topic_id, it.partition), answer);
-            }
-        }
-        told
+        from_results(response.results)
     }
 }

@@ -7,10 +7,10 @@ use model::acl::Operation;
 use wire::Str;
 use wire::messages::initialize_share_group_state::{
     InitializeShareGroupStateRequest as Request, InitializeShareGroupStateResponse as Response,
-    InitializeStateData, InitializeStateResult, PartitionData, PartitionResult,
+    InitializeStateData, PartitionData,
 };
 
-use super::states::{from_fields, kept_out, nest, serve, to_fields};
+use super::states::{from_results, kept_out, nest, serve, to_results};
 use crate::coordinators::{StateApi, Told};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
@@ -39,17 +39,8 @@ fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)>
 }
 
 fn respond(told: Told<Arc<ShareState>>) -> Response {
-    let partition = |partition, answer| {
-        let (error_code, error_message, _) = to_fields(answer);
-        PartitionResult {
-            partition,
-            error_code,
-            error_message,
-        }
-    };
-    let topic = |topic_id, partitions| InitializeStateResult { topic_id, partitions };
     Response {
-        results: nest(told, partition, topic),
+        results: to_results(told),
     }
 }
 
@@ -74,14 +65,7 @@ impl StateApi for InitializeShareGroupState {
     }
 
     fn told(response: Response) -> Told<()> {
-        let mut told = Told::new();
-        for topic in response.results {
-            for it in topic.partitions {
-                let answer = from_fields(it.error_code, it.error_message, ());
-                told.insert((topic.topic_id, it.partition), answer);
-            }
-        }
-        told
+        from_results(response.results)
     }
 }
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use coordinator::{PartitionId, ShareState, StateBatch, StateRequest};
+use coordinator::{PartitionId, ShareState, StateRequest};
 use model::acl::Operation;
 use wire::Str;
 use wire::messages::read_share_group_state::{
     PartitionData, PartitionResult, ReadShareGroupStateRequest as Request,
-    ReadShareGroupStateResponse as Response, ReadStateData, ReadStateResult, StateBatch as WireBatch,
+    ReadShareGroupStateResponse as Response, ReadStateData, ReadStateResult,
 };
 
 use super::states::{from_fields, kept_out, nest, serve, to_fields};
@@ -57,7 +57,7 @@ fn respond(told: Told<Arc<ShareState>>) -> Response {
             error_message,
             state_epoch: state.state_epoch,
             start_offset: state.start_offset,
-            state_batches: state.batches.iter().map(to_wire).collect(),
+            state_batches: state.batches.clone(),
         }
     };
     let topic = |topic_id, partitions| ReadStateResult { topic_id, partitions };
@@ -90,7 +90,7 @@ impl StateApi for ReadShareGroupState {
                 let state = ShareState {
                     state_epoch: it.state_epoch,
                     start_offset: it.start_offset,
-                    batches: it.state_batches.iter().map(from_wire).collect(),
+                    batches: it.state_batches,
                     ..ShareState::default()
                 };
                 let answer = from_fields(it.error_code, it.error_message, state);
@@ -98,23 +98,5 @@ impl StateApi for ReadShareGroupState {
             }
         }
         told
-    }
-}
-
-fn to_wire(it: &StateBatch) -> WireBatch {
-    WireBatch {
-        first_offset: it.first_offset,
-        last_offset: it.last_offset,
-        delivery_state: it.delivery_state,
-        delivery_count: it.delivery_count,
-    }
-}
-
-fn from_wire(it: &WireBatch) -> StateBatch {
-    StateBatch {
-        first_offset: it.first_offset,
-        last_offset: it.last_offset,
-        delivery_state: it.delivery_state,
-        delivery_count: it.delivery_count,
     }
 }

@@ -9,6 +9,7 @@ use coordinator::{PartitionId, ShareKey, ShareState, ShareStateError, StateReque
 use model::{ErrorCode, Uuid};
 use tokio::sync::oneshot;
 use wire::Str;
+use wire::messages::write_share_group_state::{PartitionResult, WriteStateResult};
 
 use crate::coordinators::{Told, Waiter};
 use crate::dispatch::{Keeps, Node, Reply};
@@ -115,4 +116,30 @@ pub(super) fn from_fields<T>(code: i16, message: Option<Str>, said: T) -> Result
         ErrorCode::None => Ok(said),
         code => Err(Refusal { code, message }),
     }
+}
+
+/// The answers of the three APIs that change a state: whether it was done, and no more.
+pub(super) fn to_results(told: Told<Arc<ShareState>>) -> Vec<WriteStateResult> {
+    let partition = |partition, answer| {
+        let (error_code, error_message, _) = to_fields(answer);
+        PartitionResult {
+            partition,
+            error_code,
+            error_message,
+        }
+    };
+    let topic = |topic_id, partitions| WriteStateResult { topic_id, partitions };
+    nest(told, partition, topic)
+}
+
+/// The other way.
+pub(super) fn from_results(results: Vec<WriteStateResult>) -> Told<()> {
+    let mut told = Told::new();
+    for topic in results {
+        for it in topic.partitions {
+            let answer = from_fields(it.error_code, it.error_message, ());
+            told.insert((topic.topic_id, it.partition), answer);
+        }
+    }
+    told
 }

@@ -5,15 +5,15 @@
 
 use std::sync::Arc;
 
-use coordinator::{PartitionId, ShareState, StateBatch, StateChange, StateRequest};
+use coordinator::{PartitionId, ShareState, StateChange, StateRequest};
 use model::acl::Operation;
 use wire::Str;
 use wire::messages::write_share_group_state::{
-    PartitionData, PartitionResult, StateBatch as WireBatch, WriteShareGroupStateRequest as Request,
-    WriteShareGroupStateResponse as Response, WriteStateData, WriteStateResult,
+    PartitionData, WriteShareGroupStateRequest as Request, WriteShareGroupStateResponse as Response,
+    WriteStateData,
 };
 
-use super::states::{from_fields, kept_out, nest, serve, to_fields};
+use super::states::{from_results, kept_out, nest, serve, to_results};
 use crate::coordinators::{StateApi, Told};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
@@ -42,17 +42,8 @@ fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)>
 }
 
 fn respond(told: Told<Arc<ShareState>>) -> Response {
-    let partition = |partition, answer| {
-        let (error_code, error_message, _) = to_fields(answer);
-        PartitionResult {
-            partition,
-            error_code,
-            error_message,
-        }
-    };
-    let topic = |topic_id, partitions| WriteStateResult { topic_id, partitions };
     Response {
-        results: nest(told, partition, topic),
+        results: to_results(told),
     }
 }
 
@@ -67,7 +58,7 @@ impl StateApi for WriteShareGroupState {
             leader_epoch: change.leader_epoch,
             start_offset: change.start_offset,
             delivery_complete_count: change.delivery_complete_count,
-            state_batches: change.batches.iter().map(to_wire).collect(),
+            state_batches: change.batches.clone(),
         };
         let topic = |topic_id, partitions| WriteStateData { topic_id, partitions };
         Request {
@@ -77,38 +68,16 @@ impl StateApi for WriteShareGroupState {
     }
 
     fn told(response: Response) -> Told<()> {
-        let mut told = Told::new();
-        for topic in response.results {
-            for it in topic.partitions {
-                let answer = from_fields(it.error_code, it.error_message, ());
-                told.insert((topic.topic_id, it.partition), answer);
-            }
-        }
-        told
+        from_results(response.results)
     }
 }
 
 fn to_domain(asked: &PartitionData) -> StateRequest {
-    let batches = asked.state_batches.iter().map(|it| StateBatch {
-        first_offset: it.first_offset,
-        last_offset: it.last_offset,
-        delivery_state: it.delivery_state,
-        delivery_count: it.delivery_count,
-    });
     StateRequest::Write(StateChange {
         state_epoch: asked.state_epoch,
         leader_epoch: asked.leader_epoch,
         start_offset: asked.start_offset,
         delivery_complete_count: asked.delivery_complete_count,
-        batches: batches.collect(),
+        batches: asked.state_batches.clone(),
     })
-}
-
-fn to_wire(it: &StateBatch) -> WireBatch {
-    WireBatch {
-        first_offset: it.first_offset,
-        last_offset: it.last_offset,
-        delivery_state: it.delivery_state,
-        delivery_count: it.delivery_count,
-    }
 }
