@@ -12,7 +12,8 @@ use metadata::image::ConfigKind;
 use model::ErrorCode;
 use model::acl::Operation;
 use model::config::Reach;
-use wire::{Request, Str};
+use wire::Request;
+use wire::messages::alter_configs::AlterConfigsResourceResponse as Answered;
 
 use super::{BROKER_LOGGER, authorize, wrong};
 use crate::cluster::{cordons_known, forward_rest};
@@ -47,23 +48,13 @@ pub(super) trait Altering: Handler {
 type ResponseOf<A> = <<A as Handler>::Request as Request>::Response;
 
 /// What became of one resource.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) struct Answered {
-    pub(super) resource_type: i8,
-    pub(super) resource_name: Str,
-    pub(super) error_code: i16,
-    pub(super) error_message: Option<Str>,
-}
-
-impl Answered {
-    fn new(change: &AlterConfigs, result: Result<(), Refusal>) -> Answered {
-        let Refusal { code, message } = result.err().unwrap_or(ErrorCode::None.into());
-        Answered {
-            resource_type: change.kind.0,
-            resource_name: (&*change.name).into(),
-            error_code: code.code(),
-            error_message: message.filter(|_| code != ErrorCode::ClusterAuthorizationFailed),
-        }
+fn answer_for(change: &AlterConfigs, result: Result<(), Refusal>) -> Answered {
+    let Refusal { code, message } = result.err().unwrap_or(ErrorCode::None.into());
+    Answered {
+        resource_type: change.kind.0,
+        resource_name: (&*change.name).into(),
+        error_code: code.code(),
+        error_message: message.filter(|_| code != ErrorCode::ClusterAuthorizationFailed),
     }
 }
 
@@ -105,7 +96,7 @@ where
         for (change, result) in changes.iter().zip(&mut results) {
             let result = result.get_or_insert_with(|| {
                 let known = by_resource.remove(&(change.kind.0, (&*change.name).into()));
-                known.unwrap_or_else(|| Answered::new(change, Err(lost.clone())))
+                known.unwrap_or_else(|| answer_for(change, Err(lost.clone())))
             });
             if is_late {
                 tell_of_late_cordons(change, result);
@@ -129,7 +120,7 @@ fn may_cordon(change: &AlterConfigs) -> bool {
 fn tell_of_late_cordons(change: &AlterConfigs, result: &mut Answered) {
     if result.error_code == 0 && may_cordon(change) {
         let why = "The settings are made, but the controller does not place replicas by these cordons yet: ask again.";
-        *result = Answered::new(change, Err(Refusal::fixed(ErrorCode::RequestTimedOut, why)));
+        *result = answer_for(change, Err(Refusal::fixed(ErrorCode::RequestTimedOut, why)));
     }
 }
 
@@ -157,7 +148,7 @@ fn decide<A: Altering>(
                 if outcome.is_ok() && mode == Mode::Commit {
                     log(change);
                 }
-                Answered::new(change, outcome)
+                answer_for(change, outcome)
             });
         }
         Reply::Now(A::response(results.into_iter().flatten().collect()))
@@ -224,8 +215,8 @@ fn part_of_node(
     };
     let answered = |change| match part(change) {
         Ok(false) => None,
-        Ok(true) => Some(Answered::new(change, Ok(()))),
-        Err(refused) => Some(Answered::new(change, Err(refused))),
+        Ok(true) => Some(answer_for(change, Ok(()))),
+        Err(refused) => Some(answer_for(change, Err(refused))),
     };
     changes.iter().map(answered).collect()
 }
@@ -374,7 +365,7 @@ mod tests {
                     value: Some("*".into()),
                 }]),
             };
-            let mut answered = Answered::new(&change, result);
+            let mut answered = answer_for(&change, result);
             tell_of_late_cordons(&change, &mut answered);
             answered.error_code
         };

@@ -10,7 +10,7 @@ use wire::messages::incremental_alter_configs::{
     IncrementalAlterConfigsResponse as Response,
 };
 
-use super::altering::{Altering, Answered, alter};
+use super::altering::{Altering, alter};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -45,27 +45,15 @@ impl Altering for IncrementalAlterConfigs {
         request.resources.retain(|_| done.next() == Some(&false));
     }
 
-    fn response(results: Vec<Answered>) -> Response {
-        let result = |answered: Answered| AlterConfigsResourceResponse {
-            error_code: answered.error_code,
-            error_message: answered.error_message,
-            resource_type: answered.resource_type,
-            resource_name: answered.resource_name,
-        };
+    fn response(responses: Vec<AlterConfigsResourceResponse>) -> Response {
         Response {
             throttle_time_ms: 0,
-            responses: results.into_iter().map(result).collect(),
+            responses,
         }
     }
 
-    fn results(response: Response) -> Vec<Answered> {
-        let result = |result: AlterConfigsResourceResponse| Answered {
-            resource_type: result.resource_type,
-            resource_name: result.resource_name,
-            error_code: result.error_code,
-            error_message: result.error_message,
-        };
-        response.responses.into_iter().map(result).collect()
+    fn results(response: Response) -> Vec<AlterConfigsResourceResponse> {
+        response.responses
     }
 }
 

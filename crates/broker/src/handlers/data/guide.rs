@@ -8,7 +8,7 @@ use metadata::Image;
 use metadata::image::Topic;
 use model::acl::Operation;
 use model::{BrokerId, ErrorCode, LeaderEpoch, Uuid};
-use wire::Str;
+use wire::messages::fetch::NodeEndpoint;
 
 use crate::dispatch::{ConnectionInfo, Node, RequestContext, Rights};
 use crate::metadata::MetadataCache;
@@ -39,14 +39,6 @@ impl Named<'_> {
             Named::Id(id) => image.topics.by_id(*id),
         }
     }
-}
-
-/// A broker as clients reach it.
-pub(super) struct Place {
-    pub(super) id: BrokerId,
-    pub(super) host: Str,
-    pub(super) port: i32,
-    pub(super) rack: Option<Str>,
 }
 
 impl Guide {
@@ -124,13 +116,17 @@ impl Guide {
     }
 
     /// Where brokers are, for who came through this listener. Those that do not serve are left out.
-    pub(super) fn places(&self, brokers: &BTreeSet<BrokerId>) -> Vec<Place> {
+    pub(super) fn places(&self, brokers: &BTreeSet<BrokerId>) -> Vec<NodeEndpoint> {
+        // Nearly every answer names none, and need not look at the image.
+        if brokers.is_empty() {
+            return Vec::new();
+        }
         let image = self.metadata.image();
         let place = |id: &BrokerId| {
             let broker = image.cluster.broker(*id).filter(|broker| !broker.fenced)?;
             let endpoint = broker.endpoint(&self.connection.listener.name)?;
-            Some(Place {
-                id: *id,
+            Some(NodeEndpoint {
+                node_id: id.0,
                 host: (&*endpoint.host).into(),
                 port: endpoint.port.into(),
                 rack: broker.rack.as_deref().map(Into::into),

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use model::acl::{Operation, ResourceType};
 use share::{PartitionId, SessionError, Step};
 use wire::messages::share_acknowledge::{
-    LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeRequest as Request,
+    LeaderIdAndEpoch, PartitionData, ShareAcknowledgeRequest as Request,
     ShareAcknowledgeResponse as Response, ShareAcknowledgeTopicResponse,
 };
 
@@ -101,18 +101,12 @@ fn response(outcomes: Outcomes, lock_ms: i64, guide: &Guide) -> Response {
         (id, data)
     });
     let topics = by_topic(partitions).into_iter();
-    let endpoints = directions.places().into_iter().map(|place| NodeEndpoint {
-        node_id: place.id.0,
-        host: place.host,
-        port: place.port,
-        rack: place.rack,
-    });
     Response {
         acquisition_lock_timeout_ms: i32::try_from(lock_ms).unwrap_or(i32::MAX),
         responses: topics
             .map(|(topic_id, partitions)| ShareAcknowledgeTopicResponse { topic_id, partitions })
             .collect(),
-        node_endpoints: endpoints.collect(),
+        node_endpoints: directions.places(),
         ..Response::default()
     }
 }

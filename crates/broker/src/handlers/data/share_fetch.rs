@@ -15,7 +15,7 @@ use model::acl::{Operation, ResourceType};
 use share::{AcquireMode, Ask, Member, PartitionId, Step};
 use storage::FirstBatch;
 use wire::messages::share_fetch::{
-    AcquiredRecords, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest as Request,
+    AcquiredRecords, LeaderIdAndEpoch, PartitionData, ShareFetchRequest as Request,
     ShareFetchResponse as Response, ShareFetchableTopicResponse,
 };
 
@@ -261,18 +261,12 @@ impl Answer {
             }
         }
         let topics = by_topic(partitions).into_iter();
-        let endpoints = directions.places().into_iter().map(|place| NodeEndpoint {
-            node_id: place.id.0,
-            host: place.host,
-            port: place.port,
-            rack: place.rack,
-        });
         Response {
             acquisition_lock_timeout_ms: i32::try_from(self.lock_ms).unwrap_or(i32::MAX),
             responses: topics
                 .map(|(topic_id, partitions)| ShareFetchableTopicResponse { topic_id, partitions })
                 .collect(),
-            node_endpoints: endpoints.collect(),
+            node_endpoints: directions.places(),
             ..Response::default()
         }
     }

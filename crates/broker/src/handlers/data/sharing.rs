@@ -7,8 +7,9 @@ use model::acl::Operation;
 use model::{BrokerId, ErrorCode, LeaderEpoch, Uuid};
 use share::{Acknowledgement, Member, PartitionId, Rules, SessionError, Verdict};
 use wire::Str;
+use wire::messages::fetch::NodeEndpoint;
 
-use super::guide::{Guide, Named, Place};
+use super::guide::{Guide, Named};
 use crate::dispatch::{Node, Rights};
 use crate::handlers::Refusal;
 use crate::share_partitions::{Durable, SharePartitions};
@@ -218,11 +219,8 @@ impl<'g> Directions<'g> {
         (code.code(), None, leader.map(plain).or(Some((-1, -1))))
     }
 
-    pub(super) fn places(&self) -> Vec<Place> {
-        match self.leaders.is_empty() {
-            true => Vec::new(),
-            false => self.guide.places(&self.leaders),
-        }
+    pub(super) fn places(&self) -> Vec<NodeEndpoint> {
+        self.guide.places(&self.leaders)
     }
 }
 

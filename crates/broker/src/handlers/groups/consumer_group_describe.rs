@@ -102,7 +102,7 @@ fn member(image: &Image, described: &DescribedConsumer, budget: &mut AnswerBudge
 }
 
 /// Without topics that are gone.
-fn assignment<'a>(
+pub(crate) fn assignment<'a>(
     image: &Image,
     partitions: impl Iterator<Item = &'a PartitionId>,
     budget: &mut AnswerBudget,

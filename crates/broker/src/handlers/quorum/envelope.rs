@@ -7,8 +7,10 @@ use std::task::{Context, Poll, ready};
 use bytes::{Bytes, BytesMut};
 use model::ErrorCode;
 use model::acl::Operation;
+use wire::Segment;
+use wire::internal::principal::DefaultPrincipalData;
+use wire::internal::{from_versioned_bytes, to_versioned_bytes};
 use wire::messages::envelope::{EnvelopeRequest as Request, EnvelopeResponse as Response};
-use wire::{Reader, Segment, Writer};
 
 use crate::config::ListenerUse;
 use crate::dispatch::{
@@ -80,31 +82,23 @@ fn client(context: &RequestContext, request: &Request) -> Option<Arc<ConnectionI
 /// shown.
 pub(crate) fn principal_data(principal: &str, proof: Proof) -> Bytes {
     let (kind, name) = principal.split_once(':').unwrap_or(("User", principal));
-    let mut writer = Writer::new();
-    writer.put(&[0, 0]);
-    for text in [kind, name] {
-        writer.put_unsigned_varint(u32::try_from(text.len() + 1).unwrap_or(u32::MAX));
-        writer.put(text.as_bytes());
-    }
-    writer.put(&[u8::from(proof == Proof::Token), 0]);
-    // Only a range of a file can fail.
-    writer.into_bytes().unwrap_or_default()
+    let data = DefaultPrincipalData {
+        r#type: kind.into(),
+        name: name.into(),
+        token_authenticated: proof == Proof::Token,
+    };
+    // Only a name that no string holds can fail, and the controller refuses what is empty.
+    to_versioned_bytes(&data, 0).unwrap_or_default()
 }
 
 /// Nothing that comes this way is ever taken for this node itself.
 fn read_principal(data: Bytes) -> Option<(String, Proof)> {
-    let mut reader = Reader::new(data);
-    reader.read_i16().ok().filter(|version| *version == 0)?;
-    let mut text = || {
-        let length = reader.read_unsigned_varint().ok()?.checked_sub(1)?;
-        reader.string(usize::try_from(length).ok()?).ok()
-    };
-    let (kind, name) = (text()?, text()?);
-    let principal = format!("{kind}:{name}");
-    let proof = match reader.read_i8().ok()? {
-        0 if principal == ANONYMOUS => Proof::None,
-        0 => Proof::Own,
-        _ => Proof::Token,
+    let (_, data) = from_versioned_bytes::<DefaultPrincipalData>(data).ok()?;
+    let principal = format!("{}:{}", data.r#type, data.name);
+    let proof = match data.token_authenticated {
+        false if principal == ANONYMOUS => Proof::None,
+        false => Proof::Own,
+        true => Proof::Token,
     };
     Some((principal, proof))
 }

@@ -4,16 +4,16 @@
 
 use std::sync::Arc;
 
-use coordinator::{DescribedConsumer, SHARE_ASSIGNOR, by_topic};
+use coordinator::{DescribedConsumer, SHARE_ASSIGNOR};
 use metadata::Image;
 use model::acl::{Operation, Resource, ResourceType};
 use wire::messages::share_group_describe::{
-    Assignment, DescribedGroup, Member, ShareGroupDescribeRequest as Request,
-    ShareGroupDescribeResponse as Response, TopicPartitions,
+    DescribedGroup, Member, ShareGroupDescribeRequest as Request, ShareGroupDescribeResponse as Response,
 };
 
 use super::judge;
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use crate::handlers::groups::consumer_group_describe::assignment;
 use crate::handlers::groups::{HAS_HIDDEN_TOPICS, look, text};
 use crate::handlers::{Refusable, Refusal, distinct};
 
@@ -73,20 +73,7 @@ fn describe(
     })
 }
 
-/// Without topics that are gone.
 fn member(image: &Image, described: &DescribedConsumer, budget: &mut AnswerBudget) -> Member {
-    let topic = |(topic_id, partitions): (_, Vec<i32>)| {
-        let topic_name = text(&image.topics.by_id(topic_id)?.name);
-        budget.take(
-            &[topic_id],
-            size_of::<TopicPartitions>() + topic_name.len() + size_of_val(&*partitions),
-        );
-        Some(TopicPartitions {
-            topic_id,
-            topic_name,
-            partitions,
-        })
-    };
     let said = &described.subscriber;
     let member = Member {
         member_id: text(&described.member),
@@ -95,12 +82,7 @@ fn member(image: &Image, described: &DescribedConsumer, budget: &mut AnswerBudge
         client_id: text(&said.client_id),
         client_host: text(&said.client_host),
         subscribed_topic_names: said.topics.iter().map(text).collect(),
-        assignment: Assignment {
-            topic_partitions: by_topic(described.holding.partitions())
-                .into_iter()
-                .filter_map(topic)
-                .collect(),
-        },
+        assignment: assignment(image, described.holding.partitions(), budget),
     };
     budget.take(
         std::slice::from_ref(&member),

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use model::acl::Operation;
-use model::{BrokerId, ErrorCode, Uuid};
+use model::{ErrorCode, Uuid};
 use replication::Fetched;
 use wire::Records;
 use wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse,
-    LeaderIdAndEpoch, NodeEndpoint, PartitionData,
+    LeaderIdAndEpoch, PartitionData,
 };
 
 use crate::handlers::data::guide::{Guide, Named};
@@ -72,11 +72,7 @@ pub(super) fn response(answer: FetchAnswer, guide: &Guide) -> FetchResponse {
         error_code: answer.error.map_or(0, |error| error.code() as i16),
         session_id: answer.session_id,
         responses: topics,
-        node_endpoints: if leaders.is_empty() {
-            Vec::new()
-        } else {
-            endpoints(guide, &leaders)
-        },
+        node_endpoints: guide.places(&leaders),
         ..FetchResponse::default()
     }
 }
@@ -85,18 +81,6 @@ pub(super) fn response(answer: FetchAnswer, guide: &Guide) -> FetchResponse {
 fn is_led_elsewhere(data: &PartitionData) -> bool {
     let codes = [ErrorCode::NotLeaderOrFollower, ErrorCode::FencedLeaderEpoch];
     codes.iter().any(|code| *code as i16 == data.error_code)
-}
-
-fn endpoints(guide: &Guide, leaders: &BTreeSet<BrokerId>) -> Vec<NodeEndpoint> {
-    let places = guide.places(leaders).into_iter();
-    places
-        .map(|place| NodeEndpoint {
-            node_id: place.id.0,
-            host: place.host,
-            port: place.port,
-            rack: place.rack,
-        })
-        .collect()
 }
 
 fn found(index: i32, fetched: Fetched) -> PartitionData {

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use model::ErrorCode;
 use replication::{Accepted, AppendRefused, ProduceOutcome};
 use wire::messages::produce::{
-    BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, ProduceRequest,
-    ProduceResponse, TopicProduceData, TopicProduceResponse,
+    BatchIndexAndErrorMessage, LeaderIdAndEpoch, PartitionProduceResponse, ProduceRequest, ProduceResponse,
+    TopicProduceData, TopicProduceResponse,
 };
 
 use super::named;
@@ -108,17 +108,7 @@ pub(super) fn with_leaders(mut response: ProduceResponse, guide: &Guide) -> Prod
             }
         }
     }
-    if !leaders.is_empty() {
-        let places = guide.places(&leaders).into_iter();
-        response.node_endpoints = places
-            .map(|place| NodeEndpoint {
-                node_id: place.id.0,
-                host: place.host,
-                port: place.port,
-                rack: place.rack,
-            })
-            .collect();
-    }
+    response.node_endpoints = guide.places(&leaders);
     response
 }
 
