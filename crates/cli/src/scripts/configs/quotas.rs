@@ -1,6 +1,7 @@
 //! Quotas of users, of clients, of both together, and of addresses.
 
 use client::{Client, ConfigChange, QuotaEntity, QuotaMatch};
+use model::java_double;
 use security::credential::ScramMechanism;
 
 use super::{Entity, Misuse, completed};
@@ -109,7 +110,7 @@ pub(super) async fn describe(client: &Client, entity: &Entity) -> anyhow::Result
     for (entity, quotas) in client.describe_client_quotas(&filter(entity)).await? {
         let quotas: Vec<String> = quotas
             .iter()
-            .map(|(name, value)| format!("{name}={}", double(*value)))
+            .map(|(name, value)| format!("{name}={}", java_double(*value)))
             .collect();
         output::line(&format!(
             "Quota configs for {} are {}",
@@ -136,18 +137,6 @@ fn words(entity: &QuotaEntity) -> String {
     parts.join(", ")
 }
 
-/// A number as Java prints it.
-fn double(value: f64) -> String {
-    if value == 0.0 || (1e-3..1e7).contains(&value.abs()) {
-        return format!("{value:?}");
-    }
-    let text = format!("{value:E}");
-    match text.split_once('E') {
-        Some((digits, exponent)) if !digits.contains('.') => format!("{digits}.0E{exponent}"),
-        _ => text,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -166,7 +155,7 @@ mod tests {
             (12_345_678.5, "1.23456785E7"),
             (2e-4, "2.0E-4"),
         ] {
-            assert_eq!(double(value), expected);
+            assert_eq!(java_double(value), expected);
         }
     }
 
