@@ -34,7 +34,7 @@ impl Rounds {
 }
 
 /// What tells one build of a binary from another: its size and its time.
-pub(crate) fn build_of(binary: &Path) -> Result<String> {
+fn build_of(binary: &Path) -> Result<String> {
     let meta = binary
         .metadata()
         .with_context(|| format!("no binary at {}", binary.display()))?;

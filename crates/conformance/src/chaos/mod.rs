@@ -26,7 +26,6 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 
 use crate::node::fresh_dir;
-pub(crate) use crate::rounds::build_of;
 use clocks::Clocks;
 use cluster::{Cluster, HEARTBEAT_MS, SESSION_MS};
 use faults::{Kind, Random};

@@ -1,13 +1,12 @@
 //! What each round found, kept across runs of the same binary, and a row of figures for each step.
 
-use std::fs::{self, OpenOptions};
-use std::io::Write as _;
-use std::path::PathBuf;
+use std::path::Path;
 
 use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
 use crate::chaos::history::{Anomaly, Broken};
+use crate::rounds::Rounds;
 
 /// During a step the 99th percentile of produces stays below so many times the quiet one.
 const SLOWER_MAX: f64 = 3.0;
@@ -66,26 +65,23 @@ impl Round {
 
 /// A file of rounds, a line of JSON each behind the build that it is of.
 pub(super) struct Ledger {
-    path: PathBuf,
-    build: String,
+    file: Rounds,
     rounds: Vec<Round>,
 }
 
 impl Ledger {
     /// Reads what earlier runs of this build found.
-    pub(super) fn open(path: PathBuf, build: String) -> Ledger {
-        let text = fs::read_to_string(&path).unwrap_or_default();
-        let lines = text.lines().filter_map(|line| line.split_once('\t'));
-        let own = lines.filter(|(of, _)| *of == build);
-        let rounds = own
-            .filter_map(|(_, json)| serde_json::from_str(json).ok())
+    pub(super) fn open(path: &Path, binary: &Path) -> Result<Ledger> {
+        let (file, lines) = Rounds::open(path, binary, false)?;
+        let rounds = lines
+            .iter()
+            .filter_map(|json| serde_json::from_str(json).ok())
             .collect();
-        Ledger { path, build, rounds }
+        Ok(Ledger { file, rounds })
     }
 
     pub(super) fn note(&mut self, round: Round) -> Result<()> {
-        let mut file = OpenOptions::new().create(true).append(true).open(&self.path)?;
-        writeln!(file, "{}\t{}", self.build, serde_json::to_string(&round)?)?;
+        self.file.append(&serde_json::to_string(&round)?)?;
         self.rounds.push(round);
         Ok(())
     }
@@ -170,7 +166,11 @@ mod tests {
     #[test]
     fn a_ledger_goes_on_for_the_same_build_and_counts_only_what_ended_well() {
         let folder = tempfile::tempdir().unwrap();
-        let open = |build: &str| Ledger::open(folder.path().join("ledger"), build.to_owned());
+        for build in ["one", "another"] {
+            std::fs::write(folder.path().join(build), build).unwrap();
+        }
+        let open =
+            |build: &str| Ledger::open(&folder.path().join("ledger"), &folder.path().join(build)).unwrap();
         let round = |killed: Option<&str>, p99_ms: Option<f64>| Round {
             step: "move".to_owned(),
             killed: killed.map(str::to_owned),

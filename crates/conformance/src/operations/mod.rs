@@ -22,7 +22,7 @@ use clap::{Args, ValueEnum as _};
 
 use crate::chaos::faults::Random;
 use crate::chaos::history::{Anomaly, Broken};
-use crate::chaos::{build_of, now_ms};
+use crate::chaos::now_ms;
 use crate::crash::power::Image;
 use crate::layout::patiently;
 use crate::node::fresh_dir;
@@ -113,7 +113,7 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         }
         fresh_dir(&home)?;
     }
-    let ledger = Ledger::open(home.join("ledger"), build_of(binary)?);
+    let ledger = Ledger::open(&home.join("ledger"), binary)?;
     let mut steps = Step::value_variants().to_vec();
     steps.retain(|step| options.only.is_empty() || options.only.contains(step));
     let lacks_measure = |ledger: &Ledger, step: Step| {
