@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use model::{BrokerEpoch, BrokerId, Uuid};
 use wire::internal::metadata_log::{
-    BrokerEndpoint, BrokerFeature, BrokerRegistrationChangeRecord, ControllerEndpoint, ControllerFeature,
-    FenceBrokerRecord, RegisterBrokerRecord, RegisterControllerRecord, UnfenceBrokerRecord,
-    UnregisterBrokerRecord, UnregisterControllerRecord,
+    BrokerEndpoint, BrokerFeature, BrokerRegistrationChangeRecord, FenceBrokerRecord, RegisterBrokerRecord,
+    RegisterControllerRecord, UnfenceBrokerRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
 };
 
 use super::features::REPLICATION;
@@ -28,8 +27,30 @@ pub struct Endpoint {
     pub security_protocol: i16,
 }
 
-fn by_name(endpoints: impl Iterator<Item = Endpoint>) -> Vec<Endpoint> {
-    let mut endpoints: Vec<Endpoint> = endpoints.collect();
+impl From<&BrokerEndpoint> for Endpoint {
+    fn from(endpoint: &BrokerEndpoint) -> Endpoint {
+        Endpoint {
+            name: Arc::from(&*endpoint.name),
+            host: Arc::from(&*endpoint.host),
+            port: endpoint.port,
+            security_protocol: endpoint.security_protocol,
+        }
+    }
+}
+
+impl Endpoint {
+    fn written(&self) -> BrokerEndpoint {
+        BrokerEndpoint {
+            name: self.name.as_ref().into(),
+            host: self.host.as_ref().into(),
+            port: self.port,
+            security_protocol: self.security_protocol,
+        }
+    }
+}
+
+fn by_name(endpoints: &[BrokerEndpoint]) -> Vec<Endpoint> {
+    let mut endpoints: Vec<Endpoint> = endpoints.iter().map(Endpoint::from).collect();
     endpoints.sort_by(|a, b| a.name.cmp(&b.name));
     endpoints
 }
@@ -45,6 +66,28 @@ pub struct LevelRange {
 
 /// The features of a node by name.
 pub type SupportedFeatures = BTreeMap<Arc<str>, LevelRange>;
+
+/// The features that a registration names, as a request or as a record.
+pub fn read_features(features: &[BrokerFeature]) -> SupportedFeatures {
+    let features = features.iter().map(|feature| {
+        let range = LevelRange {
+            min: feature.min_supported_version,
+            max: feature.max_supported_version,
+        };
+        (Arc::from(&*feature.name), range)
+    });
+    features.collect()
+}
+
+/// The other way.
+pub fn written_features(features: &SupportedFeatures) -> Vec<BrokerFeature> {
+    let features = features.iter().map(|(name, range)| BrokerFeature {
+        name: name.as_ref().into(),
+        min_supported_version: range.min,
+        max_supported_version: range.max,
+    });
+    features.collect()
+}
 
 /// A registered broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,23 +153,8 @@ impl Broker {
             id: BrokerId(record.broker_id),
             epoch: BrokerEpoch(record.broker_epoch),
             incarnation_id: record.incarnation_id,
-            endpoints: by_name(record.end_points.iter().map(|endpoint| Endpoint {
-                name: Arc::from(&*endpoint.name),
-                host: Arc::from(&*endpoint.host),
-                port: endpoint.port,
-                security_protocol: endpoint.security_protocol,
-            })),
-            features: record
-                .features
-                .iter()
-                .map(|feature| {
-                    let range = LevelRange {
-                        min: feature.min_supported_version,
-                        max: feature.max_supported_version,
-                    };
-                    (Arc::from(&*feature.name), range)
-                })
-                .collect(),
+            endpoints: by_name(&record.end_points),
+            features: read_features(&record.features),
             rack: record.rack.as_ref().map(|rack| Arc::from(&**rack)),
             fenced: record.fenced,
             in_controlled_shutdown: record.in_controlled_shutdown,
@@ -143,25 +171,8 @@ impl Broker {
             is_migrating_zk_broker: self.is_migrating_zk_broker,
             incarnation_id: self.incarnation_id,
             broker_epoch: self.epoch.0,
-            end_points: self
-                .endpoints
-                .iter()
-                .map(|endpoint| BrokerEndpoint {
-                    name: endpoint.name.as_ref().into(),
-                    host: endpoint.host.as_ref().into(),
-                    port: endpoint.port,
-                    security_protocol: endpoint.security_protocol,
-                })
-                .collect(),
-            features: self
-                .features
-                .iter()
-                .map(|(name, range)| BrokerFeature {
-                    name: name.as_ref().into(),
-                    min_supported_version: range.min,
-                    max_supported_version: range.max,
-                })
-                .collect(),
+            end_points: self.endpoints.iter().map(Endpoint::written).collect(),
+            features: written_features(&self.features),
             rack: self.rack.as_deref().map(Into::into),
             fenced: self.fenced,
             in_controlled_shutdown: self.in_controlled_shutdown,
@@ -192,23 +203,8 @@ impl Controller {
             id: record.controller_id,
             incarnation_id: record.incarnation_id,
             zk_migration_ready: record.zk_migration_ready,
-            endpoints: by_name(record.end_points.iter().map(|endpoint| Endpoint {
-                name: Arc::from(&*endpoint.name),
-                host: Arc::from(&*endpoint.host),
-                port: endpoint.port,
-                security_protocol: endpoint.security_protocol,
-            })),
-            features: record
-                .features
-                .iter()
-                .map(|feature| {
-                    let range = LevelRange {
-                        min: feature.min_supported_version,
-                        max: feature.max_supported_version,
-                    };
-                    (Arc::from(&*feature.name), range)
-                })
-                .collect(),
+            endpoints: by_name(&record.end_points),
+            features: read_features(&record.features),
         }
     }
 
@@ -218,25 +214,8 @@ impl Controller {
             controller_id: self.id,
             incarnation_id: self.incarnation_id,
             zk_migration_ready: self.zk_migration_ready,
-            end_points: self
-                .endpoints
-                .iter()
-                .map(|endpoint| ControllerEndpoint {
-                    name: endpoint.name.as_ref().into(),
-                    host: endpoint.host.as_ref().into(),
-                    port: endpoint.port,
-                    security_protocol: endpoint.security_protocol,
-                })
-                .collect(),
-            features: self
-                .features
-                .iter()
-                .map(|(name, range)| ControllerFeature {
-                    name: name.as_ref().into(),
-                    min_supported_version: range.min,
-                    max_supported_version: range.max,
-                })
-                .collect(),
+            end_points: self.endpoints.iter().map(Endpoint::written).collect(),
+            features: written_features(&self.features),
         }
     }
 }

@@ -21,7 +21,9 @@ pub use access::{
     ClientQuotas, DelegationToken, DelegationTokens, QuotaEntity, ScramCredential, ScramCredentials,
 };
 pub use acls::{Acl, Acls, Question};
-pub use cluster::{Broker, Cluster, Controller, Endpoint, LevelRange, SupportedFeatures};
+pub use cluster::{
+    Broker, Cluster, Controller, Endpoint, LevelRange, SupportedFeatures, read_features, written_features,
+};
 pub use configs::{ConfigKind, Configs, Settings};
 pub use features::{
     ELR_NEEDS, ELR_VERSION, FEATURES, Feature, Features, KRAFT_VERSION, METADATA_VERSION,

@@ -29,7 +29,7 @@ pub struct RegisterBrokerRecord {
     pub cordoned_log_dirs: Option<Vec<Uuid>>,
 }
 
-/// An element of [`RegisterBrokerRecord::end_points`].
+/// Where a broker or a controller listens.
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct BrokerEndpoint {
     pub name: Str,
@@ -38,7 +38,7 @@ pub struct BrokerEndpoint {
     pub security_protocol: i16,
 }
 
-/// An element of [`RegisterBrokerRecord::features`].
+/// The levels of a feature that a broker or a controller works with.
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct BrokerFeature {
     pub name: Str,
@@ -303,25 +303,8 @@ pub struct RegisterControllerRecord {
     pub controller_id: i32,
     pub incarnation_id: Uuid,
     pub zk_migration_ready: bool,
-    pub end_points: Vec<ControllerEndpoint>,
-    pub features: Vec<ControllerFeature>,
-}
-
-/// An element of [`RegisterControllerRecord::end_points`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct ControllerEndpoint {
-    pub name: Str,
-    pub host: Str,
-    pub port: u16,
-    pub security_protocol: i16,
-}
-
-/// An element of [`RegisterControllerRecord::features`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct ControllerFeature {
-    pub name: Str,
-    pub min_supported_version: i16,
-    pub max_supported_version: i16,
+    pub end_points: Vec<BrokerEndpoint>,
+    pub features: Vec<BrokerFeature>,
 }
 
 /// Eligible leader replicas are void, of one topic or of all (KIP-966).

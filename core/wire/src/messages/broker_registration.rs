@@ -5,6 +5,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use crate::internal::metadata_log::{BrokerEndpoint as Listener, BrokerFeature as Feature};
+
 /// Asks to make a broker known to the controller.
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = BrokerRegistration, versions = "0-4", flexible = "0+")]
@@ -38,23 +40,6 @@ pub struct BrokerRegistrationRequest {
 pub struct DoubtfulTopic {
     pub topic_id: Uuid,
     pub partitions: Vec<i32>,
-}
-
-/// An element of [`BrokerRegistrationRequest::listeners`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Listener {
-    pub name: Str,
-    pub host: Str,
-    pub port: u16,
-    pub security_protocol: i16,
-}
-
-/// An element of [`BrokerRegistrationRequest::features`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Feature {
-    pub name: Str,
-    pub min_supported_version: i16,
-    pub max_supported_version: i16,
 }
 
 /// Answers [`BrokerRegistrationRequest`]: the broker's epoch.

@@ -4,19 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use metadata::Image;
-use metadata::image::{ConfigKind, LevelRange, REPLICATION, SupportedFeatures, runs};
+use metadata::image::{ConfigKind, LevelRange, REPLICATION, SupportedFeatures, runs, written_features};
 use model::{BrokerEpoch, BrokerId, Uuid};
 use quorum::{Voter, VoterEndpoint};
 use wire::messages::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsRequestDirectoryData,
     AssignReplicasToDirsRequestPartitionData, AssignReplicasToDirsRequestTopicData,
 };
-use wire::messages::broker_registration::{
-    BrokerRegistrationRequest, DoubtfulTopic, Feature, Listener as BrokerListener,
-};
-use wire::messages::controller_registration::{
-    ControllerRegistrationRequest, Feature as ControllerFeature, Listener as ControllerListener,
-};
+use wire::messages::broker_registration::{BrokerRegistrationRequest, DoubtfulTopic, Listener};
+use wire::messages::controller_registration::ControllerRegistrationRequest;
 
 use crate::config::{Durability, Endpoint, NodeConfig};
 
@@ -39,29 +35,15 @@ pub(crate) fn broker(
     kept: &Kept,
 ) -> BrokerRegistrationRequest {
     let since = kept.since.map_or(-1, |epoch| epoch.0);
+    let mut features = features(config);
     // Others read from it that this broker tells how much of a log is durable.
-    let replication = (Arc::from(REPLICATION), LevelRange { min: 0, max: 1 });
-    let features = features(config).into_iter().chain([replication]);
+    features.insert(Arc::from(REPLICATION), LevelRange { min: 0, max: 1 });
     BrokerRegistrationRequest {
         broker_id: config.node_id.0,
         cluster_id: cluster_id.into(),
         incarnation_id,
-        listeners: advertised
-            .iter()
-            .map(|endpoint| BrokerListener {
-                name: endpoint.name.as_str().into(),
-                host: endpoint.host.as_str().into(),
-                port: endpoint.port,
-                security_protocol: protocol(config, endpoint),
-            })
-            .collect(),
-        features: features
-            .map(|(name, levels)| Feature {
-                name: (&*name).into(),
-                min_supported_version: levels.min,
-                max_supported_version: levels.max,
-            })
-            .collect(),
+        listeners: listeners(config, advertised),
+        features: written_features(&features),
         rack: config.rack.as_deref().map(Into::into),
         log_dirs,
         // Who does not know our fields must draw the careful conclusion from Kafka's.
@@ -176,24 +158,19 @@ pub(crate) fn controller(
         controller_id: config.node_id.0,
         incarnation_id,
         zk_migration_ready: false,
-        listeners: endpoints
-            .iter()
-            .map(|endpoint| ControllerListener {
-                name: endpoint.name.as_str().into(),
-                host: endpoint.host.as_str().into(),
-                port: endpoint.port,
-                security_protocol: protocol(config, endpoint),
-            })
-            .collect(),
-        features: features(config)
-            .into_iter()
-            .map(|(name, levels)| ControllerFeature {
-                name: (&*name).into(),
-                min_supported_version: levels.min,
-                max_supported_version: levels.max,
-            })
-            .collect(),
+        listeners: listeners(config, endpoints),
+        features: written_features(&features(config)),
     }
+}
+
+fn listeners(config: &NodeConfig, endpoints: &[Endpoint]) -> Vec<Listener> {
+    let listeners = endpoints.iter().map(|endpoint| Listener {
+        name: endpoint.name.as_str().into(),
+        host: endpoint.host.as_str().into(),
+        port: endpoint.port,
+        security_protocol: protocol(config, endpoint),
+    });
+    listeners.collect()
 }
 
 /// This node as a voter of its quorum.

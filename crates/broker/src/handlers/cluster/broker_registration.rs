@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use controller::{BrokerRegistration as Registration, KeptLogs, register_broker};
-use metadata::image::{Endpoint, LevelRange};
+use metadata::image::{Endpoint, read_features};
 use model::acl::Operation;
 use model::{BrokerEpoch, BrokerId, ErrorCode};
 use wire::messages::broker_registration::{
@@ -80,24 +80,11 @@ fn registration(request: &Request) -> Registration {
         let partitions = kept.doubtful.entry(topic.topic_id).or_default();
         partitions.extend(&topic.partitions);
     }
-    let features = request.features.iter().map(|feature| {
-        let range = LevelRange {
-            min: feature.min_supported_version,
-            max: feature.max_supported_version,
-        };
-        (Arc::from(&*feature.name), range)
-    });
-    let endpoints = request.listeners.iter().map(|listener| Endpoint {
-        name: Arc::from(&*listener.name),
-        host: Arc::from(&*listener.host),
-        port: listener.port,
-        security_protocol: listener.security_protocol,
-    });
     Registration {
         id: BrokerId(request.broker_id),
         incarnation_id: request.incarnation_id,
-        endpoints: endpoints.collect(),
-        features: features.collect(),
+        endpoints: request.listeners.iter().map(Endpoint::from).collect(),
+        features: read_features(&request.features),
         rack: request.rack.as_deref().map(Arc::from),
         log_dirs: request.log_dirs.clone(),
         kept,

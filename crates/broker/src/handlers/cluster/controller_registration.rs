@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use controller::{ControllerRegistration as Registration, register_controller};
-use metadata::image::{Endpoint, LevelRange};
+use metadata::image::{Endpoint, read_features};
 use model::acl::Operation;
 use wire::messages::controller_registration::{
     ControllerRegistrationRequest as Request, ControllerRegistrationResponse as Response,
@@ -37,23 +37,10 @@ impl Handler for ControllerRegistration {
 }
 
 fn registration(request: &Request) -> Registration {
-    let endpoints = request.listeners.iter().map(|listener| Endpoint {
-        name: Arc::from(&*listener.name),
-        host: Arc::from(&*listener.host),
-        port: listener.port,
-        security_protocol: listener.security_protocol,
-    });
-    let features = request.features.iter().map(|feature| {
-        let range = LevelRange {
-            min: feature.min_supported_version,
-            max: feature.max_supported_version,
-        };
-        (Arc::from(&*feature.name), range)
-    });
     Registration {
         id: request.controller_id,
         incarnation_id: request.incarnation_id,
-        endpoints: endpoints.collect(),
-        features: features.collect(),
+        endpoints: request.listeners.iter().map(Endpoint::from).collect(),
+        features: read_features(&request.features),
     }
 }
