@@ -78,7 +78,7 @@ pub struct VotersRecordVoter {
     pub kraft_version_feature: KRaftVersionFeature,
 }
 
-/// An element of [`VotersRecordVoter::endpoints`].
+/// Where a voter listens, in the log and in the requests of the quorum.
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct Endpoint {
     pub name: Str,

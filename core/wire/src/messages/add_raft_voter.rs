@@ -1,9 +1,11 @@
 //! The messages of `AddRaftVoter`, API key 80.
 
 use model::Uuid;
-use wire_derive::{Fields, Message};
+use wire_derive::Message;
 
 use crate::Str;
+
+pub use crate::internal::raft::Endpoint as Listener;
 
 /// Asks to add a voter to the quorum (KIP-853).
 #[derive(Message, Clone, Debug, PartialEq)]
@@ -17,14 +19,6 @@ pub struct AddRaftVoterRequest {
     pub listeners: Vec<Listener>,
     #[wire(versions = "1+", default = true)]
     pub ack_when_committed: bool,
-}
-
-/// An element of [`AddRaftVoterRequest::listeners`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Listener {
-    pub name: Str,
-    pub host: Str,
-    pub port: u16,
 }
 
 /// Answers [`AddRaftVoterRequest`]: the outcome.

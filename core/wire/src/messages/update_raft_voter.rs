@@ -6,6 +6,7 @@ use wire_derive::{Fields, Message};
 use crate::Str;
 
 pub use super::add_raft_voter::Listener;
+pub use crate::internal::raft::KRaftVersionFeature;
 
 /// Asks to change a voter's endpoints and versions (KIP-853).
 #[derive(Message, Clone, Debug, PartialEq)]
@@ -18,13 +19,6 @@ pub struct UpdateRaftVoterRequest {
     pub voter_directory_id: Uuid,
     pub listeners: Vec<Listener>,
     pub kraft_version_feature: KRaftVersionFeature,
-}
-
-/// The value of [`UpdateRaftVoterRequest::kraft_version_feature`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct KRaftVersionFeature {
-    pub min_supported_version: i16,
-    pub max_supported_version: i16,
 }
 
 /// Answers [`UpdateRaftVoterRequest`]: the outcome, and the leader.

@@ -1,17 +1,14 @@
 //! `BeginQuorumEpoch` and `EndQuorumEpoch`, API keys 53 and 54: a leader says that it leads, or no longer does.
 
 use model::{BrokerId, CLUSTER_METADATA, ErrorCode, LeaderEpoch, Uuid};
-use quorum::VoterEndpoint;
 use quorum::raft::{Node, Request, Response};
 use wire::messages::begin_quorum_epoch::{
-    self as begin, BeginQuorumEpochRequest, BeginQuorumEpochRequestPartitionData,
-    BeginQuorumEpochRequestTopicData, BeginQuorumEpochResponse, BeginQuorumEpochResponsePartitionData,
-    BeginQuorumEpochResponseTopicData,
+    BeginQuorumEpochRequest, BeginQuorumEpochRequestPartitionData, BeginQuorumEpochRequestTopicData,
+    BeginQuorumEpochResponse, BeginQuorumEpochResponsePartitionData, BeginQuorumEpochResponseTopicData,
 };
 use wire::messages::end_quorum_epoch::{
-    self as end, EndQuorumEpochRequest, EndQuorumEpochRequestPartitionData, EndQuorumEpochRequestTopicData,
-    EndQuorumEpochResponse, EndQuorumEpochResponsePartitionData, EndQuorumEpochResponseTopicData,
-    ReplicaInfo,
+    EndQuorumEpochRequest, EndQuorumEpochRequestPartitionData, EndQuorumEpochRequestTopicData,
+    EndQuorumEpochResponse, ReplicaInfo,
 };
 
 use super::{Member, code, leader_endpoint, leader_id, nothing, only, standing};
@@ -22,11 +19,6 @@ pub(crate) fn begin_request(
     epoch: LeaderEpoch,
     leader: &Node,
 ) -> BeginQuorumEpochRequest {
-    let endpoint = |endpoint: &VoterEndpoint| begin::LeaderEndpoint {
-        name: endpoint.name.clone(),
-        host: endpoint.host.clone(),
-        port: endpoint.port,
-    };
     BeginQuorumEpochRequest {
         cluster_id: me.cluster(),
         voter_id: to.id.0,
@@ -39,7 +31,7 @@ pub(crate) fn begin_request(
                 ..BeginQuorumEpochRequestPartitionData::default()
             }],
         }],
-        leader_endpoints: leader.endpoints.iter().map(endpoint).collect(),
+        leader_endpoints: leader.endpoints.to_vec(),
     }
 }
 
@@ -48,16 +40,11 @@ pub(crate) fn begin_asked(me: &Member, request: BeginQuorumEpochRequest) -> Resu
     let (voter_id, endpoints) = (request.voter_id, request.leader_endpoints);
     let partition = only(request.topics, |topic| (topic.topic_name, topic.partitions))?;
     me.is_meant(voter_id, partition.voter_directory_id)?;
-    let endpoints = endpoints.into_iter().map(|endpoint| VoterEndpoint {
-        name: endpoint.name,
-        host: endpoint.host,
-        port: endpoint.port,
-    });
     Ok(Request::Begin {
         epoch: LeaderEpoch(partition.leader_epoch),
         leader: Node {
             id: BrokerId(partition.leader_id),
-            endpoints: endpoints.collect(),
+            endpoints: endpoints.into(),
         },
     })
 }
@@ -71,11 +58,7 @@ pub(crate) fn begin_refused(error: ErrorCode) -> BeginQuorumEpochResponse {
 
 pub(crate) fn begin_response(response: &Response, listener: &str) -> BeginQuorumEpochResponse {
     let standing = &response.standing;
-    let endpoint = leader_endpoint(standing, listener).map(|(node_id, endpoint)| begin::NodeEndpoint {
-        node_id,
-        host: endpoint.host.clone(),
-        port: endpoint.port,
-    });
+    let endpoint = leader_endpoint(standing, listener);
     BeginQuorumEpochResponse {
         error_code: 0,
         topics: vec![BeginQuorumEpochResponseTopicData {
@@ -92,13 +75,9 @@ pub(crate) fn begin_response(response: &Response, listener: &str) -> BeginQuorum
 }
 
 pub(crate) fn begin_answered(response: BeginQuorumEpochResponse) -> Option<Response> {
-    let endpoints = response.node_endpoints;
     let partition = only(response.topics, |topic| (topic.topic_name, topic.partitions)).ok()?;
     let leader = (partition.leader_id, partition.leader_epoch);
-    let endpoints = endpoints
-        .into_iter()
-        .map(|node| (node.node_id, node.host, node.port));
-    standing(partition.error_code, leader, endpoints).map(nothing)
+    standing(partition.error_code, leader, response.node_endpoints).map(nothing)
 }
 
 pub(crate) fn end_request(
@@ -149,34 +128,18 @@ pub(crate) fn end_refused(error: ErrorCode) -> EndQuorumEpochResponse {
     }
 }
 
+/// Both are answered with the same fields.
 pub(crate) fn end_response(response: &Response, listener: &str) -> EndQuorumEpochResponse {
-    let standing = &response.standing;
-    let endpoint = leader_endpoint(standing, listener).map(|(node_id, endpoint)| end::NodeEndpoint {
-        node_id,
-        host: endpoint.host.clone(),
-        port: endpoint.port,
-    });
+    let same = begin_response(response, listener);
     EndQuorumEpochResponse {
-        error_code: 0,
-        topics: vec![EndQuorumEpochResponseTopicData {
-            topic_name: CLUSTER_METADATA.into(),
-            partitions: vec![EndQuorumEpochResponsePartitionData {
-                partition_index: 0,
-                error_code: code(standing.refusal),
-                leader_id: leader_id(standing),
-                leader_epoch: standing.epoch.0,
-            }],
-        }],
-        node_endpoints: endpoint.into_iter().collect(),
+        error_code: same.error_code,
+        topics: same.topics,
+        node_endpoints: same.node_endpoints,
     }
 }
 
 pub(crate) fn end_answered(response: EndQuorumEpochResponse) -> Option<Response> {
-    let endpoints = response.node_endpoints;
     let partition = only(response.topics, |topic| (topic.topic_name, topic.partitions)).ok()?;
     let leader = (partition.leader_id, partition.leader_epoch);
-    let endpoints = endpoints
-        .into_iter()
-        .map(|node| (node.node_id, node.host, node.port));
-    standing(partition.error_code, leader, endpoints).map(nothing)
+    standing(partition.error_code, leader, response.node_endpoints).map(nothing)
 }

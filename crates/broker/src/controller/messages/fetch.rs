@@ -7,6 +7,7 @@ use wire::messages::fetch::{
     EpochEndOffset, FetchPartition, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse,
     LeaderIdAndEpoch, NodeEndpoint, PartitionData, ReplicaState, SnapshotId,
 };
+use wire::messages::vote;
 
 use super::{Member, code, leader_endpoint, leader_id, replica, standing};
 
@@ -137,9 +138,9 @@ pub(crate) fn response(response: Response, listener: &str) -> FetchResponse {
         }
         Body::Nothing | Body::Vote { .. } | Body::SnapshotPart { .. } => {}
     }
-    let endpoint = leader_endpoint(&standing, listener).map(|(node_id, endpoint)| NodeEndpoint {
-        node_id,
-        host: endpoint.host.clone(),
+    let endpoint = leader_endpoint(&standing, listener).map(|endpoint| NodeEndpoint {
+        node_id: endpoint.node_id,
+        host: endpoint.host,
         port: endpoint.port.into(),
         rack: None,
     });
@@ -164,9 +165,13 @@ fn answered(response: FetchResponse) -> Option<Response> {
         .into_iter()
         .next()?;
     let leader = &partition.current_leader;
-    let endpoints = endpoints
-        .into_iter()
-        .filter_map(|node| Some((node.node_id, node.host, u16::try_from(node.port).ok()?)));
+    let endpoints = endpoints.into_iter().filter_map(|node| {
+        Some(vote::NodeEndpoint {
+            node_id: node.node_id,
+            host: node.host,
+            port: u16::try_from(node.port).ok()?,
+        })
+    });
     let standing = standing(
         partition.error_code,
         (leader.leader_id, leader.leader_epoch),

@@ -6,7 +6,7 @@ use wire::Records;
 use wire::messages::fetch_snapshot::{
     FetchSnapshotRequest, FetchSnapshotRequestPartitionSnapshot, FetchSnapshotRequestTopicSnapshot,
     FetchSnapshotResponse, FetchSnapshotResponsePartitionSnapshot, FetchSnapshotResponseTopicSnapshot,
-    LeaderIdAndEpoch, NodeEndpoint, SnapshotId,
+    LeaderIdAndEpoch, SnapshotId,
 };
 
 use super::{Member, code, leader_endpoint, leader_id, only, replica, standing};
@@ -93,11 +93,7 @@ pub(crate) fn response(response: Response, snapshot: LogPoint, listener: &str) -
         partition.position = i64::try_from(position).unwrap_or(i64::MAX);
         partition.unaligned_records = Records::from(bytes);
     }
-    let endpoint = leader_endpoint(&standing, listener).map(|(node_id, endpoint)| NodeEndpoint {
-        node_id,
-        host: endpoint.host.clone(),
-        port: endpoint.port,
-    });
+    let endpoint = leader_endpoint(&standing, listener);
     FetchSnapshotResponse {
         topics: vec![FetchSnapshotResponseTopicSnapshot {
             name: CLUSTER_METADATA.into(),
@@ -109,16 +105,12 @@ pub(crate) fn response(response: Response, snapshot: LogPoint, listener: &str) -
 }
 
 pub(crate) fn answered(response: FetchSnapshotResponse) -> Option<Response> {
-    let endpoints = response.node_endpoints;
     let partition = only(response.topics, |topic| (topic.name, topic.partitions)).ok()?;
     let leader = (
         partition.current_leader.leader_id,
         partition.current_leader.leader_epoch,
     );
-    let endpoints = endpoints
-        .into_iter()
-        .map(|node| (node.node_id, node.host, node.port));
-    let standing = standing(partition.error_code, leader, endpoints)?;
+    let standing = standing(partition.error_code, leader, response.node_endpoints)?;
     let body = match standing.refusal {
         Some(_) => Body::Nothing,
         None => Body::SnapshotPart {

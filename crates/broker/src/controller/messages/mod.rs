@@ -15,6 +15,7 @@ use model::{BrokerId, CLUSTER_METADATA, ErrorCode, LeaderEpoch, Uuid};
 use quorum::VoterEndpoint;
 use quorum::raft::{Body, Node, Refusal, ReplicaKey, Response, Standing};
 use wire::Str;
+use wire::messages::vote::NodeEndpoint;
 
 use super::generation::{BETWEEN, Generations};
 use crate::network::LogLimit;
@@ -128,9 +129,14 @@ fn refusal(told: i16) -> Option<Option<Refusal>> {
 }
 
 /// Where the leader listens, for who asked on a listener: by its name, else whatever there is.
-fn leader_endpoint<'a>(standing: &'a Standing, listener: &str) -> Option<(i32, &'a VoterEndpoint)> {
+fn leader_endpoint(standing: &Standing, listener: &str) -> Option<NodeEndpoint> {
     let leader = standing.leader.as_ref()?;
-    Some((leader.id.0, leader.endpoint(listener)?))
+    let endpoint = leader.endpoint(listener)?;
+    Some(NodeEndpoint {
+        node_id: leader.id.0,
+        host: endpoint.host.clone(),
+        port: endpoint.port,
+    })
 }
 
 fn leader_id(standing: &Standing) -> i32 {
@@ -142,11 +148,11 @@ fn leader_id(standing: &Standing) -> i32 {
 fn standing(
     code: i16,
     (leader_id, leader_epoch): (i32, i32),
-    endpoints: impl IntoIterator<Item = (i32, Str, u16)>,
+    endpoints: impl IntoIterator<Item = NodeEndpoint>,
 ) -> Option<Standing> {
     let refusal = refusal(code)?;
-    let endpoint = endpoints.into_iter().find(|(id, ..)| *id == leader_id);
-    let endpoints = endpoint.map(|(_, host, port)| VoterEndpoint {
+    let endpoint = endpoints.into_iter().find(|node| node.node_id == leader_id);
+    let endpoints = endpoint.map(|NodeEndpoint { host, port, .. }| VoterEndpoint {
         name: Str::default(),
         host,
         port,

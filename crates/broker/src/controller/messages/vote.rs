@@ -3,8 +3,8 @@
 use model::{CLUSTER_METADATA, ErrorCode, LeaderEpoch, Offset};
 use quorum::raft::{Body, Candidacy, LogPoint, Node, Request, Response};
 use wire::messages::vote::{
-    NodeEndpoint, VoteRequest, VoteRequestPartitionData, VoteRequestTopicData, VoteResponse,
-    VoteResponsePartitionData, VoteResponseTopicData,
+    VoteRequest, VoteRequestPartitionData, VoteRequestTopicData, VoteResponse, VoteResponsePartitionData,
+    VoteResponseTopicData,
 };
 
 use super::{Member, code, leader_endpoint, leader_id, only, replica, standing};
@@ -70,26 +70,15 @@ pub(crate) fn response(response: &Response, listener: &str) -> VoteResponse {
                 vote_granted: matches!(response.body, Body::Vote { is_granted: true }),
             }],
         }],
-        node_endpoints: leader_endpoint(standing, listener)
-            .map(|(node_id, endpoint)| NodeEndpoint {
-                node_id,
-                host: endpoint.host.clone(),
-                port: endpoint.port,
-            })
-            .into_iter()
-            .collect(),
+        node_endpoints: leader_endpoint(standing, listener).into_iter().collect(),
     }
 }
 
 pub(crate) fn answered(response: VoteResponse) -> Option<Response> {
-    let endpoints = response.node_endpoints;
     let partition = only(response.topics, |topic| (topic.topic_name, topic.partitions)).ok()?;
     let leader = (partition.leader_id, partition.leader_epoch);
-    let endpoints = endpoints
-        .into_iter()
-        .map(|node| (node.node_id, node.host, node.port));
     Some(Response {
-        standing: standing(partition.error_code, leader, endpoints)?,
+        standing: standing(partition.error_code, leader, response.node_endpoints)?,
         body: Body::Vote {
             is_granted: partition.vote_granted,
         },

@@ -1,12 +1,12 @@
 //! `AddRaftVoter`, `RemoveRaftVoter` and `UpdateRaftVoter`, API keys 80 to 82, as a controller sends them for itself.
 
 use model::{ErrorCode, LeaderEpoch};
+use quorum::Applicant;
 use quorum::raft::ReplicaKey;
-use quorum::{Applicant, VoterEndpoint};
 use wire::Str;
-use wire::messages::add_raft_voter::{self as add, AddRaftVoterRequest};
+use wire::messages::add_raft_voter::AddRaftVoterRequest;
 use wire::messages::remove_raft_voter::RemoveRaftVoterRequest;
-use wire::messages::update_raft_voter::{self as update, KRaftVersionFeature, UpdateRaftVoterRequest};
+use wire::messages::update_raft_voter::{KRaftVersionFeature, UpdateRaftVoterRequest};
 
 use super::Member;
 
@@ -14,17 +14,12 @@ use super::Member;
 pub(crate) const TIMEOUT_MS: u16 = 10_000;
 
 pub(crate) fn add_request(me: &Member, applicant: &Applicant) -> AddRaftVoterRequest {
-    let listener = |endpoint: &VoterEndpoint| add::Listener {
-        name: endpoint.name.clone(),
-        host: endpoint.host.clone(),
-        port: endpoint.port,
-    };
     AddRaftVoterRequest {
         cluster_id: me.cluster(),
         timeout_ms: TIMEOUT_MS.into(),
         voter_id: applicant.voter.id,
         voter_directory_id: applicant.voter.directory_id,
-        listeners: applicant.voter.endpoints.iter().map(listener).collect(),
+        listeners: applicant.voter.endpoints.clone(),
         // Fetches have a connection of their own, and go on meanwhile.
         ack_when_committed: true,
     }
@@ -43,17 +38,12 @@ pub(crate) fn update_request(
     epoch: LeaderEpoch,
     applicant: &Applicant,
 ) -> UpdateRaftVoterRequest {
-    let listener = |endpoint: &VoterEndpoint| update::Listener {
-        name: endpoint.name.clone(),
-        host: endpoint.host.clone(),
-        port: endpoint.port,
-    };
     UpdateRaftVoterRequest {
         cluster_id: me.cluster(),
         current_leader_epoch: epoch.0,
         voter_id: applicant.voter.id,
         voter_directory_id: applicant.voter.directory_id,
-        listeners: applicant.voter.endpoints.iter().map(listener).collect(),
+        listeners: applicant.voter.endpoints.clone(),
         kraft_version_feature: KRaftVersionFeature {
             min_supported_version: *applicant.kraft_versions.start(),
             max_supported_version: *applicant.kraft_versions.end(),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use metadata::image::KRAFT_VERSION;
 use model::ErrorCode;
 use model::acl::Operation;
-use quorum::{Applicant, Change, Voter, VoterEndpoint};
+use quorum::{Applicant, Change, Voter};
 use tokio::sync::oneshot;
 use wire::messages::add_raft_voter::{AddRaftVoterRequest as Request, AddRaftVoterResponse as Response};
 use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
@@ -61,16 +61,11 @@ async fn add(node: &Node, request: Request) -> Result<(), Refusal> {
 }
 
 fn described(node: &Node, request: &Request) -> Result<Voter, Refusal> {
-    let endpoints = request.listeners.iter().map(|listener| VoterEndpoint {
-        name: listener.name.clone(),
-        host: listener.host.clone(),
-        port: listener.port,
-    });
     voters::voter(
         node,
         request.voter_id,
         request.voter_directory_id,
-        endpoints.collect(),
+        request.listeners.clone(),
     )
 }
 

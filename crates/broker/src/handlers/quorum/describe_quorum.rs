@@ -143,16 +143,7 @@ fn state(progress: &ReplicaProgress) -> ReplicaState {
 fn nodes(voters: &VoterSet) -> Vec<QuorumNode> {
     let voters = voters.0.iter().map(|voter| QuorumNode {
         node_id: voter.key.id.0,
-        listeners: voter
-            .node
-            .endpoints
-            .iter()
-            .map(|endpoint| Listener {
-                name: endpoint.name.clone(),
-                host: endpoint.host.clone(),
-                port: endpoint.port,
-            })
-            .collect(),
+        listeners: voter.node.endpoints.to_vec(),
     });
     voters.collect()
 }

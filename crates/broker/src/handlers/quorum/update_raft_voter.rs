@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::ErrorCode;
 use model::acl::Operation;
-use quorum::{Applicant, Change, VoterEndpoint};
+use quorum::{Applicant, Change};
 use wire::messages::update_raft_voter::{
     CurrentLeader, UpdateRaftVoterRequest as Request, UpdateRaftVoterResponse as Response,
 };
@@ -61,16 +61,11 @@ fn applicant(node: &Node, request: &Request) -> Result<Applicant, ErrorCode> {
     if versions.min_supported_version < 0 || kraft_versions.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    let endpoints = request.listeners.iter().map(|listener| VoterEndpoint {
-        name: listener.name.clone(),
-        host: listener.host.clone(),
-        port: listener.port,
-    });
     let voter = voters::voter(
         node,
         request.voter_id,
         request.voter_directory_id,
-        endpoints.collect(),
+        request.listeners.clone(),
     );
     Ok(Applicant {
         voter: voter.map_err(|why| why.code)?,
