@@ -69,7 +69,7 @@ pub use streams::{
     Copartitioned, DescribeTopology, DescribedStreamsGroup, DescribedWorker, Endpoint, Endpoints, HeldTasks,
     InternalTopic, InvalidTopology, Layout, Pairs, Progress, Role, Status, StreamsEpoch, StreamsFact,
     StreamsHeartbeat, StreamsMembership, StreamsPlan, StreamsPlanning, StreamsSettings, Subtopology, TaskId,
-    TaskOffsets, Tasks, Topology, Worker, Workload, by_subtopology,
+    TaskOffsets, Tasks, Topology, Worker, Workload, by_subtopology, read_topology,
 };
 pub use time::Now;
 pub use transaction::{

@@ -33,6 +33,7 @@ pub use heartbeat::StreamsHeartbeat;
 pub use layout::Layout;
 pub use plan::{StreamsPlan, StreamsPlanning};
 pub use progress::{Progress, TaskOffsets};
+pub use record::read_topology;
 pub use reply::{Endpoints, StreamsMembership};
 pub use status::Status;
 pub use topology::{Copartitioned, InternalTopic, InvalidTopology, Pairs, Subtopology, Topology};

@@ -15,7 +15,7 @@ use wire::internal::streams_groups::{
     StreamsGroupTargetAssignmentMetadataValue as TargetEpochValue, StreamsGroupTopologyKey as TopologyKey,
     StreamsGroupTopologyValue as TopologyValue,
 };
-use wire::{EncodeError, Keyed, Str};
+use wire::{EncodeError, Keyed};
 
 use super::facts::{
     Endpoint, HeldTasks, Role, StreamsEpoch, StreamsFact, Tasks, Worker, Workload, by_subtopology, roles,
@@ -88,38 +88,38 @@ pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Re
     Ok(Record::Streams { group, fact })
 }
 
-/// Each record has a type of its own for a key and a value.
-fn entries<E>(pairs: &Pairs, entry: impl Fn(Str, Str) -> E) -> Vec<E> {
-    let pairs = pairs.iter();
-    pairs.map(|(key, value)| entry(text(key), text(value))).collect()
+fn entries(pairs: &Pairs) -> Vec<kafka::KeyValue> {
+    let entries = pairs.iter().map(|(key, value)| kafka::KeyValue {
+        key: text(key),
+        value: text(value),
+    });
+    entries.collect()
 }
 
-fn pair(key: &Str, value: &Str) -> (Arc<str>, Arc<str>) {
-    (shared(key), shared(value))
+fn pairs(entries: &[kafka::KeyValue]) -> Pairs {
+    entries
+        .iter()
+        .map(|it| (shared(&it.key), shared(&it.value)))
+        .collect()
 }
 
 fn epoch_value(it: &StreamsEpoch) -> EpochValue {
-    let settings = entries(&it.settings, |key, value| kafka::LastAssignmentConfig {
-        key,
-        value,
-    });
     EpochValue {
         epoch: it.epoch,
         metadata_hash: it.topics_hash,
         validated_topology_epoch: it.ready_topology,
-        last_assignment_configs: Some(settings),
+        last_assignment_configs: Some(entries(&it.settings)),
         stored_description_topology_epoch: it.described.0,
         failed_description_topology_epoch: it.described.1,
     }
 }
 
 fn epoch(value: EpochValue) -> Arc<StreamsEpoch> {
-    let settings = value.last_assignment_configs.iter().flatten();
     Arc::new(StreamsEpoch {
         epoch: value.epoch,
         topics_hash: value.metadata_hash,
         ready_topology: value.validated_topology_epoch,
-        settings: settings.map(|it| pair(&it.key, &it.value)).collect(),
+        settings: pairs(value.last_assignment_configs.as_deref().unwrap_or_default()),
         described: (
             value.stored_description_topology_epoch,
             value.failed_description_topology_epoch,
@@ -132,7 +132,7 @@ fn topology_value(topology: &Topology) -> TopologyValue {
         name: text(&it.name),
         partitions: it.partitions,
         replication_factor: it.replication_factor,
-        topic_configs: entries(&it.configs, |key, value| kafka::TopicConfig { key, value }),
+        topic_configs: entries(&it.configs),
     };
     let joined = |it: &Copartitioned| kafka::CopartitionGroup {
         source_topics: it.sources.clone(),
@@ -155,15 +155,16 @@ fn topology_value(topology: &Topology) -> TopologyValue {
 }
 
 fn topology(value: TopologyValue) -> Arc<Topology> {
+    Arc::new(read_topology(value.epoch, &value.subtopologies))
+}
+
+/// A topology as a member says it and a record keeps it, in memory of its own. Nothing is checked.
+pub fn read_topology(epoch: i32, subtopologies: &[kafka::Subtopology]) -> Topology {
     let topic = |it: &kafka::TopicInfo| InternalTopic {
         name: shared(&it.name),
         partitions: it.partitions,
         replication_factor: it.replication_factor,
-        configs: it
-            .topic_configs
-            .iter()
-            .map(|it| pair(&it.key, &it.value))
-            .collect(),
+        configs: pairs(&it.topic_configs),
     };
     let joined = |it: &kafka::CopartitionGroup| Copartitioned {
         sources: it.source_topics.clone(),
@@ -179,10 +180,10 @@ fn topology(value: TopologyValue) -> Arc<Topology> {
         };
         (shared(&it.subtopology_id), part)
     };
-    Arc::new(Topology {
-        epoch: value.epoch,
-        subtopologies: value.subtopologies.iter().map(part).collect(),
-    })
+    Topology {
+        epoch,
+        subtopologies: subtopologies.iter().map(part).collect(),
+    }
 }
 
 fn member_value(member: &Worker) -> MemberValue {
@@ -198,7 +199,7 @@ fn member_value(member: &Worker) -> MemberValue {
             host: text(&it.host),
             port: it.port,
         }),
-        client_tags: entries(&member.tags, |key, value| kafka::KeyValue { key, value }),
+        client_tags: entries(&member.tags),
     }
 }
 
@@ -215,11 +216,7 @@ fn member(value: MemberValue) -> Arc<Worker> {
             host: shared(&it.host),
             port: it.port,
         }),
-        tags: value
-            .client_tags
-            .iter()
-            .map(|it| pair(&it.key, &it.value))
-            .collect(),
+        tags: pairs(&value.client_tags),
     })
 }
 

@@ -20,18 +20,11 @@ pub struct StreamsGroupMetadataValue {
     #[wire(tag = 0, default = -1)]
     pub validated_topology_epoch: i32,
     #[wire(tag = 1, default = Some(Vec::new()))]
-    pub last_assignment_configs: Option<Vec<LastAssignmentConfig>>,
+    pub last_assignment_configs: Option<Vec<KeyValue>>,
     #[wire(tag = 2, default = -1)]
     pub stored_description_topology_epoch: i32,
     #[wire(tag = 3, default = -1)]
     pub failed_description_topology_epoch: i32,
-}
-
-/// An element of [`StreamsGroupMetadataValue::last_assignment_configs`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct LastAssignmentConfig {
-    pub key: Str,
-    pub value: Str,
 }
 
 /// Key of a member.
@@ -67,7 +60,7 @@ pub struct Endpoint {
     pub port: u16,
 }
 
-/// An element of [`StreamsGroupMemberMetadataValue::client_tags`].
+/// A setting or a tag.
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct KeyValue {
     pub key: Str,
@@ -179,14 +172,7 @@ pub struct TopicInfo {
     pub name: Str,
     pub partitions: i32,
     pub replication_factor: i16,
-    pub topic_configs: Vec<TopicConfig>,
-}
-
-/// An element of [`TopicInfo::topic_configs`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct TopicConfig {
-    pub key: Str,
-    pub value: Str,
+    pub topic_configs: Vec<KeyValue>,
 }
 
 /// An element of [`Subtopology::copartition_groups`].

@@ -4,6 +4,8 @@ use wire_derive::{Fields, Message};
 
 use crate::Str;
 
+pub use crate::internal::streams_groups::{CopartitionGroup, Endpoint, KeyValue, Subtopology, TopicInfo};
+
 /// Asks to join, stay in or leave a streams group (KIP-1071).
 #[derive(Message, Clone, Debug, PartialEq)]
 #[wire(api = StreamsGroupHeartbeat, versions = "0-1", flexible = "0+")]
@@ -35,54 +37,11 @@ pub struct Topology {
     pub subtopologies: Vec<Subtopology>,
 }
 
-/// An element of [`Topology::subtopologies`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Subtopology {
-    pub subtopology_id: Str,
-    pub source_topics: Vec<Str>,
-    pub source_topic_regex: Vec<Str>,
-    pub state_changelog_topics: Vec<TopicInfo>,
-    pub repartition_sink_topics: Vec<Str>,
-    pub repartition_source_topics: Vec<TopicInfo>,
-    pub copartition_groups: Vec<CopartitionGroup>,
-}
-
-/// An element of [`Subtopology::state_changelog_topics`] and [`Subtopology::repartition_source_topics`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct TopicInfo {
-    pub name: Str,
-    pub partitions: i32,
-    pub replication_factor: i16,
-    pub topic_configs: Vec<KeyValue>,
-}
-
-/// An element of [`TopicInfo::topic_configs`] and [`StreamsGroupHeartbeatRequest::client_tags`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct KeyValue {
-    pub key: Str,
-    pub value: Str,
-}
-
-/// An element of [`Subtopology::copartition_groups`].
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct CopartitionGroup {
-    pub source_topics: Vec<i16>,
-    pub source_topic_regex: Vec<i16>,
-    pub repartition_source_topics: Vec<i16>,
-}
-
 /// An element of [`StreamsGroupHeartbeatRequest::active_tasks`] and the like.
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct TaskIds {
     pub subtopology_id: Str,
     pub partitions: Vec<i32>,
-}
-
-/// The value of [`StreamsGroupHeartbeatRequest::user_endpoint`] and the like.
-#[derive(Fields, Clone, Debug, PartialEq)]
-pub struct Endpoint {
-    pub host: Str,
-    pub port: u16,
 }
 
 /// An element of [`StreamsGroupHeartbeatRequest::task_offsets`] and the like.

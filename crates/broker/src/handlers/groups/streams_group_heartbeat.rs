@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use coordinator::{
-    Answer, ConsumerHeartbeat, Copartitioned, Endpoint, GroupError, InternalTopic, Pairs, Role,
-    StreamsHeartbeat, Subtopology, TaskOffsets, Tasks, Topology,
+    Answer, ConsumerHeartbeat, Endpoint, GroupError, Pairs, Role, StreamsHeartbeat, TaskOffsets, Tasks,
+    Topology, read_topology,
 };
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
@@ -163,10 +163,7 @@ fn check_fields(request: &Request) -> Result<(), Refusal> {
 
 /// A topology that could run, or why this one cannot.
 fn checked(said: &said::Topology) -> Result<Arc<Topology>, String> {
-    let topology = Topology {
-        epoch: said.epoch,
-        subtopologies: said.subtopologies.iter().map(subtopology).collect(),
-    };
+    let topology = read_topology(said.epoch, &said.subtopologies);
     if topology.subtopologies.len() < said.subtopologies.len() {
         return Err("two subtopologies have the same id".into());
     }
@@ -202,27 +199,6 @@ fn check_burden(request: &Request) -> Result<(), Refusal> {
         host_bytes > MAX_HOST_BYTES,
         "The host of UserEndpoint has 255 bytes at most.",
     )
-}
-
-fn subtopology(said: &said::Subtopology) -> (Arc<str>, Subtopology) {
-    let topic = |it: &said::TopicInfo| InternalTopic {
-        name: own(&it.name),
-        partitions: it.partitions,
-        replication_factor: it.replication_factor,
-        configs: pairs(&it.topic_configs),
-    };
-    let joined = |it: &said::CopartitionGroup| Copartitioned {
-        sources: it.source_topics.clone(),
-        repartition_sources: it.repartition_source_topics.clone(),
-    };
-    let part = Subtopology {
-        sources: said.source_topics.iter().map(own).collect(),
-        repartition_sources: said.repartition_source_topics.iter().map(topic).collect(),
-        repartition_sinks: said.repartition_sink_topics.iter().map(own).collect(),
-        changelogs: said.state_changelog_topics.iter().map(topic).collect(),
-        copartitioned: said.copartition_groups.iter().map(joined).collect(),
-    };
-    (own(&said.subtopology_id), part)
 }
 
 fn pairs(said: &[said::KeyValue]) -> Pairs {
