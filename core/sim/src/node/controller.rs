@@ -4,15 +4,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::controller::{
-    BrokerRegistration, BrokerSessions, Context, CreatePartitions, CreateTopic, Decision, Entropy, KeptLogs,
-    Mode, TopicReference, allocate_producer_ids, bootstrap_records, create_partitions, create_topics,
-    delete_topics, register_broker, start_broker, stop_broker,
+    BrokerHeartbeat, BrokerRegistration, BrokerWish, Context, CreatePartitions, CreateTopic, Decision,
+    Entropy, KeptLogs, Mode, Settings, TopicReference, allocate_producer_ids, create_partitions,
+    create_topics, delete_topics, heartbeat, register_broker,
 };
 use metadata::image::supported_features;
-use metadata::{MetadataRecord, RecordVersions};
 use model::{CONSUMER_OFFSETS, ProducerId, Uuid};
-use quorum::{Bootstrap, OpenQuorum, Opened, QuorumConfig, Voter};
-use storage::{Disk, LastShutdown};
+use quorum::raft::{self, Input, RaftConfig, VoterNode, VoterSet};
+use quorum::{OpenMember, QuorumConfig, Voter};
+use quorum_controller::{Happening, QuorumController, Turn, Upkeep};
+use storage::{Disk, LastShutdown, Random};
 
 use super::{DIRECTORY_ID, ID, Node, is_clean};
 use crate::halt::{Halt, halt};
@@ -21,41 +22,49 @@ use crate::logs::DIR;
 /// Partitions of `__consumer_offsets`.
 const OFFSETS_PARTITIONS: i32 = 2;
 
-pub(super) fn open_quorum(disk: &Arc<dyn Disk>, now_ms: i64) -> Result<Opened, Halt> {
-    OpenQuorum {
+/// Opens the metadata log and takes the lead. Alone, one tick does that, and it gets no other: no session ever ends.
+pub(super) fn open_quorum(disk: &Arc<dyn Disk>, now_ms: i64) -> Result<QuorumController, Halt> {
+    let voter = Voter {
+        id: ID.0,
+        directory_id: DIRECTORY_ID,
+        endpoints: Vec::new(),
+    };
+    let opening = OpenMember {
         disk: disk.clone(),
         log_dir: PathBuf::from(DIR),
-        voter: Voter {
-            id: ID.0,
-            directory_id: DIRECTORY_ID,
-            endpoints: Vec::new(),
-        },
-        configured_voter: true,
+        configured: VoterSet(vec![VoterNode {
+            key: voter.key(),
+            node: raft::Node::from(&voter),
+        }]),
+        voter,
+        bootstrap: Vec::new(),
+        times: RaftConfig::default(),
         config: QuorumConfig {
             bytes_between_snapshots: 2_000,
             segment_bytes: 8_000,
             ..QuorumConfig::default()
         },
+        random: Random::new(0),
+    };
+    let upkeep = Upkeep {
+        session_timeout_ms: 9_000,
+        balance_every_ms: None,
+        tokens_every_ms: 3_600_000,
+    };
+    let mut quorum = QuorumController::new(opening.open(now_ms).map_err(halt)?, Settings::default(), upkeep);
+    for happening in quorum.step(now_ms, Input::Tick).map_err(halt)? {
+        // Such as that what a finished format wrote is gone.
+        if let Happening::Warning(what) = happening {
+            return Err(Halt(what));
+        }
     }
-    .open(now_ms)
-    .map_err(halt)
+    Ok(quorum)
 }
 
 impl Node {
-    pub(super) fn begin_cluster(&mut self, bootstrap: Option<Bootstrap>, now_ms: i64) -> Result<(), Halt> {
-        match bootstrap {
-            None => Ok(()),
-            Some(Bootstrap::Records(records)) => self.write(
-                &bootstrap_records(&records, self.settings.min_insync_replicas),
-                now_ms,
-            ),
-            Some(Bootstrap::Missing) => Err(halt("what a finished format wrote is gone")),
-        }
-    }
-
     /// Registers this node, fenced, before it opens its partitions.
     pub(super) fn register(&mut self, last: LastShutdown, now_ms: i64) -> Result<(), Halt> {
-        let before = self.replay.image().cluster.broker(ID).map(|broker| broker.epoch);
+        let before = self.quorum.image().cluster.broker(ID).map(|broker| broker.epoch);
         // Every topic here is durable: a crash costs nothing that counted.
         let kept = match is_clean(last, before) {
             true => KeptLogs::since(before),
@@ -81,12 +90,13 @@ impl Node {
             kept,
             amends: None,
         };
-        let mut sessions = BrokerSessions::new(i64::MAX);
-        if let Some(before) = before {
-            sessions.end(ID, before);
-        }
-        let registered = self.decide(
-            |context, _| register_broker(context, &mut sessions, now_ms, &registration),
+        let (registered, _) = self.decide(
+            |turn| {
+                if let Some(before) = before {
+                    turn.sessions.end(ID, before);
+                }
+                register_broker(&turn.context, turn.sessions, now_ms, &registration)
+            },
             now_ms,
         )?;
         self.epoch = registered.map_err(halt)?;
@@ -95,23 +105,34 @@ impl Node {
 
     /// Leads what it can.
     pub(super) fn unfence(&mut self, now_ms: i64) -> Result<(), Halt> {
-        let epoch = self.epoch;
-        self.decide(|context, _| start_broker(context, ID, epoch), now_ms)?
-            .map_err(halt)?;
-        let all = metadata::Delta::of_whole(self.replay.image());
-        self.replay.take_delta();
+        self.wish(BrokerWish::Serve, now_ms)?;
+        let all = metadata::Delta::of_whole(self.quorum.image());
         self.act_on(&all, now_ms)?;
-        if self.replay.image().topics.by_name(CONSUMER_OFFSETS).is_none() {
+        if self.quorum.image().topics.by_name(CONSUMER_OFFSETS).is_none() {
             self.create_topic(CONSUMER_OFFSETS, OFFSETS_PARTITIONS, now_ms)?;
         }
         Ok(())
     }
 
     pub(super) fn leave_cluster(&mut self, now_ms: i64) -> Result<(), Halt> {
-        let epoch = self.epoch;
-        let context = self.context();
-        let decision = stop_broker(&context, ID, epoch);
-        self.write(&decision.records, now_ms)
+        self.wish(BrokerWish::ShutDown, now_ms)?;
+        self.wish(BrokerWish::ShutDownNow, now_ms)
+    }
+
+    fn wish(&mut self, wish: BrokerWish, now_ms: i64) -> Result<(), Halt> {
+        let beat = BrokerHeartbeat {
+            id: ID,
+            epoch: self.epoch,
+            applied: self.quorum.image().position.offset,
+            wish,
+            offline_log_dirs: Vec::new(),
+            cordoned_log_dirs: None,
+        };
+        let (told, _) = self.decide(
+            |turn| heartbeat(&turn.context, turn.sessions, now_ms, &beat),
+            now_ms,
+        )?;
+        told.map(drop).map_err(halt)
     }
 
     /// Makes a topic; whether it was made.
@@ -163,7 +184,7 @@ impl Node {
 
     /// The id of a topic, if it is there.
     pub(crate) fn topic_id(&self, name: &str) -> Option<Uuid> {
-        self.replay.image().topics.by_name(name).map(|topic| topic.id)
+        self.quorum.image().topics.by_name(name).map(|topic| topic.id)
     }
 
     /// An id for a producer that has none.
@@ -186,39 +207,26 @@ impl Node {
         decide: impl FnOnce(&Context<'_>, Entropy<'_>) -> Decision<R>,
         now_ms: i64,
     ) -> Result<R, Halt> {
-        let reply = self.decide(decide, now_ms)?;
-        let delta = self.replay.take_delta();
-        self.act_on(&delta, now_ms)?;
+        let mut random = self.logs.entropy.fork();
+        let (reply, happenings) = self.decide(|turn| decide(&turn.context, &mut || random.bits()), now_ms)?;
+        for happening in happenings {
+            if let Happening::Committed(committed) = happening {
+                self.act_on(&committed.delta, now_ms)?;
+            }
+        }
         Ok(reply)
     }
 
+    /// Decides and commits; nobody is told before.
     fn decide<R>(
         &mut self,
-        decide: impl FnOnce(&Context<'_>, Entropy<'_>) -> Decision<R>,
+        decide: impl FnOnce(Turn<'_>) -> Decision<R>,
         now_ms: i64,
-    ) -> Result<R, Halt> {
-        let mut random = self.logs.entropy.fork();
-        let decision = decide(&self.context(), &mut || random.bits());
-        self.write(&decision.records, now_ms)?;
-        Ok(decision.reply)
-    }
-
-    fn context(&self) -> Context<'_> {
-        Context {
-            image: self.replay.image(),
-            settings: &self.settings,
-            next_offset: self.quorum.next_offset(),
-        }
-    }
-
-    /// Appends, applies and commits; nobody is told before.
-    fn write(&mut self, records: &[MetadataRecord], now_ms: i64) -> Result<(), Halt> {
-        if records.is_empty() {
-            return Ok(());
-        }
-        let versions = RecordVersions::of(&self.replay.image().features);
-        let position = self.quorum.propose(records, versions, now_ms).map_err(halt)?;
-        self.replay.apply_batch(records, position).map_err(halt)?;
-        self.quorum.sync(0).map(drop).map_err(halt)
+    ) -> Result<(R, Vec<Happening>), Halt> {
+        let decided = self
+            .quorum
+            .decide(now_ms, decide)
+            .map_err(|refused| halt(refused.why))?;
+        Ok((decided.reply, self.quorum.flush(now_ms).map_err(halt)?))
     }
 }

@@ -13,9 +13,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use coordinator::{Answer, GroupShard};
-use metadata::Replay;
 use model::{BrokerEpoch, BrokerId, Uuid};
-use quorum::{FirstVoters, Member};
+use quorum::FirstVoters;
+use quorum_controller::QuorumController;
 use replication::ProduceOutcome;
 use storage::{Disk, LastShutdown, LogConfig, LogDir, MetaProperties, Random, Shutdown, SimDisk};
 
@@ -39,9 +39,7 @@ pub(crate) enum Effect {
 /// A running node.
 pub(crate) struct Node {
     pub(crate) logs: Logs,
-    quorum: Member,
-    replay: Replay,
-    settings: ::controller::Settings,
+    quorum: QuorumController,
     epoch: BrokerEpoch,
     shards: BTreeMap<i32, GroupShard<u64>>,
     /// What shards have decided to write, in order.
@@ -69,12 +67,10 @@ impl Node {
             format(&*disk, &dir, now_ms)?;
         }
         let last = dir.take_last_shutdown().map_err(halt)?;
-        let opened = controller::open_quorum(&disk, now_ms)?;
+        let quorum = controller::open_quorum(&disk, now_ms)?;
         let mut node = Node {
             logs: Logs::new(dir, start.log_config, start.entropy, start.planted),
-            quorum: opened.quorum,
-            replay: opened.replay,
-            settings: ::controller::Settings::default(),
+            quorum,
             epoch: BrokerEpoch(-1),
             shards: BTreeMap::new(),
             writes: VecDeque::new(),
@@ -82,9 +78,8 @@ impl Node {
             producer_ids: 0..0,
             effects: Vec::new(),
         };
-        node.begin_cluster(opened.bootstrap, now_ms)?;
         node.register(last, now_ms)?;
-        let image = node.replay.image();
+        let image = node.quorum.image();
         node.logs.open(image, ID, last.shutdown, now_ms)?;
         node.unfence(now_ms)?;
         node.load_shards(now_ms)?;
@@ -104,7 +99,7 @@ impl Node {
     pub(crate) fn tick(&mut self, now_ms: i64) -> Result<(), Halt> {
         self.tick_shards(now_ms)?;
         self.logs.compact(now_ms)?;
-        if let Some(job) = self.quorum.maintain(self.replay.image(), now_ms).map_err(halt)? {
+        if let Some(job) = self.quorum.maintain(now_ms).map_err(halt)? {
             job.run();
         }
         Ok(())

@@ -41,7 +41,7 @@ impl Node {
     }
 
     fn host(&mut self, id: Uuid, index: i32, now_ms: i64) -> Result<(), Halt> {
-        let image = self.replay.image();
+        let image = self.quorum.image();
         let Some((topic, partition)) = image
             .topics
             .by_id(id)
@@ -135,7 +135,7 @@ impl Node {
 
     /// The partitions of a topic.
     pub(crate) fn partition_count(&self, topic: &str) -> i32 {
-        let topic = self.replay.image().topics.by_name(topic);
+        let topic = self.quorum.image().topics.by_name(topic);
         topic.map_or(0, |topic| {
             i32::try_from(topic.partition_count()).unwrap_or(i32::MAX)
         })
