@@ -1,4 +1,4 @@
-//! Brokers that begin to serve, stop, fall silent, or are gone for good (rules 81 to 84).
+//! Brokers that fall silent or are gone for good, and why a node is refused (rules 81 to 84).
 
 use std::sync::Arc;
 
@@ -101,48 +101,6 @@ pub(crate) fn registration_change(id: BrokerId, epoch: BrokerEpoch) -> BrokerReg
         broker_epoch: epoch.0,
         ..Default::default()
     }
-}
-
-/// Decides that a registered broker serves: it may lead, and leads at once what nobody leads and it can (rule 82).
-pub fn start_broker(
-    context: &Context<'_>,
-    id: BrokerId,
-    epoch: BrokerEpoch,
-) -> Decision<Result<(), BrokerError>> {
-    if let Err(error) = context.registered(id, epoch) {
-        return Decision::refused(error);
-    }
-    let unfence = BrokerRegistrationChangeRecord {
-        fenced: -1,
-        ..registration_change(id, epoch)
-    };
-    let presence = Presence {
-        came: Some(id),
-        ..Presence::default()
-    };
-    let mut records = vec![unfence.into()];
-    records.extend(context.partition_changes(presence, NO_DOUBT));
-    Decision::granted(records, ())
-}
-
-/// Decides that a broker stops in order and at once: it leads nothing any more, and is fenced (rule 84).
-pub fn stop_broker(
-    context: &Context<'_>,
-    id: BrokerId,
-    epoch: BrokerEpoch,
-) -> Decision<Result<(), BrokerError>> {
-    if let Err(error) = context.registered(id, epoch) {
-        return Decision::refused(error);
-    }
-    let change = registration_change(id, epoch);
-    let stopping = BrokerRegistrationChangeRecord {
-        in_controlled_shutdown: 1,
-        ..change.clone()
-    };
-    let mut records = vec![stopping.into()];
-    records.extend(context.departures(&[id]));
-    records.push(BrokerRegistrationChangeRecord { fenced: 1, ..change }.into());
-    Decision::granted(records, ())
 }
 
 impl Context<'_> {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use controller::{
-    BrokerError, BrokerRegistration, CreateTopic, KeptLogs, Mode, ProducerIdError, allocate_producer_ids,
-    create_topics, register_broker, start_broker, stop_broker,
+    BrokerError, BrokerRegistration, BrokerWish, CreateTopic, KeptLogs, Mode, ProducerIdError,
+    allocate_producer_ids, create_topics, register_broker,
 };
 use metadata::MetadataRecord;
 use metadata::image::{LeaderRecovery, Partition};
@@ -59,18 +59,6 @@ fn partition_changes(records: &[MetadataRecord]) -> Vec<PartitionChangeRecord> {
     anonymous.collect()
 }
 
-fn stop(cluster: &mut Cluster, id: i32) -> Vec<MetadataRecord> {
-    let epoch = epoch(cluster, id);
-    cluster.decide(|context, _| {
-        let decision = stop_broker(context, BrokerId(id), epoch);
-        let records = decision.records.clone();
-        controller::Decision {
-            records: decision.records,
-            reply: records,
-        }
-    })
-}
-
 fn return_of(cluster: &mut Cluster, id: i32, ended: Ended) -> (Vec<MetadataRecord>, Vec<MetadataRecord>) {
     let registration = cluster.registration(id, ended);
     let mut sessions = cluster.sessions.clone();
@@ -84,14 +72,7 @@ fn return_of(cluster: &mut Cluster, id: i32, ended: Ended) -> (Vec<MetadataRecor
         }
     });
     let epoch = epoch(cluster, id);
-    let started = cluster.decide(|context, _| {
-        let decision = start_broker(context, BrokerId(id), epoch);
-        let records = decision.records.clone();
-        controller::Decision {
-            records: decision.records,
-            reply: records,
-        }
-    });
+    let started = cluster.wish(id, epoch, BrokerWish::Serve).unwrap();
     (registered, started)
 }
 
@@ -99,7 +80,7 @@ fn return_of(cluster: &mut Cluster, id: i32, ended: Ended) -> (Vec<MetadataRecor
 fn a_clean_restart_of_the_only_broker_writes_what_apache_kafka_writes() {
     let mut cluster = Cluster::of(1);
     make(&mut cluster, "t", &[1], &[]);
-    let stopped = partition_changes(&stop(&mut cluster, 1));
+    let stopped = partition_changes(&cluster.stop(1));
     let left = PartitionChangeRecord {
         isr: Some(vec![]),
         leader: -1,
@@ -130,7 +111,7 @@ fn a_clean_restart_of_the_only_broker_writes_what_apache_kafka_writes() {
 fn after_a_crash_without_durability_the_only_broker_leads_as_one_that_recovers() {
     let mut cluster = Cluster::of(1);
     make(&mut cluster, "t", &[1], &[]);
-    stop(&mut cluster, 1);
+    cluster.stop(1);
     let (registered, started) = return_of(&mut cluster, 1, Ended::InDoubt);
     let no_longer_eligible = PartitionChangeRecord {
         eligible_leader_replicas: Some(vec![]),
@@ -204,14 +185,14 @@ fn a_registration_that_was_under_way_when_its_process_ended_costs_the_next_one_n
 fn the_first_replica_in_sync_takes_over() {
     let mut cluster = Cluster::of(3);
     make(&mut cluster, "t", &[2, 3, 1], &[]);
-    stop(&mut cluster, 2);
+    cluster.stop(2);
     let after = partition(&cluster, "t");
     assert_eq!(
         (after.leader, &*after.isr),
         (Some(BrokerId(3)), &[BrokerId(3), BrokerId(1)][..])
     );
     assert!(after.eligible_leader_replicas.is_empty(), "enough are in sync");
-    stop(&mut cluster, 1);
+    cluster.stop(1);
     let after = partition(&cluster, "t");
     assert_eq!(
         (after.leader, after.leader_epoch.0),
@@ -224,14 +205,14 @@ fn the_first_replica_in_sync_takes_over() {
 fn who_leaves_while_too_few_are_in_sync_stays_eligible() {
     let mut cluster = Cluster::of(3);
     make(&mut cluster, "t", &[1, 2, 3], &[("min.insync.replicas", "2")]);
-    stop(&mut cluster, 1);
-    stop(&mut cluster, 2);
+    cluster.stop(1);
+    cluster.stop(2);
     let after = partition(&cluster, "t");
     assert_eq!(
         (after.isr, after.eligible_leader_replicas),
         (vec![BrokerId(3)], vec![BrokerId(2)])
     );
-    stop(&mut cluster, 3);
+    cluster.stop(3);
     let after = partition(&cluster, "t");
     assert_eq!((after.leader, after.isr), (None, vec![]));
     assert_eq!(after.eligible_leader_replicas, [BrokerId(2), BrokerId(3)]);
@@ -260,8 +241,8 @@ fn a_replica_that_may_lack_records_leads_only_where_the_topic_allows_it() {
             &[1, 2],
             &[("unclean.leader.election.enable", allowed)],
         );
-        stop(&mut cluster, 1);
-        stop(&mut cluster, 2);
+        cluster.stop(1);
+        cluster.stop(2);
         return_of(&mut cluster, 1, Ended::Whole);
         assert_eq!(
             partition(&cluster, "t").leader,
@@ -282,8 +263,8 @@ fn a_replica_that_may_lack_records_leads_only_where_the_topic_allows_it() {
 fn the_last_known_leader_is_elected_only_when_it_is_there() {
     let mut cluster = Cluster::of(2);
     make(&mut cluster, "t", &[1, 2], &[]);
-    stop(&mut cluster, 2);
-    stop(&mut cluster, 1);
+    cluster.stop(2);
+    cluster.stop(1);
     let epoch_of_2 = cluster.register(2, Ended::InDoubt);
     cluster.register(1, Ended::InDoubt);
     assert_eq!(partition(&cluster, "t").last_known_elr, [BrokerId(1)]);
@@ -308,7 +289,7 @@ fn without_the_feature_nobody_is_eligible_and_the_in_sync_set_keeps_its_last_mem
     let epoch_of_1 = cluster.register(1, Ended::Whole);
     cluster.start(1, epoch_of_1);
     make(&mut cluster, "t", &[1], &[]);
-    stop(&mut cluster, 1);
+    cluster.stop(1);
     let after = partition(&cluster, "t");
     assert_eq!((after.leader, after.isr), (None, vec![BrokerId(1)]));
     assert!(after.eligible_leader_replicas.is_empty() && after.last_known_elr.is_empty());
@@ -320,7 +301,7 @@ fn without_the_feature_nobody_is_eligible_and_the_in_sync_set_keeps_its_last_mem
 fn a_partition_whose_directory_is_gone_is_not_led() {
     let mut cluster = Cluster::of(1);
     make(&mut cluster, "t", &[1], &[]);
-    stop(&mut cluster, 1);
+    cluster.stop(1);
     let mut moved = registration(1);
     moved.log_dirs = vec![model::Uuid([9; 16])];
     moved.kept = KeptLogs::since(Some(epoch(&cluster, 1)));
@@ -335,7 +316,7 @@ fn each_registration_has_its_offset_as_epoch_and_ends_the_one_before() {
     let first = epoch(&cluster, 1);
     let second = cluster.register(1, Ended::Whole);
     assert!(second > first);
-    let stale = cluster.decide(|context, _| start_broker(context, BrokerId(1), first));
+    let stale = cluster.wish(1, first, BrokerWish::Serve);
     assert_eq!(
         stale,
         Err(BrokerError::StaleEpoch {
@@ -343,7 +324,7 @@ fn each_registration_has_its_offset_as_epoch_and_ends_the_one_before() {
             epoch: first
         })
     );
-    let stale = cluster.decide(|context, _| stop_broker(context, BrokerId(1), first));
+    let stale = cluster.wish(1, first, BrokerWish::ShutDown);
     assert_eq!(stale.unwrap_err().code(), model::ErrorCode::StaleBrokerEpoch);
 }
 
@@ -411,7 +392,7 @@ fn the_least_in_sync_of_the_cluster_holds_where_the_topic_does_not_say() {
     };
     cluster.write(vec![set.into()]);
     make(&mut cluster, "t", &[1, 2, 3], &[]);
-    stop(&mut cluster, 1);
+    cluster.stop(1);
     assert_eq!(partition(&cluster, "t").eligible_leader_replicas, [BrokerId(1)]);
 }
 

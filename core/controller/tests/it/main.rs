@@ -24,7 +24,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use controller::{
     BrokerHeartbeat, BrokerRegistration, BrokerSessions, BrokerWish, ChosenLevels, Context, Decision,
     KeptLogs, Settings, bootstrap_records, default_levels, format_records, heartbeat, register_broker,
-    start_broker,
 };
 use metadata::image::{Endpoint, Image, LogPosition, supported_features};
 use metadata::{MetadataRecord, Replay};
@@ -173,9 +172,35 @@ impl Cluster {
         let _ = self.decide(|context, _| heartbeat(context, &mut sessions, 0, &beat));
     }
 
+    /// A broker that has caught up says what it wants to be; yields what is written for it.
+    pub(crate) fn wish(
+        &mut self,
+        id: i32,
+        epoch: BrokerEpoch,
+        wish: BrokerWish,
+    ) -> Result<Vec<MetadataRecord>, controller::BrokerError> {
+        let beat = BrokerHeartbeat {
+            id: BrokerId(id),
+            epoch,
+            applied: self.image().position.offset,
+            wish,
+            offline_log_dirs: Vec::new(),
+            cordoned_log_dirs: None,
+        };
+        let decision = heartbeat(&self.context(), &mut self.sessions.clone(), 0, &beat);
+        self.write(decision.records.clone());
+        decision.reply.map(|_| decision.records)
+    }
+
     pub(crate) fn start(&mut self, id: i32, epoch: BrokerEpoch) {
-        self.decide(|context, _| start_broker(context, BrokerId(id), epoch))
-            .unwrap();
+        self.wish(id, epoch, BrokerWish::Serve).unwrap();
+    }
+
+    /// A broker stops in order, without waiting for the others; yields what is written for it.
+    pub(crate) fn stop(&mut self, id: i32) -> Vec<MetadataRecord> {
+        let epoch = self.image().cluster.broker(BrokerId(id)).unwrap().epoch;
+        let wishes = [BrokerWish::ShutDown, BrokerWish::ShutDownNow];
+        wishes.map(|wish| self.wish(id, epoch, wish).unwrap()).concat()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use controller::{
     BrokerRegistration, ChosenLevels, CreateTopic, FeatureUpdate, Fetcher, Mode, RestartQuestion,
-    UpgradeType, can_restart, create_topics, default_levels, register_broker, stop_broker, update_features,
+    UpgradeType, can_restart, create_topics, default_levels, register_broker, update_features,
 };
 use metadata::image::{FORMAT, Format, RECOVERED, known_features};
 use model::{BrokerId, Offset};
@@ -74,10 +74,7 @@ fn only_who_was_heard_since_the_question_counts_as_in_sync() {
         ask(&cluster, 3, &[1, 2], &[controller, fetcher(3, false)]),
         "recovering node 3"
     );
-    let epoch = cluster.image().cluster.broker(BrokerId(3)).unwrap().epoch;
-    cluster
-        .decide(|context, _| stop_broker(context, BrokerId(3), epoch))
-        .unwrap();
+    cluster.stop(3);
     assert_eq!(ask(&cluster, 1, &[1, 2], &[controller]), "under-min-isr t-0");
     assert_eq!(ask(&cluster, 3, &[1, 2], &[controller]), "", "it is away already");
 }
