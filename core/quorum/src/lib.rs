@@ -29,7 +29,7 @@ pub use error::{Fault, LogError, OpenError};
 pub use format::{Bootstrap, FirstVoters, first_snapshot, write_first_snapshot};
 pub use generation::{Generation, Marks, NoGeneration};
 pub use member::{Effect, Member};
-pub use open::{OpenMember, OpenQuorum, Opened, OpenedMember};
+pub use open::{OpenMember, OpenedMember};
 pub use seat::{Joining, Petition, Seat};
 pub use snapshots::SnapshotJob;
 pub use voters::Voter;

@@ -306,8 +306,9 @@ impl Member {
         read_bootstrap(&*self.store.disk, log_dir)
     }
 
-    /// Notes how far the log is durable, and keeps room for the next start.
-    pub(crate) fn note_synced(&mut self, now_ms: i64) -> Result<(), LogError> {
+    /// Notes how far the log is durable, and keeps room for the next start: now, for tests that do not wait until
+    /// [`Member::maintain`] does.
+    pub fn note_synced(&mut self, now_ms: i64) -> Result<(), LogError> {
         self.store.note_synced(now_ms)?;
         let kept = reserve::keep(&*self.store.disk, &self.store.dir);
         kept.map_err(log_disk(&self.store.dir))

@@ -1,5 +1,4 @@
-//! The start: from the files of the metadata log to a node of its quorum, and for a quorum of one to an image and the
-//! leadership of a new epoch.
+//! The start: from the files of the metadata log to a node of its quorum.
 //!
 //! Every step can be repeated: whatever a crash leaves, the next start goes through the same steps.
 
@@ -7,17 +6,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use metadata::snapshot::SnapshotId;
-use metadata::{Image, RecordVersions, Replay};
+use metadata::{Image, Replay};
 use model::{CLUSTER_METADATA, Offset, TopicPartition, Uuid};
 use storage::{Disk, Log, LogCheckpoint, LogPlace, PartitionMetadata, Random, Shutdown};
 use wire::records::Batch;
 
 use crate::error::{OpenError, disk};
-use crate::format::{Bootstrap, folder};
+use crate::format::folder;
 use crate::member::Member;
-use crate::raft::{
-    History, Input, LogView as _, Node, Raft, RaftConfig, Remembered, Start, VoterNode, VoterSet,
-};
+use crate::raft::{History, LogView as _, Node, Raft, RaftConfig, Remembered, Start, VoterSet};
 use crate::segments::{SoundEnd, read_sound, replay_batch};
 use crate::snapshots::{list, read_newest, remove_leftovers};
 use crate::store::{Contents, Store};
@@ -28,34 +25,6 @@ use crate::{QuorumConfig, quorum_state, reserve, synced};
 const PARTITION_METADATA: &str = "partition.metadata";
 
 /// What is needed to open the metadata log.
-#[derive(Clone, Debug)]
-pub struct OpenQuorum {
-    /// The disk.
-    pub disk: Arc<dyn Disk>,
-    /// The log directory that holds the metadata log, locked by the caller.
-    pub log_dir: PathBuf,
-    /// This node.
-    pub voter: Voter,
-    /// Whether `controller.quorum.voters` names this node, and it alone.
-    pub configured_voter: bool,
-    /// When to take snapshots, and what to keep.
-    pub config: QuorumConfig,
-}
-
-/// The metadata log of a node that leads it.
-#[derive(Debug)]
-pub struct Opened {
-    /// The node. Alone, it has committed what it has synced.
-    pub quorum: Member,
-    /// What it says, with what changed since the beginning as delta.
-    pub replay: Replay,
-    /// What a format left, when the log is empty and has to begin with it.
-    pub bootstrap: Option<Bootstrap>,
-    /// What was found damaged and could be done without; to be told to people.
-    pub warnings: Vec<String>,
-}
-
-/// What is needed to open the metadata log of a node among others.
 #[derive(Clone, Debug)]
 pub struct OpenMember {
     /// The disk.
@@ -105,86 +74,26 @@ struct Loaded {
     warnings: Vec<String>,
 }
 
-impl OpenQuorum {
-    /// Opens the log and takes the lead in a new epoch, durably; where the disk is full, with the room that was kept for
-    /// that.
-    pub fn open(self, now_ms: i64) -> Result<Opened, OpenError> {
-        let (again, disk, dir) = (self.clone(), Arc::clone(&self.disk), self.log_dir.join(folder()));
-        match self.open_once(now_ms) {
-            Err(error) if error.is_full() && reserve::give_up(&*disk, &dir) => again.open_once(now_ms),
+impl OpenMember {
+    /// Opens the log; where the disk is full, with the room that was kept for that. Everything in it is synced: what a
+    /// crash left in the cache counts only then.
+    pub fn open(self, now_ms: i64) -> Result<OpenedMember, OpenError> {
+        match self.clone().open_once(now_ms) {
+            Err(error) if error.is_full() && reserve::give_up(&*self.disk, &self.dir()) => {
+                self.open_once(now_ms)
+            }
             opened => opened,
         }
-    }
-
-    fn open_once(self, now_ms: i64) -> Result<Opened, OpenError> {
-        let me = VoterNode {
-            key: self.voter.key(),
-            node: Node::from(&self.voter),
-        };
-        let opening = OpenMember {
-            disk: self.disk,
-            log_dir: self.log_dir,
-            configured: VoterSet(if self.configured_voter {
-                vec![me]
-            } else {
-                Vec::new()
-            }),
-            bootstrap: Vec::new(),
-            times: RaftConfig::default(),
-            config: self.config,
-            // Alone it waits for nothing, and chance decides nothing.
-            random: Random::new(0),
-            voter: self.voter,
-        };
-        let loaded = opening.load()?;
-        loaded
-            .known
-            .latest()
-            .check(&opening.voter, self.configured_voter)?;
-        let mut replay = loaded.replay.clone();
-        let OpenedMember {
-            mut member, warnings, ..
-        } = opening.open_loaded(loaded, now_ms)?;
-        member.step(now_ms, Input::Tick)?;
-        replay.advance(member.last_position(now_ms));
-        if replay.in_transaction() {
-            let abort = [Replay::abort("the leader that began it is gone")];
-            let versions = RecordVersions::of(&replay.image().features);
-            let position = member.propose(&abort, versions, now_ms)?;
-            let applied = replay.apply_batch(&abort, position);
-            applied.map_err(|error| OpenError::Apply {
-                path: member.dir().to_owned(),
-                offset: position.offset,
-                error,
-            })?;
-        }
-        member.sync(now_ms)?;
-        member.note_synced(now_ms)?;
-        let is_new = replay.image().features.metadata_version().is_none();
-        let bootstrap = is_new.then(|| member.bootstrap()).transpose()?;
-        Ok(Opened {
-            quorum: member,
-            replay,
-            bootstrap,
-            warnings,
-        })
-    }
-}
-
-impl OpenMember {
-    /// Opens the log. Everything in it is synced: what a crash left in the cache counts only then.
-    pub fn open(self, now_ms: i64) -> Result<OpenedMember, OpenError> {
-        let loaded = self.load()?;
-        let known = loaded.known.latest();
-        known.check_member(&self.voter, &self.configured, &self.bootstrap)?;
-        self.open_loaded(loaded, now_ms)
     }
 
     fn dir(&self) -> PathBuf {
         self.log_dir.join(folder())
     }
 
-    fn open_loaded(self, mut loaded: Loaded, now_ms: i64) -> Result<OpenedMember, OpenError> {
+    fn open_once(self, now_ms: i64) -> Result<OpenedMember, OpenError> {
+        let mut loaded = self.load()?;
+        let known = loaded.known.latest();
+        known.check_member(&self.voter, &self.configured, &self.bootstrap)?;
         let dir = self.dir();
         check_levels(&dir, loaded.replay.image())?;
         let mut exists = match PartitionMetadata::read(&*self.disk, &dir) {

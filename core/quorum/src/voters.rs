@@ -170,28 +170,6 @@ impl Known {
         }
     }
 
-    /// Whether this node is the one voter. With static voters the configuration says so, which its reader has checked.
-    pub(crate) fn check(&self, me: &Voter, configured: bool) -> Result<(), OpenError> {
-        let wrong = |text: String| Err(OpenError::Voters(text));
-        self.check_version()?;
-        let Some(voters) = self.kept() else {
-            let hint = "format the directory with --standalone, or set controller.quorum.voters=ID@HOST:PORT";
-            return if configured {
-                Ok(())
-            } else {
-                wrong(format!("this node has no quorum to belong to: {hint}"))
-            };
-        };
-        match voters.voters.as_slice() {
-            [only] if key_of(only) == me.key() => Ok(()),
-            [only] => Err(not_the_voter(key_of(only), me)),
-            several => wrong(format!(
-                "the quorum has {} voters, this version runs quorums of one: start this directory with Apache Kafka",
-                several.len()
-            )),
-        }
-    }
-
     /// Whether this node can find a leader, and is the voter that its id names.
     pub(crate) fn check_member(
         &self,

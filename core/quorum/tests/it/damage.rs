@@ -4,13 +4,11 @@ use std::sync::Arc;
 
 use controller::{ChosenLevels, default_levels, format_records};
 use metadata::snapshot::SnapshotId;
-use quorum::{
-    Bootstrap, FirstVoters, OpenError, OpenQuorum, Opened, QuorumConfig, first_snapshot, write_first_snapshot,
-};
+use quorum::{Bootstrap, FirstVoters, OpenError, QuorumConfig, first_snapshot, write_first_snapshot};
 use storage::{Disk, Shortage, SimDisk, SimFaults};
 
 use super::cut_disk::CutDisk;
-use super::{NOW, Node, folder, format, log_dir, topic, try_open, voter};
+use super::{NOW, Node, Opened, configured, folder, format, lead, log_dir, topic, try_open, voter};
 
 const LOG: &str = "00000000000000000000.log";
 
@@ -191,14 +189,7 @@ fn a_quorum_state_that_names_no_epoch_is_not_guessed_at() {
 
 /// The start of a node that the configuration names as voter.
 fn open_configured(disk: SimDisk) -> Result<Opened, OpenError> {
-    OpenQuorum {
-        disk: Arc::new(disk),
-        log_dir: log_dir(),
-        voter: voter(),
-        configured_voter: true,
-        config: QuorumConfig::default(),
-    }
-    .open(NOW)
+    lead(configured(Arc::new(disk), voter()))
 }
 
 #[test]

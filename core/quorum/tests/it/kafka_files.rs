@@ -6,12 +6,10 @@ use std::sync::Arc;
 use metadata::Replay;
 use metadata::snapshot::{self, SnapshotError};
 use model::{LeaderEpoch, Offset};
-use quorum::{
-    Bootstrap, FirstVoters, OpenQuorum, Opened, QuorumConfig, Voter, first_snapshot, write_first_snapshot,
-};
+use quorum::{Bootstrap, FirstVoters, OpenMember, Voter, first_snapshot, write_first_snapshot};
 use storage::{Disk, RealDisk};
 
-use super::NOW;
+use super::{NOW, Opened, alone, configured, lead};
 
 fn data() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../metadata/tests/data")
@@ -52,14 +50,15 @@ fn open(dir: &Path, id: i32, directory_id: &str, configured_voter: bool) -> Open
         directory_id: directory_id.parse().unwrap(),
         endpoints: Vec::new(),
     };
-    OpenQuorum {
-        disk,
+    let opening = if configured_voter {
+        configured(disk, voter)
+    } else {
+        alone(disk, voter)
+    };
+    lead(OpenMember {
         log_dir: dir.to_owned(),
-        voter,
-        configured_voter,
-        config: QuorumConfig::default(),
-    }
-    .open(NOW)
+        ..opening
+    })
     .unwrap()
 }
 

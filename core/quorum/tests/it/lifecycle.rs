@@ -7,11 +7,11 @@ use metadata::batch::BATCH_BYTES_MAX;
 use metadata::image::{METADATA_VERSION, METADATA_VERSION_MAX};
 use metadata::snapshot::SnapshotId;
 use model::{LeaderEpoch, Offset, Uuid};
-use quorum::{Bootstrap, FirstVoters, OpenError, OpenQuorum, QuorumConfig, Voter, write_first_snapshot};
+use quorum::{Bootstrap, FirstVoters, OpenError, QuorumConfig, Voter, write_first_snapshot};
 use storage::{Disk, SimDisk};
 use wire::internal::metadata_log::{ConfigRecord, FeatureLevelRecord, NoOpRecord};
 
-use super::{NOW, Node, folder, format, log_dir, topic, try_open, voter};
+use super::{NOW, Node, alone, configured, folder, format, lead, log_dir, topic, try_open, voter};
 
 fn formatted() -> SimDisk {
     let disk = SimDisk::new(1);
@@ -73,14 +73,8 @@ fn a_voter_that_moved_to_another_address_says_so_in_the_log() {
     let mut moved = voter();
     moved.endpoints[0].port = 1234;
     let open = |voter: Voter, disk: &SimDisk| {
-        let open = OpenQuorum {
-            disk: Arc::new(disk.clone()),
-            log_dir: log_dir(),
-            voter,
-            configured_voter: false,
-            config: QuorumConfig::default(),
-        };
-        open.open(NOW).unwrap().quorum.next_offset()
+        let opened = lead(alone(Arc::new(disk.clone()), voter));
+        opened.unwrap().quorum.next_offset()
     };
     assert_eq!(open(moved.clone(), &disk), Offset(12 + 3));
     disk.restart();
@@ -199,34 +193,23 @@ fn a_decision_too_large_for_a_batch_counts_whole_or_not_at_all() {
 #[test]
 fn only_the_one_voter_leads() {
     let disk = formatted();
-    let refused = |voter: Voter, disk: &SimDisk| {
-        let open = OpenQuorum {
-            disk: Arc::new(disk.clone()),
-            log_dir: log_dir(),
-            voter,
-            configured_voter: true,
-            config: QuorumConfig::default(),
-        };
-        let error = open.open(NOW).unwrap_err();
-        assert!(matches!(error, OpenError::Voters(_)), "{error}");
-        error.to_string()
+    let on_another_disk = Voter {
+        directory_id: Uuid([6; 16]),
+        ..voter()
     };
-    let text = refused(Voter { id: 2, ..voter() }, &disk);
+    let error = lead(configured(Arc::new(disk.clone()), on_another_disk)).unwrap_err();
+    assert!(matches!(error, OpenError::Voters(_)), "{error}");
+    let text = error.to_string();
     assert!(
         text.contains("the one voter of this quorum is node 1") && text.contains("check node.id"),
         "{text}"
-    );
-    refused(
-        Voter {
-            directory_id: Uuid([6; 16]),
-            ..voter()
-        },
-        &disk,
     );
     assert!(
         !disk.exists(&folder().join("quorum-state")).unwrap(),
         "nothing was written"
     );
+    let other = lead(configured(Arc::new(disk), Voter { id: 2, ..voter() })).unwrap();
+    assert!(!other.quorum.raft().is_leader(), "the log says who votes");
 }
 
 #[test]
@@ -236,14 +219,7 @@ fn without_voters_anywhere_nobody_leads() {
     write_first_snapshot(&disk, &log_dir(), FirstVoters::Configured, &[], NOW).unwrap();
     let error = try_open(Arc::new(disk.clone()), QuorumConfig::default()).unwrap_err();
     assert!(error.to_string().contains("--standalone"), "{error}");
-    let open = OpenQuorum {
-        disk: Arc::new(disk),
-        log_dir: log_dir(),
-        voter: voter(),
-        configured_voter: true,
-        config: QuorumConfig::default(),
-    };
-    let opened = open.open(NOW).unwrap();
+    let opened = lead(configured(Arc::new(disk), voter())).unwrap();
     assert_eq!(
         opened.bootstrap,
         Some(Bootstrap::Records(vec![])),

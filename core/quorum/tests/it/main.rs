@@ -16,12 +16,13 @@ use std::sync::Arc;
 
 use controller::{ChosenLevels, bootstrap_records, default_levels, format_records};
 use metadata::{Image, MetadataRecord, RecordVersions, Replay};
-use model::Uuid;
+use model::{Offset, Uuid};
+use quorum::raft::{self, Input, RaftConfig, VoterNode, VoterSet};
 use quorum::{
-    Bootstrap, FirstVoters, LogError, Member, OpenError, OpenQuorum, Opened, QuorumConfig, Voter,
-    VoterEndpoint, write_first_snapshot,
+    Bootstrap, FirstVoters, LogError, Member, OpenError, OpenMember, QuorumConfig, Voter, VoterEndpoint,
+    write_first_snapshot,
 };
-use storage::Disk;
+use storage::{Disk, Random};
 use wire::internal::metadata_log::{PartitionRecord, TopicRecord};
 
 pub(crate) const NOW: i64 = 1_800_000_000_000;
@@ -69,15 +70,82 @@ pub(crate) fn format(disk: &dyn Disk) -> Result<(), LogError> {
     )
 }
 
-pub(crate) fn try_open(disk: Arc<dyn Disk>, config: QuorumConfig) -> Result<Opened, OpenError> {
-    OpenQuorum {
+/// A node whose log says who votes.
+pub(crate) fn alone(disk: Arc<dyn Disk>, voter: Voter) -> OpenMember {
+    OpenMember {
         disk,
         log_dir: log_dir(),
-        voter: voter(),
-        configured_voter: false,
-        config,
+        voter,
+        configured: VoterSet(Vec::new()),
+        bootstrap: Vec::new(),
+        times: RaftConfig::default(),
+        config: QuorumConfig::default(),
+        random: Random::new(0),
     }
-    .open(NOW)
+}
+
+/// One that its configuration names as the only voter.
+pub(crate) fn configured(disk: Arc<dyn Disk>, voter: Voter) -> OpenMember {
+    let me = VoterNode {
+        key: voter.key(),
+        node: raft::Node::from(&voter),
+    };
+    OpenMember {
+        configured: VoterSet(vec![me]),
+        ..alone(disk, voter)
+    }
+}
+
+/// The metadata log of a node after its first tick.
+#[derive(Debug)]
+pub(crate) struct Opened {
+    pub(crate) quorum: Member,
+    /// What is committed.
+    pub(crate) replay: Replay,
+    /// What a format left, when the log is empty and has to begin with it.
+    pub(crate) bootstrap: Option<Bootstrap>,
+    pub(crate) warnings: Vec<String>,
+}
+
+/// Opens the log and takes the lead, with the steps that a controller takes.
+pub(crate) fn lead(opening: OpenMember) -> Result<Opened, OpenError> {
+    let opened = opening.open(NOW)?;
+    let (mut quorum, mut replay) = (opened.member, Replay::from_image(opened.image));
+    let mut next = quorum.raft().high_watermark();
+    quorum.step(NOW, Input::Tick)?;
+    quorum.sync(NOW)?;
+    while next < quorum.raft().high_watermark() {
+        let batches = quorum.committed(next)?;
+        assert!(!batches.is_empty(), "nothing at {next:?}");
+        for (position, contents) in batches {
+            replay.follow(&contents, position).unwrap();
+            next = Offset(position.offset.0 + 1);
+        }
+    }
+    if replay.in_transaction() {
+        let abort = [Replay::abort("the leader that began it is gone")];
+        let position = quorum.propose(&abort, RecordVersions::of(&replay.image().features), NOW)?;
+        replay.apply_batch(&abort, position).unwrap();
+        quorum.sync(NOW)?;
+    }
+    match quorum.note_synced(NOW) {
+        Err(error) if error.shortage().is_some() => {}
+        noted => noted?,
+    }
+    let is_new = replay.image().features.metadata_version().is_none();
+    Ok(Opened {
+        bootstrap: is_new.then(|| quorum.bootstrap()).transpose()?,
+        quorum,
+        replay,
+        warnings: opened.warnings,
+    })
+}
+
+pub(crate) fn try_open(disk: Arc<dyn Disk>, config: QuorumConfig) -> Result<Opened, OpenError> {
+    lead(OpenMember {
+        config,
+        ..alone(disk, voter())
+    })
 }
 
 /// A node's use of its log: the loop of the broker's controller, without its thread.
