@@ -16,7 +16,7 @@ use wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 
 use crate::backoff::Backoff;
 use crate::config::ClientConfig;
-use crate::connection::Connection;
+use crate::connection::{Boxed, Connection};
 use crate::error::{BrokerError, ClientError};
 use crate::metadata::{Broker, Metadata, Topic};
 use crate::patience::{Patience, SILENCE};
@@ -265,17 +265,19 @@ impl Client {
         Ok(self.metadata())
     }
 
-    async fn refresh(&self, request: &MetadataRequest) -> Result<(), ClientError> {
-        let connection = self.to_any().await?;
-        let response = connection.call(request, self.config().request_timeout).await?;
-        if let Some(error) = BrokerError::from_code(response.error_code, None) {
-            return Err(ClientError::broker("fetching metadata", error));
-        }
-        let now = Instant::now();
-        self.inner
-            .metadata
-            .rcu(|metadata| metadata.updated(&response, now));
-        Ok(())
+    fn refresh<'a>(&'a self, request: &'a MetadataRequest) -> Boxed<'a, ()> {
+        Box::pin(async move {
+            let connection = self.to_any().await?;
+            let response = connection.call(request, self.config().request_timeout).await?;
+            if let Some(error) = BrokerError::from_code(response.error_code, None) {
+                return Err(ClientError::broker("fetching metadata", error));
+            }
+            let now = Instant::now();
+            self.inner
+                .metadata
+                .rcu(|metadata| metadata.updated(&response, now));
+            Ok(())
+        })
     }
 
     /// The brokers of the cluster, asked for when none is known.
@@ -565,7 +567,7 @@ impl Client {
         let mut last = None;
         let mut patience = Patience::new(what.to_owned());
         loop {
-            match patience.watch(timeout_at(deadline, attempt())).await {
+            match patience.watch(timeout_at(deadline, Box::pin(attempt()))).await {
                 Ok(Ok(done)) => {
                     patience.succeeded();
                     return Ok(done);

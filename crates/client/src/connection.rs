@@ -1,6 +1,7 @@
 //! One connection to one broker, in the client's words: its settings, its errors. How requests travel is
 //! `transport::RequestConnection`'s matter.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -11,6 +12,9 @@ use wire::messages::sasl_handshake::SaslHandshakeRequest;
 
 use crate::error::{BrokerError, ClientError};
 use crate::wanted;
+
+/// A call whose type and size nobody else has to know: it is compiled once, here, and not into every future that awaits it.
+pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
 
 /// A handle to a connection. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -23,18 +27,20 @@ pub(crate) struct Connection {
 
 impl Connection {
     /// Connects to `host:port`, asks which versions are served, and logs in.
-    pub(crate) async fn open(address: &str, options: &Arc<OpenOptions>) -> Result<Connection, ClientError> {
-        match RequestConnection::open(address, options).await {
-            Ok(requests) => Ok(Connection {
-                requests,
-                options: options.clone(),
-                is_admitted: Arc::default(),
-            }),
-            Err(error) if options.security.tls.is_none() && has_hung_up(&error) => {
-                Err(wanted::tls(address).await.unwrap_or_else(|| error.into()))
+    pub(crate) fn open<'a>(address: &'a str, options: &'a Arc<OpenOptions>) -> Boxed<'a, Connection> {
+        Box::pin(async move {
+            match RequestConnection::open(address, options).await {
+                Ok(requests) => Ok(Connection {
+                    requests,
+                    options: options.clone(),
+                    is_admitted: Arc::default(),
+                }),
+                Err(error) if options.security.tls.is_none() && has_hung_up(&error) => {
+                    Err(wanted::tls(address).await.unwrap_or_else(|| error.into()))
+                }
+                Err(error) => Err(error.into()),
             }
-            Err(error) => Err(error.into()),
-        }
+        })
     }
 
     /// Whether it can still be used.
