@@ -7,9 +7,7 @@ use std::sync::Arc;
 
 use model::{ErrorCode, TopicPartition, Uuid};
 use wire::Str;
-use wire::messages::share_acknowledge::{
-    self, AcknowledgePartition, AcknowledgeTopic, ShareAcknowledgeRequest,
-};
+use wire::messages::share_acknowledge::{AcknowledgePartition, AcknowledgeTopic, ShareAcknowledgeRequest};
 use wire::messages::share_fetch::{
     AcknowledgementBatch, FetchPartition, FetchTopic, ForgottenTopic, PartitionData, ShareFetchRequest,
 };
@@ -270,14 +268,9 @@ impl Session {
         verdicts: &Verdicts,
         outcome: &mut Outcome,
     ) -> Result<(), ClientError> {
-        let batch = |batch: AcknowledgementBatch| share_acknowledge::AcknowledgementBatch {
-            first_offset: batch.first_offset,
-            last_offset: batch.last_offset,
-            acknowledge_types: batch.acknowledge_types,
-        };
         let topics = by_topic(verdicts.0.keys(), |key| AcknowledgePartition {
             partition_index: key.1,
-            acknowledgement_batches: verdicts.batches(key).into_iter().map(batch).collect(),
+            acknowledgement_batches: verdicts.batches(key),
         });
         let request = ShareAcknowledgeRequest {
             group_id: Some(self.reader.group.as_str().into()),
