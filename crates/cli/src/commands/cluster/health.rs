@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use client::{Client, ClientError, ClusterDescription, PartitionDescription, Reassignment, TopicDescription};
+use client::{
+    Client, ClientError, ClusterDescription, LogDirDescription, PartitionDescription, Reassignment,
+    TopicDescription,
+};
 use model::TopicPartition;
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -20,8 +23,8 @@ use crate::signals::StopSignals;
 /// The pause between two looks.
 pub(super) const PAUSE: Duration = Duration::from_secs(1);
 
-/// For how long the controllers are waited for.
-const CONTROLLERS: Duration = Duration::from_secs(4);
+/// For how long a broker, or the controllers, are waited for.
+const PATIENCE: Duration = Duration::from_secs(4);
 
 /// Partitions that are named in one line for people; JSON has them all.
 const NAMED: usize = 10;
@@ -76,6 +79,8 @@ struct Health {
     is_without_controller: bool,
     /// Brokers that are registered, and not there.
     fenced: Vec<i32>,
+    /// Brokers that do not answer, and that the controller has not fenced so far.
+    silent: Vec<i32>,
     /// Nobody leads them: they can be neither written nor read.
     without_leader: Vec<String>,
     /// Fewer copies are in sync than `min.insync.replicas`: acks=all is refused.
@@ -116,10 +121,36 @@ impl Health {
             .filter_map(|(topic, entries)| Some((topic.clone(), minimum(entries)?)));
         let moving = reassignments_if_told(client).await;
         let mut health = Health::judged(&cluster, &topics, &minima.collect(), &moving);
-        let (is_led, offline_dirs) = tokio::join!(has_controller(client), offline_dirs(client));
+        let (is_led, ()) = tokio::join!(has_controller(client), health.ask_brokers(client, &cluster));
         health.is_without_controller = !is_led;
-        health.offline_dirs = offline_dirs;
         Ok(health)
+    }
+
+    /// Asks each broker that counts as serving for its log directories, once.
+    async fn ask_brokers(&mut self, client: &Client, cluster: &ClusterDescription) {
+        for node in cluster.nodes.iter().filter(|node| !node.is_fenced) {
+            let broker = node.broker.id;
+            let answer = timeout(PATIENCE, client.describe_log_dirs_of(broker, &[])).await;
+            self.note_answer(broker, answer.ok());
+        }
+    }
+
+    /// `None` where the time ran out.
+    fn note_answer(&mut self, broker: i32, answer: Option<Result<Vec<LogDirDescription>, ClientError>>) {
+        let dirs = match answer {
+            Some(Ok(dirs)) => dirs,
+            // A refusal is an answer.
+            Some(Err(error)) if !error.is_retriable() => return,
+            Some(Err(_)) | None => return self.silent.push(broker),
+        };
+        for dir in dirs {
+            let Some(error) = dir.error else { continue };
+            self.offline_dirs.push(OfflineDir {
+                broker,
+                path: dir.path,
+                trouble: error.message.unwrap_or_else(|| error.code.name().to_owned()),
+            });
+        }
     }
 
     /// Judges by the minimum of in-sync copies of each topic.
@@ -180,6 +211,7 @@ impl Health {
     fn is_well(&self) -> bool {
         !self.is_without_controller
             && self.fenced.is_empty()
+            && self.silent.is_empty()
             && self.offline_dirs.is_empty()
             && self.partition_lists().iter().all(|(_, names)| names.is_empty())
     }
@@ -211,6 +243,10 @@ impl Health {
         if !self.fenced.is_empty() {
             let ids = output::joined(&self.fenced, ", ");
             report += &format!("  brokers that are not there: {ids}\n");
+        }
+        if !self.silent.is_empty() {
+            let ids = output::joined(&self.silent, ", ");
+            report += &format!("  brokers that do not answer, and are not fenced so far: {ids}\n");
         }
         for dir in &self.offline_dirs {
             report += &format!(
@@ -249,6 +285,7 @@ impl Health {
             "partitions": self.partitions,
             "without_controller": self.is_without_controller,
             "fenced_brokers": self.fenced,
+            "silent_brokers": self.silent,
             "without_leader": self.without_leader,
             "under_min_isr": self.under_minimum,
             "under_replicated": self.under_replicated,
@@ -265,28 +302,9 @@ fn some_of(names: &[String]) -> String {
     output::some_of(names, names.len(), NAMED)
 }
 
-/// None while a broker does not answer: its partitions tell of that.
-async fn offline_dirs(client: &Client) -> Vec<OfflineDir> {
-    let Ok(Ok(brokers)) = timeout(CONTROLLERS, client.describe_all_log_dirs()).await else {
-        return Vec::new();
-    };
-    let mut offline = Vec::new();
-    for (broker, dirs) in brokers {
-        for dir in dirs {
-            let Some(error) = dir.error else { continue };
-            offline.push(OfflineDir {
-                broker,
-                path: dir.path,
-                trouble: error.message.unwrap_or_else(|| error.code.name().to_owned()),
-            });
-        }
-    }
-    offline
-}
-
 /// Whether the controllers have a leader, as far as a cluster of this kind tells.
 async fn has_controller(client: &Client) -> bool {
-    match timeout(CONTROLLERS, client.describe_quorum()).await {
+    match timeout(PATIENCE, client.describe_quorum()).await {
         Ok(Ok(quorum)) => quorum.leader >= 0,
         // One that does not know the question has other ways.
         Ok(Err(ClientError::UnsupportedApi { .. })) => true,
@@ -397,6 +415,21 @@ mod tests {
         let line = "log directory /b of broker 2 is offline: it is tried again\n";
         assert!(!health.is_well() && health.report().contains(line));
         assert_eq!(health.json()["offline_log_dirs"][0]["broker"], 2);
+    }
+
+    #[test]
+    fn a_broker_that_does_not_answer_is_not_well_and_one_that_refuses_is() {
+        let mut health = judged(&[], &[&[1, 2, 3]], 1);
+        let denied = ClientError::Broker {
+            what: "asking".into(),
+            error: model::ErrorCode::ClusterAuthorizationFailed.into(),
+        };
+        health.note_answer(1, Some(Err(denied)));
+        assert!(health.is_well());
+        health.note_answer(2, Some(Err(ClientError::Unreachable("refused".into()))));
+        health.note_answer(3, None);
+        assert!(!health.is_well() && health.report().contains("not fenced so far: 2, 3\n"));
+        assert_eq!(health.json()["silent_brokers"], json!([2, 3]));
     }
 
     #[test]
