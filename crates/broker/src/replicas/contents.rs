@@ -21,18 +21,24 @@ pub(crate) struct DirContent {
 impl Replicas {
     /// What each directory of `log.dirs` holds of the partitions that are asked for. Looks at the file systems.
     pub(crate) fn contents(&self, is_asked_for: impl Fn(&str, i32) -> bool) -> Vec<DirContent> {
-        let (paths, states) = (self.config.log_dirs.iter(), self.dir_states());
-        let contents = paths.map(|path| {
-            let state = states.iter().find(|state| state.path == *path);
+        let contents = self.config.log_dirs.iter().map(|path| {
             let mut content = DirContent {
                 path: path.clone(),
                 room: None,
-                trouble: state.and_then(|state| state.trouble.clone()),
+                trouble: None,
                 topics: BTreeMap::new(),
             };
             let working = self.dirs.working().find(|dir| dir.log_dir().path() == path);
-            let Some(dir) = working else { return content };
-            content.room = dir.room();
+            let Some(dir) = working else {
+                let state = self.dir_states().into_iter().find(|state| state.path == *path);
+                content.trouble = state.and_then(|state| state.trouble);
+                return content;
+            };
+            match dir.room() {
+                Ok(room) => content.room = Some(room),
+                // Its keeper has not looked yet.
+                Err(error) => content.trouble = Some(format!("its file system cannot be asked: {error}")),
+            }
             for partition in dir.members() {
                 let key = partition.topic_partition();
                 if !is_asked_for(&key.topic, key.partition) {

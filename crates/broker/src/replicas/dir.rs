@@ -374,9 +374,9 @@ impl HostedDir {
     }
 
     /// The bytes of the file system, and those that can still be written; `None` where the system does not tell.
-    pub(super) fn room(&self) -> Option<(u64, u64)> {
-        let space = Space::of(self.log_dir.path()).ok()?;
-        Some((space.total, space.free))
+    pub(super) fn room(&self) -> io::Result<(u64, u64)> {
+        let space = Space::of(self.log_dir.path())?;
+        Ok((space.total, space.free))
     }
 
     /// Whether so much may be written that is no record, without records being refused for it.

@@ -25,6 +25,7 @@ impl Replicas {
             };
             let room = dir
                 .room()
+                .ok()
                 .map_or_else(String::new, |(_, free)| format!(", {} free", in_units(free)));
             tracing::info!("{path}: {partitions}, {left}{room}");
         }

@@ -67,6 +67,7 @@ impl Disks {
     /// Takes `b` away, and waits until the broker has looked for it.
     fn take_away(&self, broker: &Node) {
         self.rename("b", "away");
+        assert!(!second_dir(broker).trouble.is_empty(), "a cause is told at once");
         wait_until(|| second_dir(broker).trouble.contains("missing or not mounted"));
         assert_eq!(second_dir(broker).error_code, ErrorCode::KafkaStorageError.code());
         assert!(!self.path("b").exists(), "nothing is made in its place");
