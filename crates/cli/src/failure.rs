@@ -15,7 +15,20 @@ pub(crate) struct Exit(pub(crate) u8);
 
 /// The exit code of a command; reports its error. A reader that went away (`| head`) is no error.
 pub(crate) fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
-    ExitCode::from(report(outcome))
+    ExitCode::from(report(outcome.map_err(about_tls)))
+}
+
+/// What hangs up in the handshake of TLS does run: the advice to start a broker would mislead.
+fn about_tls(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref::<client::ClientError>() {
+        Some(client::ClientError::Unreachable(reason)) if reason.contains("handshake of TLS") => {
+            anyhow::anyhow!(
+                "no broker answers: {reason}\n  hint: a listener without TLS takes security.protocol=PLAINTEXT or \
+             SASL_PLAINTEXT; -b names another one"
+            )
+        }
+        _ => error,
+    }
 }
 
 /// The same for one of Kafka's scripts, which do not tell mistakes of the caller apart.
@@ -89,6 +102,20 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_where_nobody_listens_a_broker_is_to_be_started() {
+        let told = |reason: &str| about_tls(client::ClientError::Unreachable(reason.into()).into());
+        let plain = told("the peer closed the connection during the handshake of TLS");
+        let text = plain.to_string();
+        assert!(text.contains("=PLAINTEXT") && !text.contains("running"), "{text}");
+        assert_eq!(hint(&plain), None);
+        assert!(
+            hint(&told("Connection refused"))
+                .unwrap()
+                .contains("gracchus dev")
+        );
+    }
 
     #[test]
     fn a_reader_that_went_away_is_found_under_any_context() {
