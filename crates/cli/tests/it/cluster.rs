@@ -113,6 +113,7 @@ fn a_cluster_outlives_the_node_that_it_began_with() {
             .exists()
     );
     let removed = cluster.tell(&["remove", "1"]);
+    assert!(removed.contains("broker 1 is empty\n"), "{removed}");
     assert!(
         removed.ends_with(&format!("The cluster serves {second}\n")),
         "{removed}"

@@ -32,6 +32,9 @@ pub(crate) struct DrainArgs {
     /// Return once the cluster has been asked
     #[arg(long, group = "instead")]
     no_wait: bool,
+    /// Whether the caller goes on to stop the broker and remove it, so that nobody is told to.
+    #[arg(skip)]
+    pub(crate) is_part_of_removal: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -66,7 +69,15 @@ pub(super) async fn run(args: DrainArgs) -> anyhow::Result<()> {
     if args.no_wait {
         return output::done(format, &goes_on, &json!({ "broker": id, "draining": true }));
     }
-    until_signal(follow(&client, format, id, left(&look, id)), &goes_on).await
+    let at_the_end = match args.is_part_of_removal {
+        true => format!("broker {id} is empty"),
+        false => format!("broker {id} is empty; stop it, and `gracchus broker remove {id}` removes it"),
+    };
+    until_signal(
+        follow(&client, format, id, left(&look, id), &at_the_end),
+        &goes_on,
+    )
+    .await
 }
 
 fn take_as_drained(look: &mut Look, id: i32) {
@@ -82,7 +93,13 @@ fn left(look: &Look, id: i32) -> Left {
     }
 }
 
-async fn follow(client: &Client, format: Format, id: i32, at_first: Left) -> anyhow::Result<()> {
+async fn follow(
+    client: &Client,
+    format: Format,
+    id: i32,
+    at_first: Left,
+    at_the_end: &str,
+) -> anyhow::Result<()> {
     let mut watch = Watch::new(format, &format!("draining broker {id}"), "replicas", at_first);
     let (mut was_heard, mut stuck) = (false, 0);
     loop {
@@ -90,11 +107,9 @@ async fn follow(client: &Client, format: Format, id: i32, at_first: Left) -> any
         let left = left(&look, id);
         if left.steps == 0 {
             drop(watch);
-            let sentence =
-                format!("broker {id} is empty; stop it, and `gracchus broker remove {id}` removes it");
             return output::done(
                 format,
-                &sentence,
+                at_the_end,
                 &json!({ "broker": id, "replicas": 0, "blocked": [] }),
             );
         }

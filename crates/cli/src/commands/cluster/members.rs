@@ -152,7 +152,10 @@ async fn broker(what: &str, id: i32, servers: &str) -> anyhow::Result<()> {
         #[command(subcommand)]
         command: BrokerCommand,
     }
-    let line = Line::try_parse_from(["broker", what, id.to_string().as_str(), "-b", servers])?;
+    let mut line = Line::try_parse_from(["broker", what, id.to_string().as_str(), "-b", servers])?;
+    if let BrokerCommand::Drain(drain) = &mut line.command {
+        drain.is_part_of_removal = true;
+    }
     brokers::run(line.command).await
 }
 
