@@ -74,8 +74,29 @@ fn print_plan(format: Format, plan: &Plan, balancer: &str) -> anyhow::Result<()>
     let mut lines = vec![format!("steps: {}; to copy: {}", plan.steps.len(), size(bytes))];
     lines.extend(blocked_lines(&plan.blocked));
     lines.extend(waits.map(|why| format!("nothing is evened out while {why}")));
-    lines.push(balancer.to_owned());
+    lines.push(below_steps(balancer, plan.steps.len()));
     lines
         .iter()
         .try_for_each(|line| output::line(&output::harmless(line)))
+}
+
+/// What the balancer says is of its last round, and of what it does unasked: it must not deny the steps above it.
+fn below_steps(balancer: &str, steps: usize) -> String {
+    match balancer.strip_suffix("has nothing to do") {
+        Some(who) if steps > 0 => format!("{who}has not begun by itself; without --plan it is asked to"),
+        _ => balancer.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_with_steps_does_not_end_with_nothing_to_do() {
+        let (idle, stopped) = ("the balancer has nothing to do", "the balancer is stopped");
+        assert!(below_steps(idle, 2).starts_with("the balancer has not begun by itself;"));
+        assert_eq!(below_steps(idle, 0), idle);
+        assert_eq!(below_steps(stopped, 2), stopped);
+    }
 }
