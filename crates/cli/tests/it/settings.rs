@@ -58,7 +58,11 @@ fn a_setting_is_made_explained_and_taken_back() {
         explained.starts_with("max.message.bytes of topic t is 7000\n"),
         "{explained}"
     );
-    for words in ["all brokers, set while they ran", "1048588", "holds at once"] {
+    for words in [
+        "all brokers, in the cluster's metadata",
+        "1048588",
+        "holds at once",
+    ] {
         assert!(explained.contains(words), "{words}: {explained}");
     }
 }

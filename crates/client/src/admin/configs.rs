@@ -114,7 +114,7 @@ pub enum ConfigSource {
     Topic,
     /// Set for the broker while it ran.
     Broker,
-    /// Set for all brokers while they ran.
+    /// Set for all brokers: by an administrator, or by the controller itself, as `min.insync.replicas` is.
     AllBrokers,
     /// The broker's file, or its environment.
     File,
@@ -150,7 +150,7 @@ impl ConfigSource {
         match self {
             ConfigSource::Topic => "topic",
             ConfigSource::Broker => "broker, set while it ran",
-            ConfigSource::AllBrokers => "all brokers, set while they ran",
+            ConfigSource::AllBrokers => "all brokers, in the cluster's metadata",
             ConfigSource::File => "broker's file or environment",
             ConfigSource::Default => "built in",
             ConfigSource::Logger => "broker's log",
