@@ -16,6 +16,7 @@ mod shared_map;
 mod topic;
 mod units;
 mod uuid;
+mod words;
 
 pub use error_code::ErrorCode;
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
@@ -28,3 +29,4 @@ pub use topic::{
 };
 pub use units::{in_units, java_double};
 pub use uuid::{ParseUuidError, Uuid};
+pub use words::counted;

@@ -17,6 +17,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use model::counted;
 use parking_lot::Mutex;
 use quorum::raft::VoterNode;
 use tokio::net::{TcpListener, TcpStream};
@@ -164,7 +165,8 @@ impl Progress {
         });
         let behind = behind.count();
         self.was_in_sync.store(behind == 0, Ordering::Relaxed);
-        (behind > 0).then(|| format!("catching up: {behind} partitions are not in sync"))
+        let are = if behind == 1 { "is" } else { "are" };
+        (behind > 0).then(|| format!("catching up: {} {are} not in sync", counted(behind, "partition")))
     }
 }
 

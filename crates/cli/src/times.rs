@@ -5,6 +5,7 @@ use std::fmt;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
+use model::counted;
 
 /// What [`parse`] takes, for messages.
 pub(crate) const EXPECTED: &str = "-15m, 14:30, 2026-12-17T14:30, with or without a zone such as Z or +01:00, or @SECONDS or @MILLISECONDS since 1970";
@@ -147,12 +148,11 @@ impl fmt::Display for Distance {
         else {
             return f.write_str("now");
         };
-        let count = (seconds + size / 2) / size;
-        let plural = if count == 1 { "" } else { "s" };
+        let count = counted((seconds + size / 2) / size, unit);
         if self.0.is_negative() {
-            write!(f, "{count} {unit}{plural} ago")
+            write!(f, "{count} ago")
         } else {
-            write!(f, "in {count} {unit}{plural}")
+            write!(f, "in {count}")
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use model::counted;
 use storage::Shutdown;
 
 pub(super) use model::in_units;
@@ -49,10 +50,6 @@ impl Replicas {
         let named = offline.join(", ");
         tracing::error!("clients are refused at partitions that are offline: {named}{more}");
     }
-}
-
-fn counted(number: usize, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use super::support::{Node, free_address};
 fn a_broker_that_starts_is_ready_once_its_copies_are_in_sync() {
     let unreachable = [("advertised.listeners", "PLAINTEXT://127.0.0.1:1")];
     for (of_leader, expected) in [
-        (&unreachable[..], "\ncatching up: 1 partitions are not in sync\n"),
+        (&unreachable[..], "\ncatching up: 1 partition is not in sync\n"),
         (&[], "\nready\n"),
     ] {
         let http = free_address();

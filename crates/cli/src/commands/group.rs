@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal as _};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use client::{Client, ClientError, CommittedOffset, GroupDescription, GroupMember, ListedGroup, OffsetSpec};
-use model::TopicPartition;
+use model::{TopicPartition, counted};
 use serde_json::json;
 
 use super::partitions;
@@ -311,9 +311,8 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
         } else {
             let keeping = Keeping::of(&client, group).await?;
             let offsets = keeping.offsets(&client, group).await?.1.len();
-            let plural = if offsets == 1 { "" } else { "s" };
             (
-                format!("would delete group {group} with {offsets} offset{plural}"),
+                format!("would delete group {group} with {}", counted(offsets, "offset")),
                 json!({ "would_delete": group, "offsets": offsets }),
             )
         };
@@ -563,10 +562,10 @@ pub(super) fn head(group: &GroupDescription, lag: i64) -> String {
         &output::harmless(&group.assignor)
     };
     let mut page = format!(
-        "group {}: {}, {} members, assignor {assignor}, coordinator {} ({}), lag {lag}\n",
+        "group {}: {}, {}, assignor {assignor}, coordinator {} ({}), lag {lag}\n",
         output::harmless(&group.id),
         group.state,
-        group.members.len(),
+        counted(group.members.len(), "member"),
         group.coordinator.id,
         group.coordinator.address(),
     );

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use client::{ClientError, Consumer, ConsumerConfig, OffsetSpec, Producer};
+use model::counted;
 use serde_json::{Value, json};
 
 use crate::bar::{Bar, Unit};
@@ -149,8 +150,8 @@ impl Throughput {
 
     fn sentence(self, did: &str) -> String {
         format!(
-            "{did} {} records in {:.2} s: {:.0} records/s, {:.1} MB/s, {:.2} s of this client's CPU per million\n",
-            self.records,
+            "{did} {} in {:.2} s: {:.0} records/s, {:.1} MB/s, {:.2} s of this client's CPU per million\n",
+            counted(self.records, "record"),
             self.elapsed.as_secs_f64(),
             self.per_second(self.records),
             self.per_second(self.bytes) / 1e6,
@@ -278,9 +279,10 @@ impl ProduceArgs {
 
 /// A run with failures does not end well.
 fn refuse_failed(failed: u64, first: Option<ClientError>) -> anyhow::Result<()> {
+    let records = counted(failed, "record");
     match first {
-        Some(error) => Err(anyhow::Error::from(error).context(format!("{failed} records failed, the first"))),
-        None if failed > 0 => anyhow::bail!("{failed} records failed"),
+        Some(error) => Err(anyhow::Error::from(error).context(format!("{records} failed, the first"))),
+        None if failed > 0 => anyhow::bail!("{records} failed"),
         None => Ok(()),
     }
 }
@@ -397,15 +399,15 @@ impl LatencyArgs {
         bar.clear();
         if measured.acknowledged.count() == 0 && measured.failed > 0 {
             anyhow::bail!(
-                "nothing was measured: none of {} records was written",
-                measured.failed
+                "nothing was measured: none of {} was written",
+                counted(measured.failed, "record")
             );
         }
         self.tell(&measured, rate)?;
         let (acknowledged, arrived) = (measured.acknowledged.count(), measured.arrived.count());
         if arrived < acknowledged {
-            let lost = acknowledged - arrived;
-            anyhow::bail!("{lost} records were acknowledged and did not arrive");
+            let lost = counted(acknowledged - arrived, "acknowledged record");
+            anyhow::bail!("{lost} did not arrive");
         }
         refuse_failed(measured.failed, None)
     }
@@ -421,7 +423,10 @@ impl LatencyArgs {
             "arrived_ms": latency_json(arrived),
         });
         let table = latency_table(&[("acknowledged", acknowledged), ("arrived", arrived)]);
-        let page = format!("{} records at {rate} a second\n{table}", acknowledged.count());
+        let page = format!(
+            "{} at {rate} a second\n{table}",
+            counted(acknowledged.count(), "record")
+        );
         output::either(self.cluster.output, &page, &json)
     }
 }

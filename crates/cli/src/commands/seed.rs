@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use client::{Client, ClientConfig, CreateMode, NewTopic, Producer, ProducerConfig};
-use model::ErrorCode;
+use model::{ErrorCode, counted};
 use serde_json::{Map, Value};
 
 use super::record_input::LineFormat;
@@ -107,9 +107,11 @@ impl Seed {
         }
         let kept = match kept {
             0 => String::new(),
+            1 => "; 1 was there already".to_owned(),
             kept => format!("; {kept} were there already"),
         };
-        Ok(format!("\nmade {made} topics with {records} records{kept}\n"))
+        let (made, records) = (counted(made, "topic"), counted(records, "record"));
+        Ok(format!("\nmade {made} with {records}{kept}\n"))
     }
 }
 

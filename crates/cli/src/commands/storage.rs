@@ -7,6 +7,7 @@ use std::sync::Arc;
 use broker::Repairs;
 use broker::format::{FormatError, FormatOptions, IfFormatted, InitialControllers, format, new_id};
 use clap::{Args, Subcommand};
+use model::counted;
 use security::Secret;
 use storage::{Disk, MetaProperties, RealDisk, Shutdown, has_journal, is_left_in_order};
 
@@ -187,8 +188,10 @@ fn report(repairs: &Repairs) -> String {
     let done = match repairs.logs {
         0 => "there was nothing to repair".to_owned(),
         logs => format!(
-            "repaired {logs} logs: {} bytes cut off behind their last sound batch, {} brought back from the journal",
-            repairs.cut_bytes, repairs.replayed_bytes
+            "repaired {}: {} cut off behind their last sound batch, {} brought back from the journal",
+            counted(logs, "log"),
+            counted(repairs.cut_bytes, "byte"),
+            repairs.replayed_bytes
         ),
     };
     let left: String = repairs.left.iter().map(|line| format!("  {line}\n")).collect();

@@ -8,7 +8,7 @@ use client::{
     NewTopic, PartitionDescription, Reassignment, TopicDescription,
 };
 use model::config::validate_topic_configs;
-use model::{ErrorCode, TopicPartition};
+use model::{ErrorCode, TopicPartition, counted};
 use serde_json::{Value, json};
 
 use super::moves::places::{Reassignments, copies, reassignments_if_told};
@@ -299,7 +299,7 @@ async fn alter_command(args: AlterArgs) -> anyhow::Result<()> {
     }
     done.extend(
         args.partitions
-            .map(|partitions| format!("has {partitions} partitions now")),
+            .map(|partitions| format!("has {} now", counted(partitions, "partition"))),
     );
     let sentence = format!("topic {} {}", args.name, done.join(", and "));
     let json = json!({ "topic": args.name, "partitions": args.partitions, "settings": names });

@@ -65,7 +65,7 @@ fn a_cluster_goes_on_with_its_data_whatever_was_done_to_its_nodes() {
     let servers = cluster.servers.clone();
     let on = |arguments: &[&str]| run(&[arguments, &["-b", &servers]].concat(), "");
     on(&["topic", "create", "kept"]).ok();
-    assert_eq!(on(&["cluster", "health"]).ok(), "well: 1 brokers, 1 partitions\n");
+    assert_eq!(on(&["cluster", "health"]).ok(), "well: 1 broker, 1 partition\n");
     assert!(on(&["cluster", "info"]).ok().contains(&servers));
 
     assert_eq!(cluster.tell(&["kill", "1"]), "killed node 1\n");
@@ -125,7 +125,7 @@ fn a_cluster_outlives_the_node_that_it_began_with() {
     );
     // It waits only some seconds for the controller.
     let health = || run_connected(&["cluster", "health", "-b", &second], "").out;
-    assert!((0..20).any(|_| health() == "well: 1 brokers, 1 partitions\n"));
+    assert!((0..20).any(|_| health() == "well: 1 broker, 1 partition\n"));
     let (code, said, folder) = cluster.stop();
     assert!(code == Some(0) && said.contains("node 2 was added"), "{said}");
     assert_eq!(Cluster::start(folder, &[]).servers, second);

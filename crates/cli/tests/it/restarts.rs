@@ -239,7 +239,7 @@ fn the_lost_come_back(nodes: &mut Nodes, generation: &str) {
         strays += usize::from(names.any(is_stray));
     }
     assert!(strays > 0);
-    let is_well = |done: &Done| done.out == "well: 3 brokers, 1 partitions\n";
+    let is_well = |done: &Done| done.out == "well: 3 brokers, 1 partition\n";
     nodes.ask_until(1, "cluster health", is_well);
 }
 

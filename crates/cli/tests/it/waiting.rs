@@ -207,9 +207,9 @@ fn who_watches_a_cluster_is_told_of_each_change_until_a_signal() {
     let mut lines = BufReader::new(watch.stdout.take().unwrap())
         .lines()
         .map(Result::unwrap);
-    assert_eq!(lines.next().unwrap(), "well: 1 brokers, 0 partitions");
+    assert_eq!(lines.next().unwrap(), "well: 1 broker, 0 partitions");
     dev.run(&["topic", "create", "t"]).ok();
-    assert_eq!(lines.next().unwrap(), "well: 1 brokers, 1 partitions");
+    assert_eq!(lines.next().unwrap(), "well: 1 broker, 1 partition");
     terminate(&watch);
     assert_eq!(lines.next(), None);
     assert!(watch.wait().unwrap().success());

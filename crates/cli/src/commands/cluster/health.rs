@@ -8,11 +8,10 @@ use client::{
     Client, ClientError, ClusterDescription, LogDirDescription, PartitionDescription, Reassignment,
     TopicDescription,
 };
-use model::TopicPartition;
+use model::{TopicPartition, counted};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::commands::moves::partitions;
 use crate::commands::moves::places::{Reassignments, copies, reassignments_if_told};
 use crate::commands::topic::{ClusterArgs, configs_of, still_there};
 use crate::exit::LEFT_TO_SEE_TO;
@@ -234,8 +233,9 @@ impl Health {
     fn report(&self) -> String {
         let verdict = if self.is_well() { "well: " } else { "" };
         let mut report = format!(
-            "{verdict}{} brokers, {} partitions\n",
-            self.brokers, self.partitions
+            "{verdict}{}, {}\n",
+            counted(self.brokers, "broker"),
+            counted(self.partitions, "partition")
         );
         if self.is_without_controller {
             report += "  no controller answers: nothing can be changed, and brokers that are not there may not be named\n";
@@ -262,7 +262,7 @@ impl Health {
         if self.moving > 0 {
             report += &format!(
                 "  moving: {}; `gracchus partition moves` shows how far\n",
-                partitions(self.moving)
+                counted(self.moving, "partition")
             );
         }
         if !self.single_copy.is_empty() {
@@ -445,7 +445,7 @@ mod tests {
     fn a_cluster_with_all_its_copies_is_well_whatever_minimum_it_asks_for() {
         let health = judged(&[], &[&[1, 2, 3]], 5);
         assert!(health.is_well());
-        assert_eq!(health.report(), "well: 3 brokers, 1 partitions\n");
+        assert_eq!(health.report(), "well: 3 brokers, 1 partition\n");
         assert!(!judged(&[2], &[&[1, 2, 3]], 1).is_well());
     }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use broker::config::{Endpoint, NodeConfig};
 use clap::Args;
 use client::{Client, ClientConfig};
+use model::counted;
 use rustix::process::{Pid, Signal};
 use tokio::time::sleep;
 
@@ -76,9 +77,9 @@ impl UpArgs {
         let dir = self.data_dir.display();
         if self.count.is_some_and(|count| usize::from(count) != known.len()) {
             let text = format!(
-                "{dir} has a cluster of {} nodes; leave the number out to go on with it (`gracchus cluster add` makes it \
+                "{dir} has a cluster of {}; leave the number out to go on with it (`gracchus cluster add` makes it \
                  larger), or name another folder with -d",
-                known.len()
+                counted(known.len(), "node")
             );
             return Err(Usage(text).into());
         }
@@ -120,23 +121,26 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
     let mut is_ready = false;
     loop {
         tokio::select! {
-            biased;
-            _ = signals.stopped() => break,
-            () = &mut ready, if !is_ready => {
-                is_ready = true;
-                output::line(&servers.join(","))?;
-                eprintln!("{} nodes serve; Ctrl-C stops them", nodes.len());
-            }
-            () = sleep(TICK) => {
-                follow(dir, &mut watched);
-                let ended = look(&mut watched);
-                if let Some(failed) = ended.filter(|_| !is_ready) {
-                    let last_words = failed.last_words();
-                    stop(&mut watched).await;
-                    anyhow::bail!("{last_words}");
-                }
-            }
+                    biased;
+                    _ = signals.stopped() => break,
+                    () = &mut ready, if !is_ready => {
+                        is_ready = true;
+                        output::line(&servers.join(","))?;
+                        match nodes.len() {
+        1 => eprintln!("1 node serves; Ctrl-C stops it"),
+        count => eprintln!("{count} nodes serve; Ctrl-C stops them"),
         }
+                    }
+                    () = sleep(TICK) => {
+                        follow(dir, &mut watched);
+                        let ended = look(&mut watched);
+                        if let Some(failed) = ended.filter(|_| !is_ready) {
+                            let last_words = failed.last_words();
+                            stop(&mut watched).await;
+                            anyhow::bail!("{last_words}");
+                        }
+                    }
+                }
     }
     follow(dir, &mut watched);
     stop(&mut watched).await;

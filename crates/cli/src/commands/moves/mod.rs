@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use client::{Client, FactorChange};
-use model::{ErrorCode, TopicPartition};
+use model::{ErrorCode, TopicPartition, counted};
 use serde_json::{Value, json};
 
 use super::topic::{ClusterArgs, ids};
@@ -24,7 +24,6 @@ use crate::output;
 use crate::signals::until_signal;
 use places::{Disks, described, disks_of, send_to_dirs, serving, topics_of};
 use plan::{Assignment, Plan};
-pub(crate) use running::partitions;
 use running::{Move, Moves};
 use wish::Wish;
 
@@ -78,7 +77,7 @@ pub(crate) async fn run_move(args: MoveArgs) -> anyhow::Result<()> {
     }
     begin(&client, &current, &changes).await?;
     let names: Vec<String> = changes.replicas.keys().map(ToString::to_string).collect();
-    let count = partitions(names.len());
+    let count = counted(names.len(), "partition");
     if args.no_wait {
         let sentence = format!("began to move {count}; `gracchus partition moves` shows how far they are");
         return output::done(format, &sentence, &json!({ "moving": names }));
@@ -117,7 +116,7 @@ fn show(format: Format, current: &Assignment, changes: &Plan) -> anyhow::Result<
         vec![partition.to_string(), from, places.join(",")]
     };
     let rows: Vec<Vec<String>> = changes.replicas.iter().map(row).collect();
-    let count = partitions(rows.len());
+    let count = counted(rows.len(), "partition");
     if !rows.is_empty() {
         output::text(&output::table(&["PARTITION", "FROM", "TO"], rows))?;
     }
@@ -171,7 +170,7 @@ async fn reassign(
         lines.is_empty(),
         "refused for {} of {}:\n  {}",
         lines.len(),
-        partitions(outcomes.len()),
+        counted(outcomes.len(), "partition"),
         lines.join("\n  ")
     );
     Ok(())

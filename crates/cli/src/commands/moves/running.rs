@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use client::{Client, ClientError, PartitionDescription, Reassignment};
-use model::TopicPartition;
+use model::{TopicPartition, counted};
 
 use super::places::{Disks, described, serving, topics_of};
 use crate::args::Format;
@@ -185,7 +185,7 @@ pub(super) async fn wait(
                 for line in watch.news(&moves, Instant::now()) {
                     bar.say(&line);
                 }
-                bar.note(&format!("{} to go", partitions(moves.len())));
+                bar.note(&format!("{} to go", counted(moves.len(), "partition")));
                 bar.set(watch.total().saturating_sub(left(&moves)), watch.total());
             }
             Err(error) if error.is_retriable() => bar.say(&format!("{error}; trying again")),
@@ -194,11 +194,6 @@ pub(super) async fn wait(
         tokio::time::sleep(pause).await;
         pause = PAUSE.min(pause * 2);
     }
-}
-
-/// `1 partition`, `2 partitions`.
-pub(crate) fn partitions(count: usize) -> String {
-    format!("{count} partition{}", if count == 1 { "" } else { "s" })
 }
 
 fn left(moves: &Moves) -> u64 {

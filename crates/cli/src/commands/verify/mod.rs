@@ -7,10 +7,9 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use client::Client;
-use model::TopicPartition;
+use model::{TopicPartition, counted};
 use serde_json::{Value, json};
 
-use super::moves::partitions;
 use super::moves::places::{Described, topics_of};
 use super::partition::{Selected, selected};
 use super::partitions::bounds;
@@ -56,8 +55,9 @@ pub(crate) async fn run(args: VerifyArgs) -> anyhow::Result<()> {
     };
     let same = chosen.keys().filter(is_same).count();
     lines.push(format!(
-        "all copies are the same in {same} of {}, over {offsets} offsets",
-        partitions(chosen.len())
+        "all copies are the same in {same} of {}, over {}",
+        counted(chosen.len(), "partition"),
+        counted(offsets, "offset")
     ));
     let listed = |found: &BTreeMap<TopicPartition, String>| -> Vec<Value> {
         let found = found.iter();
