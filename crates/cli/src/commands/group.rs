@@ -444,7 +444,7 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     ];
     output::found(args.cluster.output, &columns, rows.collect(), &values.collect())?;
     match (args.execute, needs_yes) {
-        (true, _) => {}
+        (true, _) => eprintln!("moved group {}", args.group),
         (false, true) => eprintln!("nothing was changed; the same command with --execute --yes does it"),
         (false, false) => say_not_executed(),
     }

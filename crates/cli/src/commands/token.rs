@@ -137,8 +137,10 @@ async fn expire(args: ExpireArgs) -> anyhow::Result<()> {
         token.expires_ms = client.expire_token(&token.hmac, args.after).await?;
     }
     show(&args.cluster, &[token])?;
-    if !args.execute {
-        say_not_executed();
+    match (args.execute, args.after) {
+        (true, None) => eprintln!("ended token {}", args.id),
+        (true, Some(_)) => eprintln!("set the end of token {}", args.id),
+        (false, _) => say_not_executed(),
     }
     Ok(())
 }

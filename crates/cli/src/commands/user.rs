@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use client::{Client, CredentialChange, CredentialDescription};
-use model::ErrorCode;
+use model::{ErrorCode, counted};
 use security::Secret;
 use security::credential::{ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
 use serde_json::json;
@@ -243,7 +243,9 @@ async fn remove(mut args: RemoveArgs) -> anyhow::Result<()> {
                 .await?;
         }
     }
-    show(&args.cluster, &users)
+    show(&args.cluster, &users)?;
+    eprintln!("removed {}", counted(users.len(), "user"));
+    Ok(())
 }
 
 #[cfg(test)]

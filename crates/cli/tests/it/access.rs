@@ -83,6 +83,13 @@ impl Secured {
         self.run("admin", line, "").ok()
     }
 
+    /// Runs it once: it succeeds, and says so in these words.
+    #[track_caller]
+    fn does(&self, who: &str, line: &str, words: &str) {
+        let done = self.run(who, line, "");
+        assert!(done.code == 0 && done.err.contains(words), "{line}: {done:?}");
+    }
+
     /// Runs it until it ends with a code and says these words: a change takes a moment to arrive.
     #[track_caller]
     fn until(&self, who: &str, line: &str, code: i32, words: &str) -> Done {
@@ -121,7 +128,7 @@ fn a_secured_node_serves_those_who_may_and_tells_the_others_why_not() {
             .err
             .contains("--execute")
     );
-    node.admin("user remove alice --execute");
+    node.does("admin", "user remove alice --execute", "removed 1 user\n");
     node.until("alice", "topic list", 1, "authentication with");
 }
 
@@ -181,7 +188,7 @@ fn rules_decide(node: &Secured) {
             .contains("--execute")
     );
     assert!(node.admin("acl list --topic orders").contains("deny"));
-    node.admin("acl remove alice --deny --execute");
+    node.does("admin", "acl remove alice --deny --execute", "removed ");
     node.until(
         "admin",
         "acl check alice --operation read --topic orders",
@@ -205,8 +212,7 @@ fn tokens_stand_for_their_owner(node: &Secured) {
     );
     node.until("alice", "kafka-delegation-tokens --describe", 0, password);
     node.run("alice", &format!("token renew {id} --for 1h"), "").ok();
-    node.run("alice", &format!("token expire {id} --execute"), "")
-        .ok();
+    node.does("alice", &format!("token expire {id} --execute"), "ended token ");
     node.until("token", "topic list", 1, "authentication with");
 }
 

@@ -7,6 +7,7 @@ use model::acl::{
     CLUSTER_NAME, Filter, Host, Operation, PatternFilter, PatternType, Permission, Resource, ResourceType,
     Rule, WILDCARD,
 };
+use model::counted;
 use serde_json::{Value, json};
 
 use super::group::say_not_executed;
@@ -367,7 +368,10 @@ async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     let filters: Vec<Filter> = rules.iter().map(Filter::from).collect();
-    show(args.cluster.output, &client.delete_acls(&filters).await?)
+    let removed = client.delete_acls(&filters).await?;
+    show(args.cluster.output, &removed)?;
+    eprintln!("removed {}", counted(removed.len(), "rule"));
+    Ok(())
 }
 
 fn show(format: Format, rules: &[Rule]) -> anyhow::Result<()> {
