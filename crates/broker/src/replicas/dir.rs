@@ -373,7 +373,7 @@ impl HostedDir {
         }
     }
 
-    /// The bytes of the file system, and those that can still be written; `None` where the system does not tell.
+    /// The bytes of the file system, and those that can still be written.
     pub(super) fn room(&self) -> io::Result<(u64, u64)> {
         let space = Space::of(self.log_dir.path())?;
         Ok((space.total, space.free))

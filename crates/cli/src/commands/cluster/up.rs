@@ -121,26 +121,26 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
     let mut is_ready = false;
     loop {
         tokio::select! {
-                    biased;
-                    _ = signals.stopped() => break,
-                    () = &mut ready, if !is_ready => {
-                        is_ready = true;
-                        output::line(&servers.join(","))?;
-                        match nodes.len() {
-        1 => eprintln!("1 node serves; Ctrl-C stops it"),
-        count => eprintln!("{count} nodes serve; Ctrl-C stops them"),
-        }
-                    }
-                    () = sleep(TICK) => {
-                        follow(dir, &mut watched);
-                        let ended = look(&mut watched);
-                        if let Some(failed) = ended.filter(|_| !is_ready) {
-                            let last_words = failed.last_words();
-                            stop(&mut watched).await;
-                            anyhow::bail!("{last_words}");
-                        }
-                    }
+            biased;
+            _ = signals.stopped() => break,
+            () = &mut ready, if !is_ready => {
+                is_ready = true;
+                output::line(&servers.join(","))?;
+                match nodes.len() {
+                    1 => eprintln!("1 node serves; Ctrl-C stops it"),
+                    count => eprintln!("{count} nodes serve; Ctrl-C stops them"),
                 }
+            }
+            () = sleep(TICK) => {
+                follow(dir, &mut watched);
+                let ended = look(&mut watched);
+                if let Some(failed) = ended.filter(|_| !is_ready) {
+                    let last_words = failed.last_words();
+                    stop(&mut watched).await;
+                    anyhow::bail!("{last_words}");
+                }
+            }
+        }
     }
     follow(dir, &mut watched);
     stop(&mut watched).await;
