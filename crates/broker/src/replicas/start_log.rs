@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use model::counted;
 use storage::Shutdown;
 
 pub(super) use model::in_units;
@@ -25,6 +26,7 @@ impl Replicas {
             };
             let room = dir
                 .room()
+                .ok()
                 .map_or_else(String::new, |(_, free)| format!(", {} free", in_units(free)));
             tracing::info!("{path}: {partitions}, {left}{room}");
         }
@@ -48,10 +50,6 @@ impl Replicas {
         let named = offline.join(", ");
         tracing::error!("clients are refused at partitions that are offline: {named}{more}");
     }
-}
-
-fn counted(number: usize, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]
