@@ -107,7 +107,8 @@ impl<'a> Change<'a> {
     }
 
     /// A reassignment ends when all that it adds are in sync, enough would be without those that it removes, and one of
-    /// them is there to lead.
+    /// them is there to lead. One that lowers the replication factor waits for all that stay: else it would delete a copy
+    /// that is in sync, and keep one that is not (KAFKA-15665, KAFKA-19975).
     fn complete_reassignment(&mut self) {
         let target = &self.target;
         if !target.is_moving() {
@@ -116,7 +117,10 @@ impl<'a> Change<'a> {
         let mut completed = target.clone();
         completed.remove_replicas(&target.removing_replicas);
         completed.adding_replicas.clear();
-        let enough = self.context.min_insync_replicas(&self.topic.name, &completed);
+        let enough = match target.adding_replicas.len() < target.removing_replicas.len() {
+            true => completed.replicas.len(),
+            false => self.context.min_insync_replicas(&self.topic.name, &completed),
+        };
         let (isr, mut added) = (&completed.isr, target.adding_replicas.iter());
         if isr.len() >= enough
             && added.all(|broker| isr.contains(broker))

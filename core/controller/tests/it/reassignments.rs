@@ -37,7 +37,7 @@ show t
 }
 
 #[test]
-fn another_order_and_fewer_replicas_need_no_copy_but_enough_in_sync() {
+fn another_order_and_fewer_replicas_need_no_copy_but_all_that_stay_in_sync() {
     check(
         3,
         "
@@ -56,9 +56,38 @@ move t 1,3
     t: 1 leads, in sync 1 2, removing 2
 minimum t 1
     set
-    t: 1 leads, in sync 1
+show t
+    on 1 3 2, leader epoch 0, 1 moving
+propose 1 t 1,2,3
+    accepted
+    t: 1 leads, in sync 1 3
 show t
     on 1 3, leader epoch 1, 0 moving
+",
+    );
+}
+
+#[test]
+fn a_move_that_keeps_the_factor_waits_for_the_minimum_and_no_more() {
+    check(
+        4,
+        "
+topic t 1,2,3 min.insync.replicas=3
+    t: 1 leads, in sync 1 2 3
+propose 1 t 1,2
+    accepted
+    t: 1 leads, in sync 1 2, eligible 3
+move t 1,3,4
+    taken
+    t: 1 leads, in sync 1 2, eligible 3, adding 4, removing 2
+propose 1 t 1,2,4
+    accepted
+    t: 1 leads, in sync 1 2 4, adding 4, removing 2
+minimum t 2
+    set
+    t: 1 leads, in sync 1 4
+show t
+    on 1 3 4, leader epoch 1, 0 moving
 ",
     );
 }
