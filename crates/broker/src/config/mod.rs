@@ -48,6 +48,7 @@ pub use node::{
     Durability, FetchConfig, GroupsConfig, LogsConfig, MetadataLogConfig, NetworkConfig, NodeConfig,
     ProducersConfig, QuotasConfig, TopicsConfig,
 };
+pub(crate) use node::{dir_called, whole_path};
 pub use of_listener::ListenerConfig;
 pub use openings::Opening;
 pub use reader::ConfigErrors;

@@ -25,7 +25,7 @@ use crate::dispatch::Versions;
 use model::BrokerId;
 use model::config::{NOT_ENFORCED, Value};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Everything a node is told at its start.
 #[derive(Clone)]
@@ -518,12 +518,24 @@ fn log_dirs(reader: &Reader<'_>) -> Vec<PathBuf> {
     }
     let mut dirs: Vec<PathBuf> = Vec::new();
     for dir in given {
-        if dir.is_empty() || dirs.iter().any(|other| other.as_os_str() == dir.as_str()) {
+        if dir.is_empty() || dir_called(&dirs, Path::new(&dir)).is_some() {
             reader.wrong(key, &dir, "each must be a directory, named once");
         }
         dirs.push(PathBuf::from(dir));
     }
     dirs
+}
+
+/// A directory as clients are told of it: from the root, and without spare slashes. Tools compare these as texts.
+pub(crate) fn whole_path(dir: &Path) -> PathBuf {
+    let whole = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
+    whole.components().collect()
+}
+
+/// The one of some directories that a name means, whether that is as it was configured or as clients are told.
+pub(crate) fn dir_called<'a>(dirs: &'a [PathBuf], name: &Path) -> Option<&'a PathBuf> {
+    let name = whole_path(name);
+    dirs.iter().find(|dir| whole_path(dir) == name)
 }
 
 /// `*` means all of them.
@@ -533,13 +545,13 @@ fn cordoned_log_dirs(reader: &Reader<'_>, log_dirs: &[PathBuf]) -> Vec<PathBuf> 
     if given == ["*"] {
         return log_dirs.to_vec();
     }
-    let cordoned: Vec<PathBuf> = given.into_iter().map(PathBuf::from).collect();
-    for dir in cordoned.iter().filter(|dir| !log_dirs.contains(dir)) {
-        reader.wrong(
-            KEY,
-            &dir.display().to_string(),
-            "each must be one of log.dirs, or * for all of them",
-        );
+    let mut cordoned = Vec::new();
+    for name in given {
+        if let Some(dir) = dir_called(log_dirs, Path::new(&name)) {
+            cordoned.push(dir.clone());
+        } else {
+            reader.wrong(KEY, &name, "each must be one of log.dirs, or * for all of them");
+        }
     }
     cordoned
 }
@@ -717,6 +729,19 @@ mod tests {
         assert!(error(&[("max.connections.per.ip.overrides", "localhost")]).contains("address:number"));
         assert!(error(&[("group.min.session.timeout.ms", "9000000")]).contains("must not exceed"));
         assert!(error(&[("connections.max.idle.ms", "x")]).contains("whole number"));
+    }
+
+    // KAFKA-20901.
+    #[test]
+    fn a_directory_is_the_same_by_each_of_its_names() {
+        let whole = std::env::current_dir().unwrap().join("near");
+        let cordons = format!("{},/b", whole.display());
+        let given = settings(&[("log.dirs", "./near,/b/,/c"), ("cordoned.log.dirs", &cordons)]);
+        let config = NodeConfig::from_properties(given).unwrap();
+        assert_eq!(config.cordoned_log_dirs, config.log_dirs[..2]);
+        assert_eq!(whole_path(&config.log_dirs[0]).as_os_str(), whole.as_os_str());
+        assert_eq!(whole_path(Path::new("/a//b/")).to_str(), Some("/a/b"));
+        assert!(error(&[("log.dirs", "/a,/a/")]).contains("named once"));
     }
 
     #[test]

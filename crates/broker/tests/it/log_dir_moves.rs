@@ -91,3 +91,26 @@ fn a_throttled_move_is_described_outlives_a_restart_and_ends_when_the_throttle_d
     assert_eq!(places(&mut client), [(to, false, false)]);
     assert!(end > 12);
 }
+
+#[test]
+fn directories_are_told_and_taken_by_their_whole_paths() {
+    let root = tempfile::tempdir().unwrap();
+    let dirs = ["a", "b"].map(|name| root.path().join(name).display().to_string());
+    // Up to the root from wherever the test runs, and down again.
+    let here = std::env::current_dir().unwrap();
+    let near = "../".repeat(here.components().count()) + dirs[0].trim_start_matches('/');
+    let node = Node::start(&[("log.dirs", &format!("{near},{}//", dirs[1]))]);
+    fill(&node, &[1]);
+    let mut client = node.connect();
+    let described = client.call(5, &DescribeLogDirsRequest::default());
+    let told: Vec<String> = described
+        .results
+        .iter()
+        .map(|dir| dir.log_dir.to_string())
+        .collect();
+    assert_eq!(told, [here.join(&near).display().to_string(), dirs[1].clone()]);
+    for to in [0, 1, 0] {
+        assert_eq!(ask(&mut client, "t", &told[to]), Some(ErrorCode::None));
+        wait_until(|| places(&mut client) == [(to, false, false)]);
+    }
+}

@@ -4,7 +4,7 @@
 //! to lie where it does stays there, and its move is cancelled. For one that is not here the directory is remembered.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use ::metadata::Image;
@@ -15,6 +15,7 @@ use wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirsResponse as Response,
 };
 
+use crate::config::dir_called;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::replicas::MoveRefused;
 
@@ -42,7 +43,12 @@ impl Handler for AlterReplicaLogDirs {
     }
 
     fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
-        let paths: Vec<PathBuf> = request.dirs.iter().map(|dir| PathBuf::from(&*dir.path)).collect();
+        let configured = |name: &Path| {
+            let known = dir_called(&node.config.log_dirs, name);
+            known.cloned().unwrap_or_else(|| name.to_owned())
+        };
+        let names = request.dirs.iter().map(|dir| Path::new(&*dir.path));
+        let paths: Vec<PathBuf> = names.map(configured).collect();
         // A partition that is named twice goes where it was named last.
         let mut asked = BTreeMap::new();
         for (dir, path) in request.dirs.iter().zip(&paths) {

@@ -17,6 +17,7 @@ use wire::messages::describe_log_dirs::{
     DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 
+use crate::config::whole_path;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::handlers::{Refusable, Refusal};
 use crate::replicas::{DirContent, FutureContent};
@@ -82,10 +83,11 @@ impl Handler for DescribeLogDirs {
 }
 
 fn add_future(results: &mut [DescribeLogDirsResult], future: &FutureContent) {
+    let path = whole_path(&future.dir);
     let mut working = results
         .iter_mut()
         .filter(|dir| dir.error_code == ErrorCode::None.code());
-    let Some(dir) = working.find(|dir| Path::new(&*dir.log_dir) == future.dir.as_path()) else {
+    let Some(dir) = working.find(|dir| Path::new(&*dir.log_dir) == path.as_path()) else {
         return;
     };
     let (name, partition_index) = (&*future.partition.topic, future.partition.partition);
@@ -132,7 +134,7 @@ fn result(dir: DirContent, cordoned: &[PathBuf]) -> DescribeLogDirsResult {
             Some(_) => ErrorCode::None.code(),
             None => ErrorCode::KafkaStorageError.code(),
         },
-        log_dir: dir.path.display().to_string().into(),
+        log_dir: whole_path(&dir.path).display().to_string().into(),
         topics: topics.collect(),
         total_bytes,
         usable_bytes,
