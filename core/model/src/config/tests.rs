@@ -122,6 +122,8 @@ fn values_are_read_in_their_types() {
     for (text, good) in [
         ("*", true),
         ("0:1,1:2", true),
+        (",0:1,,1:2,", true),
+        ("*,", false),
         ("", true),
         ("0", false),
         ("0:a", false),

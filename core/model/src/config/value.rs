@@ -207,13 +207,14 @@ fn whole_number(valid: &Valid, least: i64, most: i64) -> String {
     }
 }
 
+/// Items may be empty: tools join new ones to a list that was empty, with a comma.
 fn are_throttled_replicas(items: &[String]) -> bool {
     let is_pair = |item: &String| {
         item.split_once(':').is_some_and(|(partition, broker)| {
             partition.parse::<u32>().is_ok() && broker.parse::<u32>().is_ok()
         })
     };
-    matches!(items, [star] if star == "*") || items.iter().all(is_pair)
+    matches!(items, [star] if star == "*") || items.iter().all(|item| item.is_empty() || is_pair(item))
 }
 
 /// As Kafka writes the value: what a description of the configuration shows.
