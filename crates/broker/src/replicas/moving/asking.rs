@@ -93,14 +93,17 @@ impl Replicas {
         }
         let target = self.working_dir(|dir| dir.log_dir().path() == path);
         let target = target.ok_or(MoveRefused::DirOffline)?;
-        if !self.takes_replicas(&target) {
-            return Err(MoveRefused::Cordoned);
-        }
         let hosted = {
             let topics = self.topics();
             let topic = topics.by_name(&partition.topic);
             topic.and_then(|topic| topic.partitions.get(&partition.partition).cloned())
         };
+        // A move out of a cordoned directory can be cancelled: that brings nothing there.
+        let is_cancel = matches!(&hosted, Some(Hosted::Online(it))
+            if it.dir().id() == target.id() && self.moves.state.lock().move_of(it).is_some());
+        if !is_cancel && !self.takes_replicas(&target) {
+            return Err(MoveRefused::Cordoned);
+        }
         match hosted {
             Some(Hosted::Online(hosted)) => self.move_hosted(&hosted, &target),
             Some(Hosted::Offline) => Err(MoveRefused::Offline),

@@ -221,6 +221,17 @@ fn a_partition_that_is_not_here_yet_is_made_where_it_was_asked_for() {
 }
 
 #[test]
+fn a_move_out_of_a_cordoned_directory_can_be_cancelled() {
+    let scene = Scene::new(&[]);
+    scene.fixture.replicas().cordoned.store(Arc::new(vec![FIRST]));
+    scene.ask("orders", &scene.dirs[1]).unwrap();
+    assert_eq!(scene.ask("orders", &scene.dirs[0]), Ok(()));
+    scene.wait_until_over();
+    assert!(folders(&scene.dirs[1]).is_empty());
+    assert_eq!(scene.orders().dir().id(), FIRST);
+}
+
+#[test]
 fn an_older_folder_is_kept_aside_and_one_whose_copy_is_not_the_log_yet_is_served() {
     let mut scene = Scene::new(&[]);
     *scene.orders().cleaner.lock() = super::super::cleaner::CleanerMark::Taken;
