@@ -57,6 +57,8 @@ pub(super) struct Errands {
     next_call: Option<i64>,
     /// So many have failed in a row.
     failures: u32,
+    /// What the last one failed to begin of topics that were new to the group.
+    unbegun: Partitions,
 }
 
 impl ShareGroup {
@@ -139,12 +141,8 @@ impl ShareGroup {
         let mut initialize = BTreeMap::new();
         if self.members() > 0 {
             for (topic, lacking) in &known.initializing {
-                initialize.extend(
-                    lacking
-                        .partitions
-                        .iter()
-                        .map(|index| ((*topic, *index), NOT_BEGUN)),
-                );
+                let partitions = lacking.partitions.iter().map(|index| (*topic, *index));
+                initialize.extend(partitions.map(|it| (it, self.first_offset(&known, it))));
             }
         }
         // Apache Kafka has a partition in both while its offset is altered. Begun anew, it would lose that.
@@ -163,6 +161,15 @@ impl ShareGroup {
             initialize,
             all_partitions(catalog, known.deleting.keys().copied()),
         )
+    }
+
+    /// Where a partition begins. `share.auto.offset.reset` is for topics that are new to the group: in a partition that is
+    /// added later it would pass over what was written before the first fetch (case 74). The log does not tell such a one
+    /// from one that the coordinator before has failed to begin: then too much is delivered rather than too little.
+    fn first_offset(&self, known: &StatePartitions, partition: PartitionId) -> i64 {
+        let is_added =
+            known.initialized.contains_key(&partition.0) && !self.own.errands.unbegun.contains(&partition);
+        if is_added { 0 } else { NOT_BEGUN }
     }
 
     /// Offsets change only while nobody reads.
@@ -265,6 +272,8 @@ impl ShareGroup {
         let failures = self.own.errands.failures;
         self.own.errands = Errands::default();
         if !setbacks.is_empty() {
+            let is_unbegun = |it: &PartitionId| errand.initialize.get(it) == Some(&NOT_BEGUN);
+            self.own.errands.unbegun = setbacks.keys().copied().filter(is_unbegun).collect();
             self.own.errands.failures = failures.saturating_add(1);
             self.own.errands.next_call = Some(context.now.after(PAUSE_MS << failures.min(PAUSE_DOUBLINGS)));
         }

@@ -205,9 +205,26 @@ fn a_partition_is_assigned_only_once_it_has_state_and_the_next_coordinator_sees_
     groups.pass(0);
     assert!(!groups.shard.awaits(&lost));
     let errand = fetch(&mut groups);
-    assert_eq!(errand.initialize, [((T, 2), NOT_BEGUN)].into());
+    assert_eq!(errand.initialize, [((T, 2), 0)].into());
     report(&mut groups, &errand, None);
     assert_eq!(beat(&mut groups, "a", 4, ""), "5 [0, 1, 2] in 5000");
+}
+
+#[test]
+fn case_74_only_partitions_that_are_added_to_a_topic_of_the_group_begin_at_their_first_record() {
+    let (mut groups, _, topics) = stage();
+    beat(&mut groups, "a", 0, "t");
+    let first = fetch(&mut groups);
+    assert_eq!(
+        first.initialize,
+        [((T, 0), NOT_BEGUN), ((T, 1), NOT_BEGUN)].into()
+    );
+    report(&mut groups, &first, Some(Setback::Unanswered));
+    topics.grow("t", 1);
+    groups.pass(1_000);
+    beat(&mut groups, "a", 2, "");
+    let second = fetch(&mut groups);
+    assert_eq!(second.initialize, [((T, 0), NOT_BEGUN), ((T, 2), 0)].into());
 }
 
 #[test]
