@@ -166,6 +166,12 @@ fn decide_as_of(
             state_epoch,
             start_offset,
         } => {
+            // The errand that has begun this state, once more.
+            let is_again =
+                |it: &Kept| (it.sum.group_log_end, it.sum.state.state_epoch) == (group_log_end, state_epoch);
+            if group_log_end != NO_END && kept.is_some_and(is_again) {
+                return Ok(None);
+            }
             // State that stays as it is belongs to the later request from now on.
             let claimed = kept.filter(|kept| kept.sum.group_log_end < group_log_end);
             let begun = initialize(kept, state_epoch, start_offset)?.map(Arc::new);

@@ -485,6 +485,17 @@ fn requests_that_come_late_bring_back_nothing_that_is_done_with() {
     assert_eq!(ask(&mut states, 0, &begin(2, NOT_BEGUN)), Ok(state));
 }
 
+#[test]
+fn an_errand_that_comes_twice_takes_nothing_back_from_state_that_was_just_written_whole() {
+    let (_, mut states, _) = stage();
+    let beginning = StateRequest::AsOf(7, begin(2, 0).into());
+    ask(&mut states, 0, &beginning).unwrap();
+    for offset in 0..4 {
+        ask(&mut states, 0, &acknowledge(2, 0, offset + 1, offset)).unwrap();
+    }
+    assert_eq!(ask(&mut states, 0, &beginning).unwrap().start_offset, 4);
+}
+
 /// What an errand asks about the first partition.
 fn part_of(errand: &Errand) -> StateRequest {
     let request = match errand.initialize.get(&(T, 0)) {
