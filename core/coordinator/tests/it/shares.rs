@@ -205,9 +205,26 @@ fn a_partition_is_assigned_only_once_it_has_state_and_the_next_coordinator_sees_
     groups.pass(0);
     assert!(!groups.shard.awaits(&lost));
     let errand = fetch(&mut groups);
-    assert_eq!(errand.initialize, [((T, 2), NOT_BEGUN)].into());
+    assert_eq!(errand.initialize, [((T, 2), 0)].into());
     report(&mut groups, &errand, None);
     assert_eq!(beat(&mut groups, "a", 4, ""), "5 [0, 1, 2] in 5000");
+}
+
+#[test]
+fn case_74_only_partitions_that_are_added_to_a_topic_of_the_group_begin_at_their_first_record() {
+    let (mut groups, _, topics) = stage();
+    beat(&mut groups, "a", 0, "t");
+    let first = fetch(&mut groups);
+    assert_eq!(
+        first.initialize,
+        [((T, 0), NOT_BEGUN), ((T, 1), NOT_BEGUN)].into()
+    );
+    report(&mut groups, &first, Some(Setback::Unanswered));
+    topics.grow("t", 1);
+    groups.pass(1_000);
+    beat(&mut groups, "a", 2, "");
+    let second = fetch(&mut groups);
+    assert_eq!(second.initialize, [((T, 0), NOT_BEGUN), ((T, 2), 0)].into());
 }
 
 #[test]
@@ -466,6 +483,17 @@ fn requests_that_come_late_bring_back_nothing_that_is_done_with() {
     assert_eq!(ask(&mut states, 0, &begin(2, 0)), Ok(state.clone()));
     assert_eq!(ask(&mut states, 0, &begin(2, 10)), Ok(state.clone()));
     assert_eq!(ask(&mut states, 0, &begin(2, NOT_BEGUN)), Ok(state));
+}
+
+#[test]
+fn an_errand_that_comes_twice_takes_nothing_back_from_state_that_was_just_written_whole() {
+    let (_, mut states, _) = stage();
+    let beginning = StateRequest::AsOf(7, begin(2, 0).into());
+    ask(&mut states, 0, &beginning).unwrap();
+    for offset in 0..4 {
+        ask(&mut states, 0, &acknowledge(2, 0, offset + 1, offset)).unwrap();
+    }
+    assert_eq!(ask(&mut states, 0, &beginning).unwrap().start_offset, 4);
 }
 
 /// What an errand asks about the first partition.
