@@ -196,7 +196,9 @@ impl<A: Accounts> ScramServer<A> {
         if last.nonce != challenge.nonce && !is_doubled {
             return Err(self.refusal("a final message with the nonce of another login"));
         }
-        if last.header != challenge.header.as_bytes() {
+        // franz-go before 1.22.3 leaves out whom it acts as, which can only be the user himself.
+        let is_shortened = last.header == b"n,," && challenge.header.starts_with("n,");
+        if last.header != challenge.header.as_bytes() && !is_shortened {
             return Err(self.refusal("a final message that repeats another header than the first had"));
         }
         let (mechanism, name) = (self.mechanism, challenge.name);

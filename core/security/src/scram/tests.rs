@@ -205,6 +205,15 @@ fn cve_2017_12610_nobody_acts_as_another_by_scram() {
 }
 
 #[test]
+fn the_final_header_may_leave_out_the_own_name_and_nothing_else() {
+    let signed = format!("c=biws,r={CLIENT_NONCE}{SERVER_NONCE}");
+    assert!(is_taken_signed("n,a=user,", &signed), "as old franz-go sends it");
+    for header in ["n,a=admin,", "y,a=user,", "y,,"] {
+        assert!(!is_taken_signed(header, &signed), "{header}");
+    }
+}
+
+#[test]
 fn cve_2024_56128_the_final_nonce_is_that_of_this_login() {
     let with = |nonce: &str| is_taken_signed("n,,", &format!("c=biws,r={nonce}"));
     let nonce = format!("{CLIENT_NONCE}{SERVER_NONCE}");
