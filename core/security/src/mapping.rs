@@ -1,5 +1,5 @@
-//! What the rules for the names in certificates and those for principals of Kerberos have in common: Java's replacements,
-//! and the flag behind them. Their grammars differ, and nothing is matched here.
+//! What the rules for the names in certificates and those for principals of Kerberos have in common: Java's patterns and
+//! replacements, and the flag behind them. Their grammars differ, and nothing is matched here.
 
 /// What the flag at the end of a rule does to a name; `None` for what is no flag.
 pub fn case(flag: &str) -> Option<fn(&str) -> String> {
@@ -9,6 +9,42 @@ pub fn case(flag: &str) -> Option<fn(&str) -> String> {
         "U" => Some(str::to_uppercase),
         _ => None,
     }
+}
+
+/// A pattern of Java or RE2/J in the words of the crate `regex`, which has no `\Q` and `\E`, takes the dash of `[\w-.]` for a
+/// range, and `\<` and `\>` for the ends of a word.
+pub fn pattern(mut rest: &str) -> String {
+    let mut text = String::new();
+    while let Some((before, after)) = rest.split_once('\\') {
+        text += before;
+        let mut letters = after.chars();
+        let escaped = letters.next();
+        rest = letters.as_str();
+        match escaped {
+            Some('Q') => {
+                let quoted;
+                (quoted, rest) = rest.split_once(r"\E").unwrap_or((rest, ""));
+                quoted.chars().for_each(|letter| push_plain(&mut text, letter));
+            }
+            Some(sign @ ('<' | '>')) => text.push(sign),
+            Some(class @ ('d' | 'D' | 's' | 'S' | 'w' | 'W')) if rest.starts_with('-') => {
+                text.extend(['\\', class, '\\']);
+            }
+            other => {
+                text.push('\\');
+                text.extend(other);
+            }
+        }
+    }
+    text + rest
+}
+
+/// Adds a letter that is to stand for itself.
+fn push_plain(pattern: &mut String, letter: char) {
+    if r"\.+*?()|[]{}^$#&-~".contains(letter) {
+        pattern.push('\\');
+    }
+    pattern.push(letter);
 }
 
 /// A replacement in the words of the crate `regex`, where `$1x` would name a group `1x`.
@@ -61,6 +97,19 @@ fn group<'t>(text: &'t str, groups: &[Option<&str>]) -> Option<(usize, &'t str)>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pattern_means_what_it_does_in_java() {
+        for (java, text) in [
+            (r"[\w-.][\d-]\s-", r"[\w\-.][\d\-]\s\-"),
+            (r"[\\w-z]\.-\w", r"[\\w-z]\.-\w"),
+            (r"\<a\>", "<a>"),
+            (r"\Qa.\w-<\E.\Q(", r"a\.\\w\-<.\("),
+            (r"\ü\", r"\ü\"),
+        ] {
+            assert_eq!(pattern(java), text, "{java}");
+        }
+    }
 
     #[test]
     fn a_replacement_names_only_groups_that_there_are() {

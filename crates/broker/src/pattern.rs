@@ -28,7 +28,7 @@ pub(crate) fn whole(pattern: &str) -> Option<Regex> {
 /// The same within other limits, and its width. Classes are those of ASCII, as in Java: those of Unicode take their memory
 /// before any limit is looked at.
 pub(crate) fn whole_within(pattern: &str, limits: &Limits) -> Option<(Regex, usize)> {
-    let pattern = &*unquoted(pattern);
+    let pattern = &*security::mapping::pattern(pattern);
     if pattern.len() > limits.text_bytes || asks_for_unicode(pattern) {
         return None;
     }
@@ -79,23 +79,6 @@ fn width(part: &Hir, floats: bool) -> usize {
     }
 }
 
-/// Spells out what stands between `\Q` and `\E`, as Java's `Pattern.quote` writes it.
-pub(crate) fn unquoted(mut rest: &str) -> String {
-    let mut plain = String::new();
-    while let Some((before, after)) = rest.split_once('\\') {
-        plain += before;
-        let escaped;
-        if let Some(quoted) = after.strip_prefix('Q') {
-            (escaped, rest) = quoted.split_once(r"\E").unwrap_or((quoted, ""));
-            plain += &regex::escape(escaped);
-        } else {
-            (escaped, rest) = after.split_at(after.ceil_char_boundary(1));
-            plain.extend(["\\", escaped]);
-        }
-    }
-    plain + rest
-}
-
 /// Whether it has the flag `u`, or `x`, whose comments could hide that. Apache Kafka's RE2/J knows neither.
 fn asks_for_unicode(pattern: &str) -> bool {
     let has_flag = |group: &str| {
@@ -144,6 +127,8 @@ mod tests {
         assert!(pattern.is_match(b"a") && pattern.is_match("b-ü".as_bytes()) && !pattern.is_match(b"ab"));
         let quoted = whole(r"\Qa.b\E.\\Q").unwrap();
         assert!(quoted.is_match(br"a.bc\Q") && !quoted.is_match(br"a-bc\Q"));
+        let dashed = whole(r"[\w-.]+\>").unwrap();
+        assert!(dashed.is_match(b"a-b.c>") && !dashed.is_match(b"a,b>"));
         let names: Vec<_> = (0..100).map(|number| format!("{number:-<30}.*")).collect();
         assert!(whole(&names.join("|")).is_some());
         for wrong in [

@@ -41,7 +41,7 @@ impl Rules {
             let (by, after) = until_slash(after)?;
             let (flag, after) = after.split_once(',').unwrap_or((after, ""));
             let whole = pattern::whole(wanted)?;
-            let anywhere = RegexBuilder::new(&pattern::unquoted(wanted))
+            let anywhere = RegexBuilder::new(&mapping::pattern(wanted))
                 .unicode(false)
                 .build()
                 .ok()?;
@@ -101,6 +101,10 @@ mod tests {
         assert_eq!(
             principal(&format!("{rules},DEFAULT"), "CN=x,O=z").unwrap(),
             "User:CN=x,O=z"
+        );
+        assert_eq!(
+            principal(r"RULE:^CN=([\w-.]+)$/$1/", "CN=svc-a.b").unwrap(),
+            "User:svc-a.b"
         );
         for wrong in ["RULE:a/b", "RULE:(/b/", "RULE:a/b/X", "default"] {
             assert!(Rules::parse(wrong).is_none(), "{wrong}");

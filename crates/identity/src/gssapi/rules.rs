@@ -70,12 +70,13 @@ impl Written {
         let (mut filter, mut substitution) = (None, None);
         if let Some(after) = rest.strip_prefix('(') {
             let (pattern, after) = after.split_once(')')?;
+            let pattern = mapping::pattern(pattern);
             (filter, rest) = (Some(Regex::new(&format!("^(?:{pattern})$")).ok()?), after);
         }
         if let Some(after) = rest.strip_prefix("s/") {
             let (from, after) = after.split_once('/')?;
             let (to, after) = after.split_once('/')?;
-            let from = Regex::new(from).ok()?;
+            let from = Regex::new(&mapping::pattern(from)).ok()?;
             let to = Replacement::of_java(to, &from.capture_names().collect::<Vec<_>>());
             let to = to.is_sound.then_some(to.text)?;
             substitution = Some((from, to, usize::from(!after.starts_with('g'))));
@@ -135,6 +136,7 @@ mod tests {
             "RULE:[2:$1.$2](app\\..*)s/app\\.(.*)/$1x/",
             "RULE:[2:$1](banana)s/a/o/g/U",
             "RULE:[1:$1@$0](.*@RAW)",
+            r"RULE:[1:$1@$0]([\w-.]+@A.B)s/\Q@A.B\E//",
             "DEFAULT",
         ];
         let rules = Rules::read(&rules.map(str::to_owned), "HOME").unwrap();
@@ -145,6 +147,7 @@ mod tests {
             ("banana/h@ANY", Some("BONONO")),
             ("kafka/h@HOME", Some("kafka")),
             ("bob@RAW", None),
+            ("svc-a@A.B", Some("svc-a")),
             ("admin@x@OTHER", None),
             ("a/b/c@HOME", None),
         ] {
