@@ -2,7 +2,11 @@
 
 use std::net::IpAddr;
 
-use security::der::{BOOLEAN, Der, Element, INTEGER, OCTETS, SEQUENCE, SET, TAGGED};
+use security::der::{BITS, BOOLEAN, Der, Element, INTEGER, OCTETS, SEQUENCE, SET, TAGGED};
+
+/// `digitalSignature` and `keyCertSign` in the first byte of a key's usages (RFC 5280, 4.2.1.3).
+const SIGNS: u8 = 0x80;
+const CERTIFIES: u8 = 0x04;
 
 /// A certificate of X.509, of any version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +28,8 @@ pub struct Certificate {
     /// Whether it may vouch for others.
     pub(super) is_authority: bool,
     pub(super) constrains_names: bool,
+    /// Whether its usages forbid its key to sign, as it must in a handshake.
+    pub(super) must_not_sign: bool,
 }
 
 /// A subject alternative name.
@@ -71,12 +77,15 @@ impl Certificate {
     }
 
     fn read_extensions(&mut self, mut all: Der<'_>) -> Option<()> {
+        let mut usages = u8::MAX;
         while !all.is_empty() {
             let mut extension = all.enter(SEQUENCE)?;
             let id = extension.oid()?;
             extension.take(BOOLEAN);
             let mut value = extension.enter(OCTETS)?;
             match id.as_str() {
+                // Behind the number of unused bits.
+                "2.5.29.15" => usages = value.take(BITS)?.get(1).copied().unwrap_or(0),
                 "2.5.29.17" => {
                     let mut names = value.enter(SEQUENCE)?;
                     while !names.is_empty() {
@@ -88,6 +97,8 @@ impl Certificate {
                 _ => {}
             }
         }
+        self.is_authority &= usages & CERTIFIES != 0;
+        self.must_not_sign = usages & SIGNS == 0;
         Some(())
     }
 }

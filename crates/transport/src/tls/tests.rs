@@ -244,6 +244,54 @@ async fn a_client_is_known_by_its_name_as_java_writes_it() {
     }
 }
 
+#[test]
+fn a_key_counts_only_for_what_its_certificate_allows() {
+    use rcgen::KeyUsagePurpose::{DigitalSignature, KeyCertSign, KeyEncipherment};
+    use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+
+    let made = |name: &str, is_authority: bool, usage: rcgen::KeyUsagePurpose| {
+        let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
+        params.distinguished_name.push(DnType::CommonName, name);
+        if is_authority {
+            params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        }
+        params.key_usages = vec![usage];
+        (params, KeyPair::generate().unwrap())
+    };
+    let pem = |certificate: rcgen::Certificate| write_pem("CERTIFICATE", certificate.der());
+    for (of_between, of_client, is_believed) in [
+        (KeyCertSign, DigitalSignature, true),
+        (DigitalSignature, DigitalSignature, false),
+        (KeyCertSign, KeyEncipherment, false),
+    ] {
+        let (root, root_key) = made("root", true, KeyCertSign);
+        let (between, between_key) = made("between", true, of_between);
+        let (own, own_key) = made("client", false, of_client);
+        let trusted = pem(root.self_signed(&root_key).unwrap());
+        let above = pem(between
+            .signed_by(&between_key, &Issuer::new(root, root_key))
+            .unwrap());
+        let chain = pem(own
+            .signed_by(&own_key, &Issuer::new(between, between_key))
+            .unwrap())
+            + &above;
+        let key = write_pem("PRIVATE KEY", &own_key.serialize_der());
+        let server = acceptor(&[
+            NODE[0],
+            NODE[1],
+            REQUIRED,
+            ("ssl.truststore.certificates", &*trusted),
+        ]);
+        let client = connector(&[
+            TRUST,
+            ("ssl.keystore.key", &*key),
+            ("ssl.keystore.certificate.chain", &*chain),
+        ]);
+        let told = server.gets_along_with(&client);
+        assert_eq!(told.is_ok(), is_believed, "{told:?}");
+    }
+}
+
 #[derive(Debug)]
 struct Pattern;
 

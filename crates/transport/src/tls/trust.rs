@@ -88,13 +88,14 @@ impl Trust {
         }
     }
 
-    /// What a certificate says, if it is believed. `by_chain` judges those that are neither here nor of version 1.
+    /// What a certificate says, if it is believed. `by_chain` judges those that are neither here nor of version 1, with
+    /// the authorities among the others: rustls does not ask what their keys are for.
     fn believe(
         &self,
         der: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         now: UnixTime,
-        by_chain: impl FnOnce() -> Result<(), Error>,
+        by_chain: impl FnOnce(&[CertificateDer<'_>]) -> Result<(), Error>,
     ) -> Result<Certificate, Error> {
         let certificate = parse(der)?;
         let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
@@ -117,7 +118,11 @@ impl Trust {
                 .issuer_of(der, &certificate)
                 .map(drop)
                 .ok_or(CertificateError::UnknownIssuer)?,
-            false => by_chain()?,
+            false => {
+                let mut between = others.to_vec();
+                between.retain(|other| parse(other).is_ok_and(|it| it.is_authority));
+                by_chain(&between)?;
+            }
         }
         Ok(certificate)
     }
@@ -136,12 +141,12 @@ impl Trust {
         others: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<Certificate, Error> {
-        self.believe(der, others, now, || {
+        self.believe(der, others, now, |between| {
             let parsed = ParsedCertificate::try_from(der)?;
             verify_server_cert_signed_by_trust_anchor(
                 &parsed,
                 &self.authorities,
-                others,
+                between,
                 now,
                 self.algorithms.all,
             )
@@ -311,9 +316,12 @@ impl ClientCertVerifier for OfClients {
         others: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.trust.believe(der, others, now, || {
+        self.trust.believe(der, others, now, |between| {
+            if parse(der)?.must_not_sign {
+                return Err(CertificateError::InvalidPurpose.into());
+            }
             let by_chain = self.by_chain.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-            by_chain.verify_client_cert(der, others, now).map(drop)
+            by_chain.verify_client_cert(der, between, now).map(drop)
         })?;
         Ok(ClientCertVerified::assertion())
     }
