@@ -150,7 +150,8 @@ impl fmt::Display for Obstacle {
             ),
             Obstacle::Offline => f.write_str(
                 "it has no leader to copy from; start a broker that holds it, or give up what only that one has with \
-                 `gracchus partition elect --unclean`, or delete its topic",
+                 `gracchus partition elect TOPIC:N --unclean` (where no other broker holds it, after `gracchus partition \
+                 move TOPIC:N --to BROKER --no-wait`), or delete its topic",
             ),
             Obstacle::NoTaker(brokers) => {
                 write!(f, "no broker can take it: {}; see to that, or add a broker", each(brokers))

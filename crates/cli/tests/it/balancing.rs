@@ -130,3 +130,32 @@ fn a_broker_that_is_emptied_by_hand_stays_empty_until_the_balancer_is_resumed() 
     on("cluster balance --resume").ok();
     until("it begins by itself", || column(&on, "replicas") == [4; 3]);
 }
+
+#[test]
+fn a_dead_broker_with_an_only_replica_is_emptied_by_what_its_drain_advises() {
+    let port = free_port().to_string();
+    let cluster = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port]);
+    let on = |line: &str| {
+        let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
+        run_connected(&words, "kept\n")
+    };
+    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    let is_done = |done: &Done| done.code == 0;
+    on("topic create solo --partitions 2 --replication-factor 1").ok();
+    until_it(&on, "partition move solo:0 --to 3", is_done);
+    until_it(&on, "partition move solo:1 --to 2", is_done);
+    on("produce solo --partition 1").ok();
+    cluster.tell(&["kill", "3"]);
+    until("broker 3 is down", || {
+        column(&on, "state") == ["up", "up", "down"]
+    });
+    until_it(&on, "broker drain 3", |done| {
+        done.code == 3 && done.out.contains("partition move TOPIC:N --to BROKER --no-wait")
+    });
+    until_it(&on, "partition move solo:0 --to 1 --no-wait", is_done);
+    until_it(&on, "partition elect solo:0 --unclean", is_done);
+    until_it(&on, "broker drain 3", is_done);
+    until_it(&on, "consume solo --from-beginning --until-end", |done| {
+        done.code == 0 && done.out == "kept\n"
+    });
+}
