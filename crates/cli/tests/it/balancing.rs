@@ -1,11 +1,12 @@
 //! `gracchus broker` and `gracchus cluster balance`, on three nodes.
 
+use std::io::{BufRead as _, BufReader};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::gracchus::{Done, free_port, run_connected};
+use crate::gracchus::{Done, begin, free_port, run_connected};
 
 fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(120);
@@ -158,4 +159,30 @@ fn a_dead_broker_with_an_only_replica_is_emptied_by_what_its_drain_advises() {
     until_it(&on, "consume solo --from-beginning --until-end", |done| {
         done.code == 0 && done.out == "kept\n"
     });
+}
+
+#[test]
+fn a_drain_that_crawls_names_the_throttle_that_was_forgotten() {
+    let port = free_port().to_string();
+    let cluster = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port]);
+    let on = |line: &str| {
+        let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
+        run_connected(&words, "kept\n")
+    };
+    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    on("topic create big --partitions 1 --replication-factor 1").ok();
+    until_it(&on, "partition move big --to 3", |done| done.code == 0);
+    on("perf produce big --records 5000 --size 1000").ok();
+    on("config set --topic big leader.replication.throttled.replicas=*").ok();
+    on("config set --broker 3 leader.replication.throttled.rate=1").ok();
+    until_it(&on, "config describe --broker 3", |done| {
+        done.out.contains("leader.replication.throttled.rate")
+    });
+    let mut drain = begin(&["broker", "drain", "3", "-b", &cluster.servers]);
+    let said = BufReader::new(drain.stderr.take().unwrap()).lines();
+    let throttle = "leader.replication.throttled.rate=1 on broker 3;";
+    let is_named = said.take(20).any(|line| line.unwrap().contains(throttle));
+    let _ = drain.kill();
+    drain.wait().unwrap();
+    assert!(is_named);
 }
