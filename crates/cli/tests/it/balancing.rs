@@ -186,3 +186,25 @@ fn a_drain_that_crawls_names_the_throttle_that_was_forgotten() {
     drain.wait().unwrap();
     assert!(is_named);
 }
+
+#[test]
+fn a_broker_that_is_listed_as_slow_keeps_its_replicas_and_leads_none() {
+    let port = free_port().to_string();
+    let cluster = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port]);
+    let on = |line: &str| {
+        let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
+        run_connected(&words, "")
+    };
+    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    on("topic create t --partitions 6 --replication-factor 3").ok();
+    until("all replicas", || column(&on, "replicas") == [6; 3]);
+    // As the balancer before this one would have left it.
+    on("config set --all-brokers balancer.slow.brokers=2").ok();
+    until("others lead", || {
+        column(&on, "leaders").get(1).is_some_and(|led| *led == 0)
+    });
+    until("it is shown", || {
+        column(&on, "state").get(1).is_some_and(|it| *it == "up,slow")
+    });
+    until("nothing has moved", || column(&on, "replicas") == [6; 3]);
+}
