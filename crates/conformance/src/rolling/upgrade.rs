@@ -4,7 +4,7 @@
 //! Wanted: until the upgrade is finalised either version starts on what the other has left, also after a kill and with all
 //! that the new one can put into the metadata; finalising is refused while a node runs the previous one; afterwards that one
 //! refuses to start, and starts again once it is undone. Nothing acknowledged is lost. Where both versions have the same
-//! formats there is nothing to finalise, and the row says so.
+//! formats neither is refused, and the row says so.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -69,10 +69,15 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
     run.roll(&[1, 2], &previous, End::Stop)?;
     run.roll(&[0], &this, End::Kill)?;
     run.roll(&[1], &this, End::Stop)?;
-    let differs = !run.tool("upgrade finalize --dry-run")?.status.success();
+    let was_refused = !run.tool("upgrade finalize --dry-run")?.status.success();
     run.roll(&[2], &this, End::Stop)?;
+    let differs = run.finalise_and_undo()?;
+    ensure!(
+        differs == was_refused,
+        "the previous version refuses a finalised cluster: {differs}; finalising was refused while it ran: {was_refused}"
+    );
     let finalised = match differs {
-        true => run.finalise_and_undo()?,
+        true => "refused once finalised, started again once undone",
         false => "both have the same formats",
     };
 
@@ -133,7 +138,8 @@ impl Run {
         self.must("partition move moved --replication-factor 3")
     }
 
-    fn finalise_and_undo(&mut self) -> Result<&'static str> {
+    /// Yields whether the previous version refused to start meanwhile.
+    fn finalise_and_undo(&mut self) -> Result<bool> {
         self.must("upgrade finalize")?;
         let (previous, this) = (self.previous.clone(), self.this.clone());
         let node = self.three.node(0)?;
@@ -141,15 +147,18 @@ impl Run {
         node.stop()?;
         node.hand_to(&previous);
         let refusal = node.start().err().map(|error| error.to_string());
-        ensure!(
-            refusal.as_ref().is_some_and(|said| said.contains(TOO_OLD)),
-            "the previous version does not refuse a finalised cluster: {refusal:?}"
-        );
+        match &refusal {
+            Some(said) => ensure!(
+                said.contains(TOO_OLD),
+                "the previous version does not start: {said}"
+            ),
+            None => _ = node.stop()?,
+        }
         node.hand_to(&this);
         node.start()?;
         wait_until_whole(&this, &self.three.bootstrap())?;
         self.must("upgrade undo")?;
         self.roll(&[0, 1, 2], &previous, End::Stop)?;
-        Ok("refused once finalised, started again once undone")
+        Ok(refusal.is_some())
     }
 }

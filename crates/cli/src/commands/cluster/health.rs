@@ -242,6 +242,7 @@ impl Health {
         );
         if self.is_without_controller {
             report += "  no controller answers: nothing can be changed, and brokers that are not there may not be named\n";
+            report += "  start the controllers that are down; if most are gone for good, see `gracchus quorum recover --help`\n";
         }
         if !self.fenced.is_empty() {
             let ids = output::joined(&self.fenced, ", ");
