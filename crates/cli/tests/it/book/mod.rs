@@ -119,7 +119,7 @@ fn commands_that_are_not_run_are_understood() {
         let words: Vec<&str> = command.split(' ').collect();
         match words.as_slice() {
             ["gracchus", _, ..] => !is_understood(&terminal, command),
-            ["cargo", "xtask", chore, ..] => !chores.contains(&format!("\"{chore}\"")),
+            ["cargo", "xtask", chore, ..] => !chores.contains(&format!("\n  {chore} ")),
             _ => false,
         }
     });
