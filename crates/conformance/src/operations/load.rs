@@ -11,14 +11,17 @@ use crate::layout::patiently;
 use crate::rolling::{Client, make_topic};
 
 /// What franz-go tells its application when its coordinator is dead, and not replaced yet. It joins again by itself.
-const DEAD_COORDINATOR: &str = "unable to join group session: unable to dial";
+const DEAD_COORDINATOR: [&str; 2] = [
+    "unable to join group session: unable to dial",
+    "unable to join group session: broker closed the connection",
+];
 
 /// The clients, each with how many of its broken promises were handed on.
 pub(super) struct Load(Vec<(Client, usize)>);
 
 /// Whether a library only says that a node is dead, which no cluster can spare it where one is killed.
 pub(super) fn tells_of_a_kill(broken: &Broken) -> bool {
-    broken.anomaly == Anomaly::Error && broken.what.contains(DEAD_COORDINATOR)
+    broken.anomaly == Anomaly::Error && DEAD_COORDINATOR.iter().any(|it| broken.what.contains(it))
 }
 
 /// The 99th percentile of the time from sending to acknowledgement, in milliseconds.

@@ -559,8 +559,8 @@ impl World {
                 topic_partition: TopicPartition::new(topic.name.clone(), index),
             };
             let is_gone = |id: &BrokerId| self.node(*id).is_some_and(|node| node.is_in_lost_dir(it));
-            let nobody_may_lead = it.isr.is_empty() && it.eligible_leader_replicas.is_empty();
-            let is_lost = nobody_may_lead && it.last_known_elr.iter().any(is_gone);
+            let heirs = [&it.isr[..], &it.eligible_leader_replicas, &it.last_known_elr].concat();
+            let is_lost = it.leader.is_none() && !heirs.is_empty() && heirs.iter().all(is_gone);
             (is_lost && self.witness.count(&key) == 0).then_some(key.topic_partition)
         })
     }
