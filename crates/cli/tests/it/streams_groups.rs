@@ -178,6 +178,11 @@ fn the_script_deletes_only_internal_topics_of_an_empty_group_and_only_when_told(
     assert_eq!(lags[1..], ["app app-x-repartition 0 0", "app in 0 3"]);
     let members = app.script("--describe --members --group app").ok();
     assert!(members.contains("ACTIVE: 0:[0]; 1:[0];"), "{members}");
+    // Unlike those of other groups, these tables have no empty line before them.
+    for table in ["--offsets", "--members", "--state"] {
+        let text = app.script(&format!("--describe {table} --group app")).ok();
+        assert!(text.starts_with("GROUP "), "{text}");
+    }
 
     let all = ["app-x-changelog", "app-x-repartition", "in", "other-changelog"];
     let reset = "--reset-offsets --group app --input-topic in --to-offset 2";

@@ -22,7 +22,7 @@ pub(super) fn state(streams: &StreamsGroupDescription, parsed: &Parsed) -> Strin
         .at_least("TARGET-ASSIGNMENT-EPOCH", 25, |_| dash(assigned))
         .only_if(is_verbose)
         .fixed("#MEMBERS", 0, |it| it.members.len())
-        .page(Align::Ragged)
+        .text(Align::Ragged)
 }
 
 pub(super) fn members(streams: &StreamsGroupDescription, parsed: &Parsed) -> String {
@@ -45,7 +45,7 @@ pub(super) fn members(streams: &StreamsGroupDescription, parsed: &Parsed) -> Str
             let target = is_verbose.then(|| tasks("TARGET-", &it.target));
             tasks("", &it.tasks) + &target.unwrap_or_default()
         })
-        .page(Align::Ragged)
+        .text(Align::Ragged)
 }
 
 /// `ACTIVE: 0:[0,1]; 1:[0]; STANDBY: 1:[1]; `
@@ -91,5 +91,5 @@ pub(super) async fn offsets(
         .at_least("LOG-END-OFFSET", 15, |it| dash(it.end))
         .only_if(is_verbose)
         .fixed("OFFSET-LAG", 0, |it| dash(it.lag()))
-        .page(Align::Ragged))
+        .text(Align::Ragged))
 }
