@@ -101,10 +101,12 @@ pub(super) fn excerpt(results: &Results, file: &Path, only: &str) -> String {
     machine(&mut page, results);
     page.push('\n');
     let verdicts = results.verdicts.iter();
-    goals(
-        &mut page,
-        verdicts.filter(|verdict| results.rows.contains_key(&verdict.row)),
-    );
+    let mut verdicts = verdicts
+        .filter(|it| results.rows.contains_key(&it.row))
+        .peekable();
+    if verdicts.peek().is_some() {
+        goals(&mut page, verdicts);
+    }
     page.push_str("## Row by row\n\n");
     for row in ROWS {
         table(&mut page, results, row);

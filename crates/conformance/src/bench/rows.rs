@@ -431,7 +431,7 @@ pub(super) const ROWS: &[Row] = &[
     },
     Row {
         name: "replicas-30000",
-        title: "three nodes with 10,000 partitions of three replicas, all led by one node: until they are made and each has a record; memory and CPU of the three together while idle; until the others serve all after that node is told to stop, and after it is killed, counted from the earliest moment at which its session can end, which is up to 500 ms too much; from the start of all three until all is in sync",
+        title: "three nodes that are not warmed up, with 10,000 partitions of three replicas, all led by one node: until they are made and each has a record; memory and CPU of the three together while idle; until the others serve all after that node is told to stop, and after it is killed, counted from the earliest moment at which its session can end, which is up to 500 ms too much; from the start of all three until all is in sync",
         work: Work::Solo(replicas::many),
         who: DURABLE_AND_KAFKA,
     },
