@@ -1,7 +1,7 @@
 //! The image that requests are answered from.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
 use metadata::{Delta, Image};
@@ -21,6 +21,8 @@ pub(crate) struct MetadataCache {
     acls_changed: AtomicI64,
     /// Until when no controller fences this broker, by the steady clock.
     session_end_ms: AtomicI64,
+    /// The images with changes of partitions that are committed, and that this node has not acted on yet.
+    pub(super) changes_ahead: AtomicUsize,
 }
 
 impl MetadataCache {
@@ -33,6 +35,7 @@ impl MetadataCache {
             topics_changed: AtomicI64::new(image.position.offset.0),
             acls_changed: AtomicI64::new(image.position.offset.0),
             session_end_ms: AtomicI64::new(i64::MAX),
+            changes_ahead: AtomicUsize::new(0),
             image: ArcSwap::new(image),
         }
     }
@@ -75,6 +78,11 @@ impl MetadataCache {
     /// Whether others may have taken over what the image says that this broker leads.
     pub(crate) fn may_be_deposed(&self, steady_ms: i64) -> bool {
         steady_ms >= self.session_end_ms.load(Ordering::Relaxed) && self.image().cluster.brokers().count() > 1
+    }
+
+    /// Whether partitions have changed in a way that this node has yet to act on, so that others may lead them by now.
+    pub(crate) fn is_overtaken(&self) -> bool {
+        self.changes_ahead.load(Ordering::Relaxed) > 0 && self.image().cluster.brokers().count() > 1
     }
 
     /// Waits until an image is published for which something holds, and yields it.

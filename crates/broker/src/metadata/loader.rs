@@ -56,6 +56,7 @@ enum Task {
 #[derive(Clone)]
 pub(crate) struct Loader {
     tasks: Sender<Task>,
+    cache: Arc<MetadataCache>,
     is_installed: Arc<AtomicBool>,
     thread: Arc<Mutex<Option<JoinHandle<()>>>>,
 }
@@ -64,14 +65,14 @@ impl Loader {
     /// Starts the thread. Until [`Loader::install`] it tells the cache alone.
     pub(crate) fn start(cache: Arc<MetadataCache>, halt: &Arc<Halt>) -> std::io::Result<Loader> {
         let (sender, tasks) = channel();
-        let halt = halt.clone();
+        let (halt, published) = (halt.clone(), cache.clone());
         let thread = std::thread::Builder::new()
             .name("metadata-loader".to_owned())
             .spawn(move || {
                 // Without it this node acts on nothing any more.
                 let _guard = halt.on_panic("metadata-loader");
                 let mut running = Running {
-                    cache,
+                    cache: published,
                     halt: halt.clone(),
                     watcher: None,
                     listeners: None,
@@ -80,6 +81,7 @@ impl Loader {
             })?;
         Ok(Loader {
             tasks: sender,
+            cache,
             is_installed: Arc::default(),
             thread: Arc::new(Mutex::new(Some(thread))),
         })
@@ -87,6 +89,8 @@ impl Loader {
 
     /// Has everybody act on what was committed, then answers.
     pub(crate) fn load(&self, committed: Option<Box<Committed>>, answers: Vec<Answer>) {
+        let changes = committed.as_deref().map_or(0, changes_of_partitions);
+        self.cache.changes_ahead.fetch_add(changes, Ordering::Relaxed);
         // Answers that are dropped, with a thread that ended, say so themselves.
         let _ = self.tasks.send(Task::Load(committed, answers));
     }
@@ -153,7 +157,9 @@ impl Running {
             match tasks.recv_timeout(AGAIN) {
                 Ok(Task::Load(committed, answers)) => {
                     if let Some(committed) = committed {
+                        let changes = changes_of_partitions(&committed);
                         self.publish(committed.image, &committed.delta);
+                        self.cache.changes_ahead.fetch_sub(changes, Ordering::Relaxed);
                     }
                     answers.into_iter().for_each(|answer| answer(Ok(())));
                 }
@@ -229,6 +235,11 @@ impl Running {
     }
 }
 
+/// 1 where there are any.
+fn changes_of_partitions(committed: &Committed) -> usize {
+    usize::from(!committed.delta.topics.is_empty())
+}
+
 /// For who reads the log: since when others lead what a broker led.
 fn tell_of_fenced(before: &Image, now: &Image, delta: &Delta) {
     let serves = |image: &Image, id| image.cluster.broker(id).is_some_and(|broker| !broker.fenced);
@@ -236,5 +247,29 @@ fn tell_of_fenced(before: &Image, now: &Image, delta: &Delta) {
         if serves(before, *id) && !serves(now, *id) {
             tracing::info!("broker {id} serves no more: it was silent for too long, or it stops");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_of_partitions_is_ahead_until_it_is_acted_on() {
+        let cache = Arc::new(MetadataCache::new(Arc::default()));
+        let loader = Loader::start(cache.clone(), &Arc::default()).unwrap();
+        let (go_on, held) = channel::<()>();
+        loader.watch(Box::new(move |_, _| _ = held.recv()));
+        let mut changed = Delta::default();
+        changed.partition_changed(Uuid([1; 16]), &"orders".into(), 0);
+        for delta in [changed, Delta::default()] {
+            let image = Image::default();
+            loader.load(Some(Box::new(Committed { image, delta })), Vec::new());
+        }
+        assert_eq!(cache.changes_ahead.load(Ordering::Relaxed), 1);
+        drop(go_on);
+        loader.settle();
+        assert_eq!(cache.changes_ahead.load(Ordering::Relaxed), 0);
+        loader.stop();
     }
 }

@@ -54,7 +54,7 @@ impl Node {
             Err(refused) => {
                 let code = match refused.code() {
                     // As the broker says it: what seems to be missing may be at a leader that this one has not heard of.
-                    ErrorCode::OutOfOrderSequenceNumber if self.session_end_ms <= now_ms => {
+                    ErrorCode::OutOfOrderSequenceNumber if self.may_be_deposed(now_ms) => {
                         ErrorCode::NotLeaderOrFollower
                     }
                     code => code,
@@ -62,6 +62,11 @@ impl Node {
                 self.answer(ticket, Answer::Produced(Err(code)));
             }
         }
+    }
+
+    /// Whether its session has ended, or partitions have changed in a way that it has yet to act on.
+    fn may_be_deposed(&self, now_ms: i64) -> bool {
+        self.session_end_ms <= now_ms || self.to_load.iter().any(|it| !it.delta.topics.is_empty())
     }
 
     /// A produce that waited has ended.

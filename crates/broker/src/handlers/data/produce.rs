@@ -287,7 +287,8 @@ impl Append {
                     // What seems to be missing may be at a leader that this one has not heard of; and clients take that
                     // error for fatal.
                     Err(AppendRefused::Log(AppendError::OutOfOrderSequence { .. }))
-                        if self.guide.metadata.may_be_deposed(steady_ms()) =>
+                        if self.guide.metadata.may_be_deposed(steady_ms())
+                            || self.guide.metadata.is_overtaken() =>
                     {
                         failed(data.index, ErrorCode::NotLeaderOrFollower)
                     }
