@@ -206,7 +206,9 @@ fn machine(bench: &Bench, samples: &[Sample]) -> Result<BTreeMap<String, String>
 
 fn kafka_settings() -> String {
     let java = said(Command::new("sh").args(["-c", "java -version 2>&1"]));
-    format!("4.4.0, one combined node, 2 GB heap, G1, {java}; warmed up by 15 million records; unless a row says otherwise")
+    format!(
+        "4.4.0, one combined node, 2 GB heap, G1, {java}; warmed up by 15 million records; unless a row says otherwise"
+    )
 }
 
 /// The first line a command prints.
