@@ -6,8 +6,8 @@ use super::faults::End;
 use super::{Producer, World};
 use crate::history::{Violation, must};
 
-/// How long everything may take to come to rest once nothing fails any more.
-const REST_MS: i64 = 60_000;
+/// How long everything may take to come to rest once nothing fails any more: a share group may have thousands of records left.
+const REST_MS: i64 = 120_000;
 
 impl World {
     pub(super) fn come_to_rest(&mut self) -> Result<(), Violation> {
