@@ -62,6 +62,14 @@ struct RealLock {
     reports_failures: bool,
 }
 
+impl Drop for RealLock {
+    /// Closing is not enough: a child that any thread has just begun holds a copy of the descriptor until its exec, and
+    /// with that the flock.
+    fn drop(&mut self) {
+        let _ = rustix::fs::flock(&self.file, FlockOperation::Unlock);
+    }
+}
+
 impl DirLock for RealLock {
     fn sync_file_system(&self) -> io::Result<()> {
         rustix::fs::syncfs(&self.file)?;
@@ -295,6 +303,21 @@ mod tests {
     use std::os::unix::net::UnixListener;
 
     use super::*;
+
+    #[test]
+    fn a_lock_ends_with_its_holder_though_a_child_has_the_descriptor() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = open_or_create(&folder.path().join(".lock")).unwrap();
+        rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive).unwrap();
+        let _inherited = file.try_clone().unwrap();
+        let held = RealLock {
+            file,
+            reports_failures: true,
+        };
+        assert!(RealDisk.lock_dir(folder.path()).unwrap().is_none());
+        drop(held);
+        assert!(RealDisk.lock_dir(folder.path()).unwrap().is_some());
+    }
 
     #[test]
     fn what_is_no_regular_file_is_refused_and_nobody_waits_for_it() {
