@@ -74,9 +74,11 @@ impl Setting {
     }
 }
 
-/// What three nodes are told in the settings of that name.
+/// What three nodes are told in the settings of that name. Where they have an authorizer, only super users can elect a
+/// controller.
 const THREE_COPIES: &str = "default.replication.factor=3\noffsets.topic.replication.factor=3\n\
-    transaction.state.log.replication.factor=3\nshare.coordinator.state.topic.replication.factor=3";
+    transaction.state.log.replication.factor=3\nshare.coordinator.state.topic.replication.factor=3\n\
+    super.users=User:ANONYMOUS";
 /// The outcome of a test that has passed only at its second try.
 const UNSTEADY: &str = "unsteady";
 /// That of a test of which its suite has said nothing.
