@@ -10,8 +10,6 @@ use anyhow::{Context as _, Result, bail};
 use super::Cost;
 use crate::program::Printed as _;
 
-/// The allocator's entry points that Rust's global allocator calls: each call is one allocation.
-const ALLOCATIONS: [&str; 3] = ["mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned"];
 /// The longest that writing a dump takes.
 const DUMP_MAX: Duration = Duration::from_secs(30);
 
@@ -105,7 +103,7 @@ fn parse(dump: &str) -> Result<Option<Cost>> {
         } else if let Some(calls) = line.strip_prefix("calls=") {
             // The line after it is what the call cost, which is counted where it is spent.
             is_call = true;
-            if ALLOCATIONS.contains(&callee) {
+            if is_mimalloc(callee) && callee.contains("alloc") && !is_mimalloc(function) {
                 allocations += number(calls.split_whitespace().next())?;
             }
         } else if line.starts_with(|first: char| first.is_ascii_digit()) && !std::mem::take(&mut is_call) {
@@ -128,6 +126,11 @@ fn number(column: Option<&str>) -> Result<f64> {
     Ok(column.unwrap_or("0").parse::<f64>()?)
 }
 
+/// The allocator's functions call each other: only a call from outside is an allocation.
+fn is_mimalloc(function: &str) -> bool {
+    function.trim_start_matches('_').starts_with("mi_")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -135,7 +138,8 @@ mod tests {
     #[test]
     fn a_dump_adds_up_to_instructions_system_calls_and_allocations() {
         let dump = "events: Ir sysCount sysTime\n\nfn=main\ncfn=mi_malloc_aligned\ncalls=3 0\n0 40\ncfn=other\n\
-                    calls=9 0\n0 5\nfn=b\ncfn=mi_realloc_aligned\ncalls=2 0\n0 1\nfn=clock_gettime@@GLIBC_2.17\n0 10 4\n";
+                    calls=9 0\n0 5\nfn=b\ncfn=mi_realloc_aligned\ncalls=2 0\n0 1\n\
+                    fn=mi_realloc_aligned\ncfn=_mi_malloc_generic\ncalls=2 0\n0 1\nfn=clock_gettime@@GLIBC_2.17\n0 10 4\n";
         assert_eq!(parse(dump).unwrap(), None);
         let cost = parse(&format!("{dump}totals: 100 7 3\n")).unwrap().unwrap();
         assert_eq!(
