@@ -31,9 +31,11 @@ asks for no other number.
 - `own`: on the nodes that the suite starts, stops and kills itself, in the only layout it has.
 
 \"7 of 9\" says that 9 of the tests pass on Apache Kafka and 7 of those here. Apache Kafka was scored in one layout for each \
-test, without TLS, and for some suites in version 4.3.1; its scores are in `crates/conformance/peers/expected`. A test that it \
-fails, or passes only now and then, is not run here. Tests that are [left out](#left-out) have a reason. Our own tests run with \
-every `cargo xtask verify`, which fails if one of them does; a campaign's ledger says what it found at which commit.
+test, without TLS, and for some suites in version 4.3.1; its scores are in `crates/conformance/peers/expected`. Some of its own \
+tests were not scored on it: they are taken to pass, and marked so there. A test that it fails, or passes only now and then, is \
+not run here, and one that skips itself there is not counted. Tests that are [left out](#left-out) have a reason. Our own \
+tests run with every `cargo xtask verify`, which fails if one of them does; a campaign's ledger says what it found at which \
+commit.
 ";
 
 /// All that the page is made of.
