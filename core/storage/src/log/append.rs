@@ -202,7 +202,9 @@ impl Log {
         {
             plan.add(batch, next, *max_timestamp, leader_epoch);
             prefixes.push(BatchPrefix::new(batch, next, leader_epoch, *timestamps));
-            if let Some(produced) = produced(batch, next, *max_timestamp)
+            // The leader epoch in its header is still the client's.
+            let ours = |sent: ProducerBatch| ProducerBatch { leader_epoch, ..sent };
+            if let Some(produced) = produced(batch, next, *max_timestamp).map(ours)
                 && let Some(known) = self.judge_producer(&mut plan, &produced, origin)?
             {
                 return Ok(duplicate(&known, append_time));

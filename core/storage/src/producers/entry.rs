@@ -1,12 +1,19 @@
 //! What is remembered of one producer: its epoch, its last batches, its open transaction (rules 21 to 28).
 
-use model::{Offset, ProducerEpoch, ProducerId};
+use model::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use wire::records::EndTransactionMarker;
 
 use crate::log::AppendError;
 
 /// How many batches of a producer are remembered; clients have at most five in flight.
 pub(crate) const DEDUPE_WINDOW: usize = 5;
+
+/// How many batches of earlier leaders are remembered beside those: the last five of two leaders. Java's producer has five
+/// in flight to each broker, and goes on at a new leader for as long as the old one owes its answers.
+const INHERITED_MAX: usize = 2 * DEDUPE_WINDOW;
+
+/// So many offsets behind its producer's last batch an inherited one counts no more: its sequence numbers will come again.
+const INHERITED_REACH: i64 = 1 << 30;
 
 /// A batch that a producer has appended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,6 +41,39 @@ impl ProducedBatch {
     }
 }
 
+/// The newest of some batches, oldest first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Newest<const N: usize> {
+    batches: [ProducedBatch; N],
+    count: usize,
+}
+
+impl<const N: usize> Newest<N> {
+    fn none() -> Newest<N> {
+        Newest {
+            batches: [ProducedBatch::default(); N],
+            count: 0,
+        }
+    }
+
+    fn as_slice(&self) -> &[ProducedBatch] {
+        self.batches.get(..self.count).unwrap_or_default()
+    }
+
+    /// Adds a batch, forgetting the oldest where there would be more than `most`.
+    fn push(&mut self, batch: ProducedBatch, most: usize) {
+        let most = most.min(N);
+        if self.count >= most {
+            self.batches.copy_within(1.., 0);
+            self.count = most.saturating_sub(1);
+        }
+        if let Some(place) = self.batches.get_mut(self.count) {
+            *place = batch;
+            self.count += 1;
+        }
+    }
+}
+
 /// What a batch means to its producer's state, wherever it comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProducerBatch {
@@ -44,6 +84,7 @@ pub(crate) struct ProducerBatch {
     pub(crate) first_offset: Offset,
     pub(crate) last_offset: Offset,
     pub(crate) timestamp: i64,
+    pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) kind: BatchKind,
 }
 
@@ -69,8 +110,11 @@ pub(crate) enum Judge {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ProducerEntry {
     pub(crate) epoch: ProducerEpoch,
-    batches: [ProducedBatch; DEDUPE_WINDOW],
-    count: usize,
+    batches: Newest<DEDUPE_WINDOW>,
+    /// The leader epoch of the last of them. No snapshot has it.
+    leader_epoch: LeaderEpoch,
+    /// What `batches` was when the leader changed. No snapshot has them: they are asked for within a request's time.
+    inherited: Newest<INHERITED_MAX>,
     pub(crate) last_timestamp: i64,
     /// When the producer was last heard of, by our clock: records may be dated long ago.
     pub(crate) last_seen_ms: i64,
@@ -93,8 +137,9 @@ impl ProducerEntry {
     pub(crate) fn unknown() -> ProducerEntry {
         ProducerEntry {
             epoch: ProducerEpoch::NONE,
-            batches: [ProducedBatch::default(); DEDUPE_WINDOW],
-            count: 0,
+            batches: Newest::none(),
+            leader_epoch: LeaderEpoch::NONE,
+            inherited: Newest::none(),
             last_timestamp: -1,
             last_seen_ms: -1,
             coordinator_epoch: -1,
@@ -102,9 +147,9 @@ impl ProducerEntry {
         }
     }
 
-    /// The remembered batches, oldest first.
+    /// The last batches, oldest first.
     pub(crate) fn batches(&self) -> &[ProducedBatch] {
-        self.batches.get(..self.count).unwrap_or_default()
+        self.batches.as_slice()
     }
 
     pub(crate) fn last_sequence(&self) -> i32 {
@@ -116,30 +161,40 @@ impl ProducerEntry {
         let same = |known: &&ProducedBatch| {
             known.last_sequence == batch.last_sequence && known.first_sequence() == batch.base_sequence
         };
-        self.batches()
-            .iter()
-            .filter(|_| batch.epoch == self.epoch)
-            .find(same)
-            .copied()
+        let last = self.batches().last().filter(|_| batch.epoch == self.epoch)?;
+        // An inherited batch may be old. A client that has lost count gives its numbers to other records: those are
+        // told from it by their time.
+        let inherited = self.inherited.as_slice().iter().filter(|known| {
+            known.timestamp == batch.timestamp
+                && last.last_offset.0.saturating_sub(known.last_offset.0) < INHERITED_REACH
+        });
+        self.batches().iter().chain(inherited).find(same).copied()
     }
 
     /// Remembers a batch, forgetting the oldest where there are too many.
     pub(crate) fn remember(&mut self, batch: ProducedBatch, window: usize) {
-        let window = window.min(DEDUPE_WINDOW);
-        if self.count >= window {
-            self.batches.copy_within(1.., 0);
-            self.count = window.saturating_sub(1);
+        self.batches.push(batch, window);
+    }
+
+    /// Enters the epoch of a leader: the last batches are those that the one before may not have answered yet.
+    fn enter_leader_epoch(&mut self, leader_epoch: LeaderEpoch) {
+        let before = std::mem::replace(&mut self.leader_epoch, leader_epoch);
+        if before == leader_epoch || before == LeaderEpoch::NONE {
+            return;
         }
-        if let Some(place) = self.batches.get_mut(self.count) {
-            *place = batch;
-            self.count += 1;
+        let kept_upto = self.inherited.as_slice().last().map(|kept| kept.last_offset);
+        for batch in self.batches.as_slice() {
+            if kept_upto < Some(batch.last_offset) {
+                self.inherited.push(*batch, INHERITED_MAX);
+            }
         }
     }
 
     /// Enters an epoch: batches of another one can no longer be repeated.
     pub(crate) fn enter_epoch(&mut self, epoch: ProducerEpoch) {
         if self.epoch != epoch {
-            self.count = 0;
+            self.batches.count = 0;
+            self.inherited.count = 0;
             self.epoch = epoch;
         }
     }
@@ -198,6 +253,7 @@ impl ProducerEntry {
             _ => {}
         }
         self.enter_epoch(batch.epoch);
+        self.enter_leader_epoch(batch.leader_epoch);
         let delta = batch.last_offset.0.saturating_sub(batch.first_offset.0);
         self.remember(
             ProducedBatch {

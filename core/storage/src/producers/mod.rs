@@ -73,6 +73,7 @@ pub(crate) fn producer_batch<E>(
         first_offset,
         last_offset: Offset(first_offset.0.saturating_add(i64::from(header.last_offset_delta))),
         timestamp,
+        leader_epoch: header.leader_epoch,
         kind,
     }))
 }

@@ -1,7 +1,7 @@
 //! The snapshot of a log's producers, beside its segments: `NNN.snapshot` holds what was known at offset NNN (rule 30).
 //!
 //! Kafka's format, version 1, with one thing more: Kafka writes the last batch of each producer only, so that after a
-//! restart the four before it are no longer recognised. Here every remembered batch is an entry, oldest first. Kafka
+//! restart the four before it are no longer recognised. Here each of the last five is an entry, oldest first. Kafka
 //! keeps the last entry of a producer, which is the one it would have written itself.
 
 use std::collections::BTreeMap;

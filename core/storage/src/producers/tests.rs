@@ -1,6 +1,6 @@
 //! Rules 21 to 31 on the state alone.
 
-use model::ProducerEpoch;
+use model::{LeaderEpoch, ProducerEpoch};
 use proptest::prelude::*;
 
 use super::*;
@@ -18,6 +18,7 @@ fn data(epoch: i16, base_sequence: i32, first_offset: i64, count: i32) -> Produc
         first_offset: Offset(first_offset),
         last_offset: Offset(first_offset + i64::from(count) - 1),
         timestamp: 1000,
+        leader_epoch: LeaderEpoch::NONE,
         kind: BatchKind::Data,
     }
 }
@@ -84,6 +85,60 @@ fn rule_21_the_last_five_batches_are_recognised_with_their_offsets() {
         None,
         "nor is another epoch"
     );
+}
+
+/// A batch of one record whose offset is its sequence number, taken by the leader of that epoch.
+fn under(leader_epoch: i32, sequence: i32) -> ProducerBatch {
+    ProducerBatch {
+        leader_epoch: LeaderEpoch(leader_epoch),
+        ..data(0, sequence, i64::from(sequence), 1)
+    }
+}
+
+#[test]
+fn rule_21_the_last_five_batches_of_two_earlier_leaders_are_recognised_too() {
+    let known = |producers: &Producers| -> Vec<i64> {
+        let found = (0..100).filter_map(|sequence| producers.duplicate_of(&under(9, sequence)));
+        found.map(|batch| batch.first_offset().0).collect()
+    };
+    let mut producers = Producers::default();
+    for sequence in 0..40 {
+        accepted(&mut producers, under(sequence / 10, sequence));
+    }
+    let expected: Vec<i64> = (15..20).chain(25..30).chain(35..40).collect();
+    assert_eq!(known(&producers), expected);
+    // Leaders that take one batch each cost one place each.
+    for sequence in 40..43 {
+        accepted(&mut producers, under(sequence, sequence));
+    }
+    let expected: Vec<i64> = (27..30).chain(35..43).collect();
+    assert_eq!(known(&producers), expected);
+}
+
+#[test]
+fn other_records_with_the_numbers_of_an_earlier_leaders_batch_are_no_repetition() {
+    let mut producers = Producers::default();
+    for sequence in 0..10_i32 {
+        accepted(&mut producers, under(sequence.min(1), sequence));
+    }
+    let first = under(1, 0);
+    assert!(producers.duplicate_of(&first).is_some());
+    let later = ProducerBatch {
+        timestamp: 1001,
+        ..first
+    };
+    assert_eq!(producers.duplicate_of(&later), None, "its client has lost count");
+
+    let mut wrapped = producers.clone();
+    let rest = ProducerBatch {
+        leader_epoch: LeaderEpoch(1),
+        ..data(0, 10, 10, i32::MAX - 9)
+    };
+    accepted(&mut wrapped, rest);
+    assert_eq!(wrapped.duplicate_of(&first), None, "0 is the next again");
+
+    accepted(&mut producers, data(1, 0, 10, 2));
+    assert_eq!(producers.duplicate_of(&data(1, 0, 12, 1)), None, "another epoch");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Rules 21 to 31 on a log: what the state does on its own is tested beside it.
 
-use model::{ErrorCode, Offset, ProducerId};
+use model::{ErrorCode, LeaderEpoch, Offset, ProducerId};
 use wire::records::ControlRecordType;
 
 use super::support::*;
@@ -32,6 +32,38 @@ fn case_21_a_retry_gets_its_first_offset_and_is_not_stored_again() {
         ErrorCode::OutOfOrderSequenceNumber
     );
     assert_eq!((log.size(), log.log_end_offset()), (size, Offset(6)));
+}
+
+// Found with Java's producer, which went on at the new leader until the old one answered, and then stalled for two minutes.
+#[test]
+fn what_the_leader_before_has_not_answered_is_recognised_however_far_its_producer_has_gone_on() {
+    let sent = |sequence| produced(1, 0, sequence, &["v"]);
+    let mut log = create(&SimDisk::new(1), small());
+    for sequence in 0..6 {
+        let mut copied = sent(sequence).to_vec();
+        // Offset and leader epoch, which the checksum does not cover.
+        copied[..8].copy_from_slice(&i64::from(sequence).to_be_bytes());
+        copied[12..16].copy_from_slice(&(EPOCH.0 - 1).to_be_bytes());
+        log.append_as_follower(&bytes::Bytes::from(copied), NOW).unwrap();
+    }
+    assert_eq!(log.latest_epoch(), Some(LeaderEpoch(EPOCH.0 - 1)));
+    for sequence in 6..100 {
+        append(&mut log, &sent(sequence));
+    }
+    for sequence in 1..6 {
+        let again = append(&mut log, &sent(sequence));
+        assert_eq!(
+            (again.first_offset, again.duplicate),
+            (Offset(i64::from(sequence)), true)
+        );
+    }
+    for answered in [0, 6, 94] {
+        assert_eq!(
+            code(&mut log, &sent(answered)),
+            ErrorCode::OutOfOrderSequenceNumber
+        );
+    }
+    assert_eq!(log.log_end_offset(), Offset(100));
 }
 
 #[test]
