@@ -100,9 +100,15 @@ impl<T> TransactionShard<T> {
 
     /// Decides how a transaction ends. The answer comes when that is durable, before the markers are written.
     pub fn end(&mut self, now: Now, request: &EndTransaction, token: T) -> Outcome<T> {
-        let verdict = self
-            .at_rest(&request.id)
-            .and_then(|known| known.end(request, now.wall_ms));
+        let verdict = match self
+            .known(&request.id)
+            .and_then(|known| known.end(request, now.wall_ms))
+        {
+            _ if request.id.is_empty() => Err(TransactionError::InvalidId),
+            // Who is not the producer need not wait for a step to hear it: nobody has a name before that is durable.
+            Err(error @ (TransactionError::InvalidMapping | TransactionError::Fenced)) => Err(error),
+            verdict => self.at_rest(&request.id).and(verdict),
+        };
         self.follow(now, &request.id, verdict, token)
     }
 
@@ -161,7 +167,7 @@ impl<T> TransactionShard<T> {
         self.known.get(id).ok_or(TransactionError::InvalidMapping)
     }
 
-    /// An id of which no step is under way. Until then nobody is judged: the step may change who its producer is.
+    /// An id of which no step is under way. Until then nothing is decided: the step may change who its producer is.
     fn at_rest(&self, id: &str) -> Result<&Transaction, TransactionError> {
         match self.under_way.contains(id) {
             true => Err(TransactionError::Concurrent),

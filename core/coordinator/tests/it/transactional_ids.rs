@@ -339,6 +339,38 @@ fn another_coordinator_carries_out_what_was_decided() {
 }
 
 #[test]
+fn who_ends_a_transaction_that_is_not_its_own_is_told_so_while_a_step_is_under_way() {
+    for version in [V0, V2] {
+        let mut desk = Desk::new();
+        let own = desk.init(None).unwrap();
+        desk.add(own, 0, version).unwrap();
+        desk.end(own, true, version).unwrap();
+        let ending = desk.endings.remove(0);
+        let complete = desk.shard.marked(desk.now, &ending, ());
+        assert_eq!(desk.end((101, 9), true, version), Err(Fenced));
+        assert_eq!(desk.end((5, 0), true, version), Err(InvalidMapping));
+        assert_eq!(desk.end(own, true, version), Err(Concurrent));
+        assert_eq!(desk.end(own, false, version), Err(Concurrent));
+        desk.take(complete);
+        assert_eq!(desk.state(), TransactionState::CompleteCommit);
+    }
+}
+
+#[test]
+fn the_end_of_a_transaction_without_an_id_is_an_invalid_request() {
+    let mut desk = Desk::new();
+    let request = EndTransaction {
+        id: "".into(),
+        producer: identity((101, 0)),
+        commit: true,
+        version: V0,
+        fresh_id: None,
+    };
+    let step = desk.shard.end(desk.now, &request, ());
+    assert_eq!(desk.take(step), Some(Err(InvalidId)));
+}
+
+#[test]
 fn one_step_at_a_time_and_none_that_the_log_did_not_take() {
     let mut desk = Desk::impatient();
     desk.init(None).unwrap();
