@@ -209,11 +209,11 @@ pub fn register_broker(
         let mut dirs = existing.log_dirs.iter();
         dirs.any(|dir| registration.log_dirs.contains(dir))
     };
-    // One that has registered and served since this one locked the directories has had the lock after it: this one has
-    // ended, and its request comes late.
+    // Another one has registered since this one locked the directories: one of the two has ended, and its request came
+    // late. The session tells which. Who lives asks again, whereas who is put out halts.
     let has_come_after = |existing: &Broker| {
         let seen = registration.kept.kept_broker_epoch;
-        !existing.fenced && seen.is_some_and(|seen| seen < existing.epoch)
+        seen.is_some_and(|seen| seen < existing.epoch)
     };
     let is_taken = existing.is_some_and(|existing| {
         (!has_its_lock(existing) || has_come_after(existing)) && sessions.is_live(existing, now_ms)

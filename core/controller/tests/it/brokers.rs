@@ -158,7 +158,7 @@ fn after_a_crash_a_broker_leads_cleanly_what_it_says_it_kept() {
 }
 
 #[test]
-fn a_first_registration_that_comes_late_does_not_put_out_a_successor_that_serves() {
+fn a_first_registration_that_comes_late_does_not_put_out_a_successor_fenced_or_serving() {
     let mut cluster = Cluster::of(1);
     let kept = KeptLogs {
         kept_broker_epoch: Some(epoch(&cluster, 1)),
@@ -170,11 +170,15 @@ fn a_first_registration_that_comes_late_does_not_put_out_a_successor_that_serves
         ..registration(1)
     });
     let serving = cluster.join(&successor).unwrap();
+    let comes_late = |cluster: &mut Cluster| {
+        let mut sessions = cluster.sessions.clone();
+        let late = cluster.decide(|context, _| register_broker(context, &mut sessions, 0, &ended));
+        assert_eq!(late, Err(BrokerError::Duplicate(BrokerId(1))));
+        assert_eq!(epoch(cluster, 1), serving);
+    };
+    comes_late(&mut cluster);
     cluster.start(1, serving);
-    let mut sessions = cluster.sessions.clone();
-    let late = cluster.decide(|context, _| register_broker(context, &mut sessions, 0, &ended));
-    assert_eq!(late, Err(BrokerError::Duplicate(BrokerId(1))));
-    assert_eq!(epoch(&cluster, 1), serving);
+    comes_late(&mut cluster);
     // Had it lived after all, it would get in once that session has ended.
     assert!(cluster.join(&ended).is_ok());
 }
