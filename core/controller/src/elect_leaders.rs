@@ -148,6 +148,15 @@ impl Context<'_> {
     }
 }
 
+/// Decides on partitions that nobody leads, and whose topics allow an unclean election by now: the setting in a controller's
+/// file changes without a record. At most `most` change; to be asked again while the reply, how many did, is that many.
+pub fn elect_unclean_leaders(context: &Context<'_>, most: usize) -> Decision<usize> {
+    let mut records = context.lead_uncleanly();
+    records.truncate(most);
+    let reply = records.len();
+    Decision { records, reply }
+}
+
 /// Decides on leaderships that are not where they belong: those whose first replica could lead again go back to it, and
 /// what nobody leads is led uncleanly where its topic allows that by now. At most `most` partitions change, so that
 /// clients are not all sent elsewhere at once; to be asked again while the reply, how many did, is that many.

@@ -58,7 +58,9 @@ pub use delegation_tokens::{
     renew_token,
 };
 pub use delete_topics::{DeletedTopic, TopicReference, delete_topics};
-pub use elect_leaders::{ElectionError, ElectionResults, ElectionType, balance_leaders, elect_leaders};
+pub use elect_leaders::{
+    ElectionError, ElectionResults, ElectionType, balance_leaders, elect_leaders, elect_unclean_leaders,
+};
 pub use error::TopicError;
 pub use formats::features_of_node;
 pub use heartbeat::{BrokerHeartbeat, BrokerWish, HeartbeatReply, heartbeat};

@@ -16,6 +16,8 @@ pub(crate) struct Active {
     pub(crate) looked_ms: i64,
     /// When leaderships were brought back last.
     pub(crate) balanced_ms: i64,
+    /// When partitions that nobody leads are looked for next.
+    pub(crate) unclean_due_ms: i64,
     /// When tokens that have expired are looked for next.
     pub(crate) tokens_due_ms: i64,
 }

@@ -10,8 +10,8 @@ mod error;
 use std::collections::VecDeque;
 
 use controller::{
-    BrokerSessions, Context, Decision, Settings, balance_leaders, fence_expired_brokers,
-    remove_expired_tokens, unclean_elections,
+    BrokerSessions, Context, Decision, Settings, balance_leaders, elect_unclean_leaders,
+    fence_expired_brokers, remove_expired_tokens, unclean_elections,
 };
 use metadata::{Delta, Image, Replay};
 use model::{LeaderEpoch, Offset};
@@ -76,6 +76,8 @@ pub struct Upkeep {
     pub session_timeout_ms: i64,
     /// `leader.imbalance.check.interval.seconds`: how often leaderships go back to where they belong; `None` where they stay.
     pub balance_every_ms: Option<i64>,
+    /// `unclean.leader.election.interval.ms`: how often what nobody leads is led uncleanly, where that is allowed.
+    pub unclean_every_ms: i64,
     /// `delegation.token.expiry.check.interval.ms`: how often tokens that have expired are removed.
     pub tokens_every_ms: i64,
 }
@@ -136,6 +138,7 @@ impl QuorumController {
         }
         if is_tick {
             self.look_after_brokers(now_ms)?;
+            self.look_after_leaderless(now_ms)?;
             self.look_after_tokens(now_ms)?;
         }
         self.flush(now_ms)
@@ -363,6 +366,7 @@ impl QuorumController {
             },
             looked_ms: now_ms,
             balanced_ms: now_ms,
+            unclean_due_ms: now_ms.saturating_add(self.upkeep.unclean_every_ms),
             tokens_due_ms: now_ms,
         });
         active.begin(&mut self.member, self.settings.min_insync_replicas, now_ms)
@@ -395,6 +399,27 @@ impl QuorumController {
             && moved.is_none_or(|moved| moved < BALANCED_MAX)
         {
             active.balanced_ms = now_ms;
+        }
+        Ok(())
+    }
+
+    /// What nobody leads is led uncleanly, where that is allowed. A new controller does not look at once: brokers that serve
+    /// by the image may have ended, and those with all records may be about to return.
+    fn look_after_leaderless(&mut self, now_ms: i64) -> Result<(), Broken> {
+        if self
+            .active
+            .as_ref()
+            .is_none_or(|active| now_ms < active.unclean_due_ms)
+        {
+            return Ok(());
+        }
+        let led = self.decide_alone(now_ms, |turn| elect_unclean_leaders(&turn.context, BALANCED_MAX))?;
+        let pause_ms = match led {
+            Some(led) if led < BALANCED_MAX => self.upkeep.unclean_every_ms,
+            _ => LOOK_EVERY_MS,
+        };
+        if let Some(active) = &mut self.active {
+            active.unclean_due_ms = now_ms.saturating_add(pause_ms);
         }
         Ok(())
     }
@@ -489,6 +514,7 @@ mod tests {
         let upkeep = Upkeep {
             session_timeout_ms: 9_000,
             balance_every_ms: None,
+            unclean_every_ms: 5_000,
             tokens_every_ms: 3_600_000,
         };
         QuorumController::new(opened.open(0).unwrap(), settings, upkeep)
@@ -517,8 +543,8 @@ mod tests {
         told.unwrap().reply.unwrap();
     }
 
-    #[test]
-    fn a_leader_that_may_lack_records_is_told_of_whoever_elected_it() {
+    /// The same with two brokers, and a partition that both have.
+    fn with_a_partition() -> QuorumController {
         let mut alone = alone(&SimDisk::new(1));
         for id in 1..=2 {
             let broker = BrokerRegistration {
@@ -552,7 +578,29 @@ mod tests {
             create_topics(&turn.context, &[topic], Mode::Commit, &mut entropy)
         });
         made.unwrap().reply[0].1.as_ref().unwrap();
-        let is_told = |happenings: Vec<Happening>| happenings.contains(&Happening::Unclean(1));
+        alone
+    }
+
+    fn is_told(happenings: Vec<Happening>) -> bool {
+        happenings.contains(&Happening::Unclean(1))
+    }
+
+    #[test]
+    fn what_the_file_allows_by_now_is_elected_though_leaderships_are_not_balanced() {
+        let mut alone = with_a_partition();
+        alone.settings.unclean_leader_election = false;
+        wish(&mut alone, 2, BrokerWish::Fence);
+        wish(&mut alone, 1, BrokerWish::Fence);
+        wish(&mut alone, 2, BrokerWish::Serve);
+        assert!(!is_told(alone.step(5_000, Input::Tick).unwrap()));
+        alone.settings.unclean_leader_election = true;
+        assert!(!is_told(alone.step(9_999, Input::Tick).unwrap()));
+        assert!(is_told(alone.step(10_000, Input::Tick).unwrap()));
+    }
+
+    #[test]
+    fn a_leader_that_may_lack_records_is_told_of_whoever_elected_it() {
+        let mut alone = with_a_partition();
         wish(&mut alone, 2, BrokerWish::Fence);
         wish(&mut alone, 1, BrokerWish::Fence);
         assert!(!is_told(alone.flush(0).unwrap()));

@@ -91,13 +91,6 @@ const REASONS: &[(&str, Effect)] = &[
         "replica.socket.receive.",
         NoSuchPart("the system sizes the buffers of connections to leaders"),
     ),
-    (
-        "unclean.leader.election.interval",
-        NoSuchPart(
-            "unclean elections are held when a leader goes, when a change of settings allows them, and with \
-             each check of leader imbalance",
-        ),
-    ),
     (".threads", NoSuchPart("there is no such pool of threads")),
     (
         ".linger.",

@@ -49,6 +49,7 @@ pub(super) fn open_quorum(disk: &Arc<dyn Disk>, now_ms: i64) -> Result<QuorumCon
     let upkeep = Upkeep {
         session_timeout_ms: 9_000,
         balance_every_ms: None,
+        unclean_every_ms: i64::MAX,
         tokens_every_ms: 3_600_000,
     };
     let mut quorum = QuorumController::new(opening.open(now_ms).map_err(halt)?, Settings::default(), upkeep);

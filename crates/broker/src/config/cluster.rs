@@ -296,6 +296,8 @@ pub struct LeadersConfig {
     pub(crate) auto_rebalance: bool,
     /// How often that is looked for.
     pub(crate) imbalance_check_interval_ms: i64,
+    /// How often partitions are looked for that nobody leads, and that may be led uncleanly.
+    pub(crate) unclean_election_interval_ms: i64,
 }
 
 impl LeadersConfig {
@@ -304,6 +306,7 @@ impl LeadersConfig {
         LeadersConfig {
             auto_rebalance: reader.flag("auto.leader.rebalance.enable"),
             imbalance_check_interval_ms: seconds.saturating_mul(1000),
+            unclean_election_interval_ms: reader.number("unclean.leader.election.interval.ms"),
         }
     }
 }

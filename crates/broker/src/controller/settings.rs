@@ -58,6 +58,7 @@ pub(super) fn upkeep(config: &NodeConfig) -> Upkeep {
         balance_every_ms: leaders
             .auto_rebalance
             .then_some(leaders.imbalance_check_interval_ms),
+        unclean_every_ms: leaders.unclean_election_interval_ms,
         tokens_every_ms: config.tokens.expiry_check_interval_ms,
     }
 }

@@ -49,7 +49,8 @@ broker_keys! {
         "How often records of `__share_group_state` that are not needed any more are deleted.";
     "super.users" String "", ANY, ReadOnly,
         "Who may do everything, whatever ACLs say: `User:admin;User:node`. The principal of controllers has to be among them.";
-    "unclean.leader.election.interval.ms" Long "300000", at_least(1), ReadOnly, LATER;
+    "unclean.leader.election.interval.ms" Long "300000", at_least(1), ReadOnly,
+        "How often partitions without a leader are looked for whose topics allow an unclean election.";
     "unstable.api.versions.enable" Boolean "false", ANY, ReadOnly,
         "Whether versions of APIs that may still change are advertised and served, for tests: InitProducerId 6. Two-phase commit, which that can ask for, stays refused.";
     "unstable.feature.versions.enable" Boolean "false", ANY, ReadOnly,

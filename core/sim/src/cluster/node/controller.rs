@@ -77,6 +77,7 @@ pub(super) fn open(
     let upkeep = Upkeep {
         session_timeout_ms: SESSION_MS,
         balance_every_ms: Some(start.config.balance_every_ms),
+        unclean_every_ms: i64::MAX,
         tokens_every_ms: i64::MAX,
     };
     Ok(QuorumController::new(opened, settings, upkeep))
