@@ -10,6 +10,8 @@ use crate::settings::Settings;
 
 /// How many times as long as its peers' the syncs of a slow broker take.
 const FACTOR: u64 = 5;
+/// A sync that takes so long needs no peers to be compared with: theirs may have ceased because all writers wait for it.
+const HANGS_US: u64 = 10_000_000;
 /// For how long they do before it counts.
 const SLOW_FOR_MS: u64 = 30_000;
 /// For how long they take less than half of that, or there are none, before it is over.
@@ -54,10 +56,10 @@ impl DiskWatch {
             // The upper of two middles: where half of the brokers are slow, the others cannot lead everything.
             let peers_us = others.get(others.len() / 2).copied();
             let bar_us = peers_us
-                .filter(|_| floor_us > 0)
-                .map(|us| us.saturating_mul(FACTOR).max(floor_us));
+                .map_or(HANGS_US, |us| us.saturating_mul(FACTOR))
+                .max(floor_us);
             let (was_slow, own_us) = (slow.contains(broker), own_us.unwrap_or(0));
-            let is_slow = bar_us.is_some_and(|bar| own_us >= if was_slow { bar / 2 } else { bar });
+            let is_slow = floor_us > 0 && own_us >= if was_slow { bar_us / 2 } else { bar_us };
             if is_slow == was_slow {
                 continue;
             }
@@ -115,6 +117,12 @@ mod tests {
             (600, [0, 0, 900]),
         ];
         assert!(slow_after(&stretches).iter().all(Vec::is_empty));
+    }
+
+    #[test]
+    fn a_disk_that_hangs_is_slow_though_its_peers_have_nothing_to_sync() {
+        let slow = slow_after(&[(40, [0, 0, 10_000]), (600, [0, 0, 50_000])]);
+        assert_eq!(slow, [[3], [3]]);
     }
 
     #[test]
