@@ -247,6 +247,46 @@ fn a_fetch_that_is_never_answered_does_not_keep_a_follower_from_a_leader_that_is
     commit(&cluster.partition(1), b"x");
 }
 
+/// Two brokers whose fetches wait for an hour. The first leads a partition, and the second has all of it.
+fn patient_cluster() -> Cluster {
+    let keys = [
+        "replica.fetch.wait.max.ms",
+        "replica.lag.time.max.ms",
+        "replica.socket.timeout.ms",
+    ];
+    let mut cluster = Cluster::new(2, Kind::Ours, &keys.map(|key| (key, "3600000")));
+    let topic = cluster.topic(1, &[1, 2]);
+    cluster.apply(&topic);
+    commit(&cluster.partition(1), b"x");
+    cluster
+}
+
+/// What makes one more partition like that.
+fn another_partition(cluster: &Cluster, index: i32) -> Vec<metadata::MetadataRecord> {
+    let mut records = cluster.topic(1, &[1, 2]).split_off(1);
+    if let metadata::MetadataRecord::Partition(record) = &mut records[0] {
+        record.partition_id = index;
+    }
+    records
+}
+
+fn commit_to(cluster: &Cluster, index: i32) {
+    let replicas = cluster.nodes[0].fixture.replicas();
+    commit(&replicas.partition("orders", index).unwrap(), b"x");
+}
+
+#[test]
+fn what_a_leader_refused_before_it_led_does_not_wait_for_the_fetch_of_idle_partitions() {
+    let mut cluster = patient_cluster();
+    let partition = another_partition(&cluster, 1);
+    cluster.nodes[1].apply(partition.clone());
+    // The second of these comes with a round that began after the follower had heard.
+    commit_to(&cluster, 0);
+    commit_to(&cluster, 0);
+    cluster.nodes[0].apply(partition);
+    commit_to(&cluster, 1);
+}
+
 #[test]
 fn a_leader_without_followers_tells_that_it_has_recovered() {
     let mut cluster = Cluster::new(1, Kind::Ours, &[]);

@@ -96,13 +96,19 @@ impl FetcherThread {
             let leader = self.inbox.leader();
             let round = self.begin_round(&leader);
             let mut request = request::fetch(self.follower(), &round, leader.counts, self.settings());
-            let longest_ms = self.replicas.throttles().longest_wait_ms();
-            request.max_wait_ms = request.max_wait_ms.min(longest_ms);
+            request.max_wait_ms = request.max_wait_ms.min(self.longest_wait_ms());
             if let Some(response) = self.ask(&mut link, &leader, &request, &mut failures).await {
                 let out_of_range = self.take_answer(response);
                 self.come_all_into_range(out_of_range, &mut link, &leader).await;
             }
         }
+    }
+
+    /// How long a round may wait at the leader: what was put off is asked for when it is due.
+    fn longest_wait_ms(&self) -> i32 {
+        let due_ms = self.fetcher.borrow().next_due_ms().unwrap_or(i64::MAX);
+        let left_ms = i32::try_from(due_ms.saturating_sub(steady_ms()).max(0)).unwrap_or(i32::MAX);
+        left_ms.min(self.replicas.throttles().longest_wait_ms())
     }
 
     /// Whether there is nothing to fetch; it has waited for something then.
