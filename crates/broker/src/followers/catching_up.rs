@@ -103,7 +103,14 @@ impl FetcherThread {
             let mut request = request::fetch(self.follower(), &round, leader.counts, self.settings());
             request.max_wait_ms = request.max_wait_ms.min(lane.patience_ms());
             request.max_bytes = request.max_bytes.min(portion.unwrap_or(i32::MAX));
-            let Some(response) = self.ask(&mut link, &leader, &request, &mut failures).await else {
+            let asked = self.ask(
+                &mut link,
+                &leader,
+                &request,
+                &mut failures,
+                std::future::pending(),
+            );
+            let Some(response) = asked.await else {
                 continue;
             };
             let brought = self.brought(&response);

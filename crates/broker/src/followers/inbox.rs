@@ -111,6 +111,20 @@ impl Inbox {
         std::mem::take(&mut self.state.lock().changes)
     }
 
+    /// What is added by the changes that were not taken yet, beyond the first `seen`; all of them are seen then.
+    pub(super) fn added(&self, seen: &mut usize) -> Vec<(PartitionKey, Arc<HostedPartition>)> {
+        let state = self.state.lock();
+        let new = state
+            .changes
+            .iter()
+            .skip(std::mem::replace(seen, state.changes.len()));
+        let added = new.filter_map(|change| match change {
+            Change::Add(key, partition) => Some((*key, partition.clone())),
+            Change::Remove(_) => None,
+        });
+        added.collect()
+    }
+
     pub(super) fn take_durable(&self) -> BTreeSet<PartitionKey> {
         std::mem::take(&mut self.state.lock().durable)
     }

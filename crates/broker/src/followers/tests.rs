@@ -288,6 +288,17 @@ fn what_a_leader_refused_before_it_led_does_not_wait_for_the_fetch_of_idle_parti
 }
 
 #[test]
+fn a_partition_that_comes_does_not_wait_for_the_fetch_of_idle_ones() {
+    let mut cluster = patient_cluster();
+    // One may come between two rounds by chance.
+    for index in 1..=5 {
+        let partition = another_partition(&cluster, index);
+        cluster.apply(&partition);
+        commit_to(&cluster, index);
+    }
+}
+
+#[test]
 fn a_leader_without_followers_tells_that_it_has_recovered() {
     let mut cluster = Cluster::new(1, Kind::Ours, &[]);
     let mut topic = cluster.topic(1, &[1]);

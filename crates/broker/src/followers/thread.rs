@@ -25,6 +25,9 @@ use crate::dispatch::steady_ms;
 use crate::replicas::{HostedPartition, Replicas, sync_now};
 use crate::secured::Way;
 
+/// For how long the answer to a round that lacks a partition is still waited for: a busy leader is about to give it.
+const GRACE: Duration = Duration::from_millis(10);
+
 /// See the module.
 pub(super) struct FetcherThread {
     pub(super) replicas: Arc<Replicas>,
@@ -84,7 +87,7 @@ impl FetcherThread {
     }
 
     async fn fetch_on(&self) {
-        let (mut link, mut failures) = (Link::default(), 0);
+        let (mut link, mut failures, mut was_answered) = (Link::default(), 0, false);
         loop {
             self.take_changes();
             if self.inbox.is_stopped() {
@@ -96,8 +99,16 @@ impl FetcherThread {
             let leader = self.inbox.leader();
             let round = self.begin_round(&leader);
             let mut request = request::fetch(self.follower(), &round, leader.counts, self.settings());
-            request.max_wait_ms = request.max_wait_ms.min(self.longest_wait_ms());
-            if let Some(response) = self.ask(&mut link, &leader, &request, &mut failures).await {
+            // After a round that was lost the next does not wait, and so is not given up: however often partitions come,
+            // records do too.
+            let longest_ms = if was_answered { self.longest_wait_ms() } else { 0 };
+            request.max_wait_ms = request.max_wait_ms.min(longest_ms);
+            let outdated = self.outdated(request.max_wait_ms);
+            let answer = self
+                .ask(&mut link, &leader, &request, &mut failures, outdated)
+                .await;
+            was_answered = answer.is_some();
+            if let Some(response) = answer {
                 let out_of_range = self.take_answer(response);
                 self.come_all_into_range(out_of_range, &mut link, &leader).await;
             }
@@ -109,6 +120,24 @@ impl FetcherThread {
         let due_ms = self.fetcher.borrow().next_due_ms().unwrap_or(i64::MAX);
         let left_ms = i32::try_from(due_ms.saturating_sub(steady_ms()).max(0)).unwrap_or(i32::MAX);
         left_ms.min(self.replicas.throttles().longest_wait_ms())
+    }
+
+    /// Ready when a round that may wait so long is to be given up: it lacks a partition, whose producers would wait with it.
+    async fn outdated(&self, max_wait_ms: i32) {
+        if max_wait_ms == 0 {
+            return std::future::pending().await;
+        }
+        let is_lacking = |(key, partition): &(PartitionKey, Arc<HostedPartition>)| {
+            let said = self.fetcher.borrow().said(key).map(|said| said.following);
+            partition
+                .follower_position()
+                .is_some_and(|now| Some(now.following) != said)
+        };
+        let mut seen = 0;
+        while !self.inbox.added(&mut seen).iter().any(is_lacking) {
+            self.inbox.news().await;
+        }
+        tokio::time::sleep(GRACE).await;
     }
 
     /// Whether there is nothing to fetch; it has waited for something then.
@@ -123,14 +152,21 @@ impl FetcherThread {
     }
 
     /// The answer to a round. Without one the session is lost; after a failure it has paused, the longer the more there were.
+    /// Once it is `outdated` the round is given up, and its connection with it: nothing else ends a wait at any leader.
     pub(super) async fn ask(
         &self,
         link: &mut Link,
         leader: &Leader,
         request: &FetchRequest,
         failures: &mut u32,
+        outdated: impl Future<Output = ()>,
     ) -> Option<FetchResponse> {
-        let failure = match self.call(link, leader, request).await {
+        let answer = tokio::select! {
+            biased;
+            answer = self.call(link, leader, request) => answer,
+            () = outdated => None,
+        };
+        let failure = match answer {
             Some(Ok(response)) => {
                 *failures = 0;
                 return Some(response);
