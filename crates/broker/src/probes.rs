@@ -426,17 +426,13 @@ mod tests {
     use std::net::SocketAddr;
 
     use storage::{Disk, RealDisk};
+    use testkit::free_address;
 
     use super::*;
     use crate::broker::Broker;
     use crate::config::NodeConfig;
     use crate::dispatch::now_ms;
     use crate::format::{FormatOptions, InitialControllers, format};
-
-    fn free_address() -> SocketAddr {
-        let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        socket.local_addr().unwrap()
-    }
 
     /// The status and the text of an answer; nothing where nobody listens.
     fn ask(address: SocketAddr, path: &str) -> Option<(u16, String)> {

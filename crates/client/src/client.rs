@@ -632,14 +632,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_port_where_nobody_listens_is_named() {
-        let free = std::net::TcpListener::bind("127.0.0.1:0")
-            .unwrap()
-            .local_addr()
-            .unwrap();
-        let error = client(&[&free.to_string()]).unwrap().to_any().await.unwrap_err();
+        let free = "127.0.0.1:1";
+        let error = client(&[free]).unwrap().to_any().await.unwrap_err();
         let text = error.to_string();
         assert!(
-            text.contains(&free.to_string()) && text.contains("is one running there?"),
+            text.contains(free) && text.contains("is one running there?"),
             "{text}"
         );
     }

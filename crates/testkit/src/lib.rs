@@ -10,7 +10,9 @@ mod client;
 mod peer;
 
 use std::collections::BTreeMap;
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
+use std::sync::atomic::{AtomicU16, Ordering};
 
 pub use client::{Client, PATIENCE, api_versions_request, frame, framed};
 pub use peer::{Answer, Asked, Peer};
@@ -35,4 +37,19 @@ pub fn settings_in(log_dir: &Path, more: &[(&str, &str)]) -> BTreeMap<String, St
     let log_dir = log_dir.to_str().unwrap();
     let all: Vec<_> = [("log.dirs", log_dir)].iter().chain(more).copied().collect();
     settings(&all)
+}
+
+/// An address where nobody listens until the one who asked for it does. Its host of the loopback is that of this process
+/// alone, and its port lies below those that the system gives away.
+pub fn free_address() -> SocketAddr {
+    static NEXT_PORT: AtomicU16 = AtomicU16::new(31_000);
+    let [_, top, high, low] = std::process::id().to_be_bytes();
+    loop {
+        let port = NEXT_PORT.fetch_add(1, Ordering::Relaxed);
+        let address = SocketAddr::from(([127, 64 + top, high, low], port));
+        // Asked by connecting: a socket that is bound here may live on in a child that another test is just starting.
+        if TcpStream::connect(address).is_err() {
+            return address;
+        }
+    }
 }

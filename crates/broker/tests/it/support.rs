@@ -1,9 +1,8 @@
 //! A broker on a folder and a port of its own.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
 
 use broker::Broker;
 use broker::config::NodeConfig;
@@ -11,20 +10,12 @@ use broker::format::{FormatOptions, InitialControllers, format};
 use model::ErrorCode;
 use storage::{Disk, RealDisk};
 use tempfile::TempDir;
-pub(crate) use testkit::{Client, api_versions_request, frame, framed};
+pub(crate) use testkit::{Client, api_versions_request, frame, framed, free_address};
 use wire::Request;
 use wire::messages::list_groups::ListGroupsRequest;
 use wire::messages::list_transactions::ListTransactionsRequest;
 
 use crate::scrubbing::wait_until;
-
-/// A port that stays free until it is used: no other test listens at its address of the loopback, or connects from it.
-pub(crate) fn free_address() -> SocketAddr {
-    static ASKED: AtomicU8 = AtomicU8::new(0);
-    let [_, _, high, low] = std::process::id().to_be_bytes();
-    let host = Ipv4Addr::new(127, 1 + ASKED.fetch_add(1, Ordering::Relaxed) % 128, high, low);
-    TcpListener::bind((host, 0)).unwrap().local_addr().unwrap()
-}
 
 /// The answer; `None` where the connection is closed instead, or stays silent. So ends what a broker has passed on to a
 /// controller that is deposed meanwhile. The next attempt needs another connection.

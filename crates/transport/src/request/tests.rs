@@ -116,7 +116,7 @@ async fn who_waits_is_told_when_the_connection_is_closed_on_this_side() {
 async fn all_addresses_of_a_name_are_tried() {
     static ADDRESSES: Mutex<Vec<SocketAddr>> = Mutex::new(Vec::new());
     let peer = Peer::start(|asked| asked.answer_versions(&[]));
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr();
+    let closed = testkit::free_address();
     let options = OpenOptions {
         lookup: |address| {
             assert_eq!(address, "node:9092");
@@ -129,7 +129,7 @@ async fn all_addresses_of_a_name_are_tried() {
         nowhere.to_string(),
         "the connection to node:9092 ended: its name has no address"
     );
-    *ADDRESSES.lock().unwrap() = vec![closed.unwrap(), peer.address];
+    *ADDRESSES.lock().unwrap() = vec![closed, peer.address];
     let connection = RequestConnection::open("node:9092", &options).await.unwrap();
     assert_eq!(connection.address(), "node:9092");
 }
