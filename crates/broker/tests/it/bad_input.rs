@@ -11,7 +11,7 @@ use wire::header::ResponseHeader;
 use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use wire::{ApiKey, Message, Reader};
 
-use crate::support::{Node, api_versions_request, frame, framed};
+use crate::support::{Node, api_versions_request, frame, framed, output_of};
 
 /// A request header with nothing behind it.
 fn header(key: i16, version: i16, flexible: bool) -> Vec<u8> {
@@ -66,12 +66,9 @@ fn passed_alone(test: &str) -> bool {
     if std::env::var_os(ALONE).is_some() {
         return false;
     }
-    let output = std::process::Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", &format!("bad_input::{test}")])
-        .env(ALONE, "1")
-        .output()
-        .unwrap();
-    let told = String::from_utf8_lossy(&output.stdout);
+    let mut command = std::process::Command::new(std::env::current_exe().unwrap());
+    command.args(["--exact", &format!("bad_input::{test}")]);
+    let told = output_of(command.env(ALONE, "1"));
     assert!(told.contains("ok. 1 passed"), "{told}");
     true
 }

@@ -31,7 +31,9 @@ use wire::records::BatchBuilder;
 use super::compaction::try_produce;
 use super::configs::{BROKER, alter};
 use super::scrubbing::wait_until;
-use super::support::{Client, Node, api_versions_request, frame, framed, free_address, try_call};
+use super::support::{
+    Client, Node, api_versions_request, frame, framed, free_address, try_call, wait_for_closed_sockets,
+};
 
 const USERS: &str = "listener.name.sasl.plain.sasl.jaas.config";
 const UNSUPPORTED: i16 = ErrorCode::UnsupportedSaslMechanism as i16;
@@ -497,6 +499,7 @@ fn three_nodes_log_in_to_each_other_from_their_format_on_and_after_all_have_stop
         ..CreateTopicsRequest::default()
     };
     for _ in 0..2 {
+        wait_for_closed_sockets();
         let brokers = side_by_side(configs.clone(), |config| Broker::start(config).unwrap());
         let log_in = |broker: &Broker| {
             let mut client = Client::connect(broker.listeners()[0].address);

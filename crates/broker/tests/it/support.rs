@@ -1,8 +1,10 @@
 //! A broker on a folder and a port of its own.
 
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
+use std::process::{Command, Stdio};
+use std::sync::{Arc, Mutex};
 
 use broker::Broker;
 use broker::config::NodeConfig;
@@ -16,6 +18,31 @@ use wire::messages::list_groups::ListGroupsRequest;
 use wire::messages::list_transactions::ListTransactionsRequest;
 
 use crate::scrubbing::wait_until;
+
+/// Held while a child is started. Until it runs its program it has a copy of every socket of every test.
+static CHILD_STARTS: Mutex<()> = Mutex::new(());
+
+/// Runs a program that prints a line when it begins; all that it printed. No test starts a child in another way.
+pub(crate) fn output_of(command: &mut Command) -> String {
+    let starting = CHILD_STARTS.lock();
+    let mut child = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    let (mut output, mut told) = (BufReader::new(child.stdout.take().unwrap()), String::new());
+    // `spawn` may return before the copies are closed.
+    output.read_line(&mut told).unwrap();
+    drop(starting);
+    output.read_to_string(&mut told).unwrap();
+    child.wait().unwrap();
+    told
+}
+
+/// Waits until the sockets that were closed in this process are closed in its children too.
+pub(crate) fn wait_for_closed_sockets() {
+    drop(CHILD_STARTS.lock());
+}
 
 /// The answer; `None` where the connection is closed instead, or stays silent. So ends what a broker has passed on to a
 /// controller that is deposed meanwhile. The next attempt needs another connection.
@@ -158,6 +185,7 @@ impl Node {
     pub(crate) fn stop(&mut self) {
         if let Some(broker) = self.broker.take() {
             broker.stop();
+            wait_for_closed_sockets();
         }
     }
 }

@@ -180,6 +180,11 @@ mod tests {
         let held = once_free(&config, 2, || {});
         assert!(matches!(held, Err(BindError::InUse { .. })));
         let mut holder = Some(holder);
-        once_free(&config, PORT_LOOKS, || drop(holder.take())).unwrap();
+        let pause = || {
+            drop(holder.take());
+            // A child that another test is just starting may still have the socket.
+            std::thread::sleep(PAUSE);
+        };
+        once_free(&config, PORT_LOOKS, pause).unwrap();
     }
 }
