@@ -1,6 +1,9 @@
 //! Running the binary: commands to their end, and `gracchus dev` for as long as a test lasts.
 
 use std::io::{BufRead as _, BufReader, Lines, Seek as _, Write as _};
+use std::net::TcpStream;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
@@ -340,18 +343,28 @@ impl TwoDisks {
     }
 }
 
-/// A port that is free, as are those of a cluster of three from there. It lies below those that the system gives to connections,
+/// A port that is free, as are those of a cluster of four from there. It lies below those that the system gives to connections,
 /// which would take it while a node is restarted.
 pub(crate) fn free_port() -> u16 {
-    static ASKED: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
-    loop {
-        let number =
-            (std::process::id() * 61 + ASKED.fetch_add(1, std::sync::atomic::Ordering::Relaxed)) % 2_500;
-        let first = u16::try_from(10_000 + number / 25 * 200 + number % 25 * 4).unwrap();
+    let firsts = (10_000..25_000_u16).filter(|first| first % 200 < 100 && first.is_multiple_of(4));
+    let is_free = |&first: &u16| {
         // Asked by connecting: a socket that is bound here may live on in a child that another test is just starting.
-        let mut ports = (0..3).flat_map(|id| [first + id, first + 100 + id]);
-        if ports.all(|port| std::net::TcpStream::connect(("127.0.0.1", port)).is_err()) {
-            return first;
-        }
-    }
+        let mut ports = (0..4).flat_map(|id| [first + id, first + 100 + id]);
+        claim(first) && ports.all(|port| TcpStream::connect(("127.0.0.1", port)).is_err())
+    };
+    // Not those of the process that has just ended.
+    let skipped = usize::try_from(std::process::id() % 1_875).unwrap();
+    firsts.cycle().skip(skipped).find(is_free).unwrap()
+}
+
+/// Makes the ports from `first` on those of this process until it ends, unless they were claimed before. That nobody listens
+/// is not enough: the nodes of a test in another process may be down, or not started yet.
+fn claim(first: u16) -> bool {
+    let name = SocketAddr::from_abstract_name(format!("gracchus-test-ports-{first}")).unwrap();
+    UnixDatagram::bind_addr(&name).map(std::mem::forget).is_ok()
+}
+
+#[test]
+fn ports_that_were_given_out_are_claimed_though_nobody_listens() {
+    assert!(!claim(free_port()));
 }
