@@ -5,7 +5,7 @@ use std::process::Child;
 
 use tempfile::TempDir;
 
-use crate::gracchus::{begin, free_port, run, run_connected, terminate};
+use crate::gracchus::{Done, begin, free_port, run, run_connected, terminate};
 
 /// A cluster, until it is dropped.
 pub(crate) struct Cluster {
@@ -65,7 +65,9 @@ fn a_cluster_goes_on_with_its_data_whatever_was_done_to_its_nodes() {
     let servers = cluster.servers.clone();
     let on = |arguments: &[&str]| run(&[arguments, &["-b", &servers]].concat(), "");
     on(&["topic", "create", "kept"]).ok();
-    assert_eq!(on(&["cluster", "health"]).ok(), "well: 1 broker, 1 partition\n");
+    // It waits only some seconds for the controller.
+    let is_well = |done: Done| done.code == 0 && done.out == "well: 1 broker, 1 partition\n";
+    assert!((0..20).any(|_| is_well(on(&["cluster", "health"]))));
     assert!(on(&["cluster", "info"]).ok().contains(&servers));
 
     assert_eq!(cluster.tell(&["kill", "1"]), "killed node 1\n");
@@ -153,7 +155,8 @@ fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
     }
     let cluster = Cluster::start(folder, &[]);
     let servers = cluster.servers.clone();
-    let on = |arguments: &[&str], input: &str| run(&[arguments, &["-b", &servers]].concat(), input).ok();
+    let on =
+        |arguments: &[&str], input: &str| run_connected(&[arguments, &["-b", &servers]].concat(), input).ok();
     on(&["topic", "create", "kept", "--partitions", "3"], "");
     let mut written = Vec::new();
     for id in ["1", "2", "3"] {
