@@ -179,6 +179,8 @@ impl Sender {
                 self.is_identifying = false;
                 self.shared.accumulator.lock().set_identity(identity);
             }
+            // It is asked for again while batches wait: each has its own time.
+            Event::Identity(Err(error)) if error.is_retriable() => self.is_identifying = false,
             Event::Identity(Err(error)) => {
                 self.is_identifying = false;
                 self.shared.accumulator.lock().fail_waiting(&error);

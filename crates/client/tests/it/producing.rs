@@ -70,6 +70,25 @@ async fn records_arrive_once_and_in_order_while_things_break() {
 }
 
 #[tokio::test]
+async fn a_record_waits_for_a_producer_id_longer_than_one_call_does() {
+    let broker = FakeBroker::start(1).await;
+    // With the pauses between them, more than fit into the time of a call.
+    let loading = Some(Fault::Error(ErrorCode::CoordinatorLoadInProgress));
+    broker.fail(ApiKey::InitProducerId, [loading; 40]);
+    let client = broker.client_with(|config| config.default_api_timeout = Duration::from_millis(200));
+    let producer = Producer::new(client, small_batches());
+    let sent = loop {
+        match producer.send(ProducerRecord::new("t", "0")).await {
+            Ok(sent) => break sent,
+            // The look for the topic has as little time.
+            Err(error) => assert!(error.is_retriable(), "{error}"),
+        }
+    };
+    sent.await.unwrap();
+    assert_complete(&broker, 1, 1);
+}
+
+#[tokio::test]
 async fn each_delivery_knows_its_offset() {
     let broker = FakeBroker::start(1).await;
     let producer = Producer::new(broker.client(), small_batches());
