@@ -23,6 +23,8 @@ pub(crate) struct Commits {
     under_way: Aside<()>,
     /// What was committed last, or is being committed.
     last: Offsets,
+    /// Whether that was begun by [`Commits::commit_once`], which has to take its outcome.
+    is_last_try: bool,
     begun: Instant,
 }
 
@@ -38,6 +40,7 @@ impl Commits {
             },
             under_way: Aside::default(),
             last: Offsets::new(),
+            is_last_try: false,
             begun: Instant::now(),
         }
     }
@@ -58,9 +61,14 @@ impl Commits {
 
     /// Commits unless that was done; a call that was dropped on the way is taken up again.
     pub(crate) async fn commit_once(&mut self, offsets: Offsets) -> Result<(), ClientError> {
-        if self.last != offsets {
+        // Its own failure stands: calls that are always dropped would otherwise never get to an end.
+        if !self.is_last_try || self.last != offsets {
             let _ = self.finish().await;
-            self.begin(offsets, self.client.config().request_timeout);
+            // One that has failed is forgotten by now.
+            if self.last != offsets {
+                self.begin(offsets, self.client.config().request_timeout);
+                self.is_last_try = true;
+            }
         }
         self.finish().await
     }
@@ -75,6 +83,7 @@ impl Commits {
     fn begin(&mut self, offsets: Offsets, limit: Duration) {
         self.begun = Instant::now();
         self.last.clone_from(&offsets);
+        self.is_last_try = false;
         if offsets.is_empty() {
             return;
         }
@@ -115,5 +124,56 @@ impl Commits {
             self.last.clear();
         }
         committed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::ClientConfig;
+
+    fn offsets() -> Offsets {
+        let committed = CommittedOffset {
+            offset: 7,
+            leader_epoch: -1,
+            metadata: String::new(),
+        };
+        Offsets::from([(TopicPartition::new("t", 0), committed)])
+    }
+
+    /// Where no broker is: each commit ends with an error that may pass.
+    fn commits() -> Commits {
+        let config = ClientConfig {
+            bootstrap_servers: vec!["127.0.0.1:1".to_owned()],
+            request_timeout: Duration::from_millis(10),
+            ..ClientConfig::default()
+        };
+        Commits::new(Client::new(config).unwrap(), "g".to_owned(), None)
+    }
+
+    #[tokio::test]
+    async fn what_was_committed_by_the_way_is_committed_again_only_if_that_failed() {
+        for outcome in [Ok(()), Err(ClientError::Closed)] {
+            let (mut commits, has_failed) = (commits(), outcome.is_err());
+            commits.commit_by_the_way(Duration::ZERO, offsets);
+            commits.under_way.begin(std::future::ready(outcome));
+            let error = commits.commit_once(offsets()).await.err();
+            assert_eq!(error.map(|it| it.is_retriable()), has_failed.then_some(true));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_call_that_was_dropped_ends_with_the_failure_of_its_own_commit() {
+        let mut commits = commits();
+        tokio::select! {
+            biased;
+            _ = commits.commit_once(offsets()) => panic!("it cannot have ended"),
+            () = std::future::ready(()) => {}
+        }
+        commits
+            .under_way
+            .begin(std::future::ready(Err(ClientError::Closed)));
+        let outcome = commits.commit_once(offsets()).await;
+        assert!(matches!(outcome, Err(ClientError::Closed)));
     }
 }
