@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use crate::commands::moves::places::{Reassignments, copies, reassignments_if_told};
 use crate::commands::topic::{ClusterArgs, configs_of, still_there};
-use crate::exit::LEFT_TO_SEE_TO;
+use crate::exit::{FAILED, LEFT_TO_SEE_TO};
 use crate::failure::Exit;
 use crate::output;
 use crate::signals::StopSignals;
@@ -40,22 +40,20 @@ pub(crate) struct HealthArgs {
 pub(crate) async fn run(args: HealthArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let mut signals = StopSignals::listen()?;
-    let mut last = None;
+    let mut last: Option<Result<Health, ClientError>> = None;
     let signal = loop {
         let health = tokio::select! {
             code = signals.stopped() => break Some(code),
             health = Health::of(&client) => health,
         };
-        match health {
-            Ok(health) if last.as_ref() == Some(&health) => {}
-            Ok(health) => {
-                output::either(args.cluster.output, &health.report(), &health.json())?;
-                last = Some(health);
-            }
+        match &health {
+            Ok(now) if matches!(&last, Some(Ok(before)) if before == now) => {}
+            Ok(now) => output::either(args.cluster.output, &now.report(), &now.json())?,
             // A watch outlives a cluster that is gone for a while.
             Err(error) if args.watch => eprintln!("{error}"),
-            Err(error) => return Err(error.into()),
+            Err(error) => return Err(error.clone().into()),
         }
+        last = Some(health);
         if !args.watch {
             break None;
         }
@@ -68,8 +66,12 @@ pub(crate) async fn run(args: HealthArgs) -> anyhow::Result<()> {
 }
 
 /// `None` where all is well. The last look decides; a cluster that was never seen is not well.
-fn exit_code(last: Option<&Health>, signal: Option<u8>) -> Option<u8> {
-    last.map_or(signal, |health| (!health.is_well()).then_some(LEFT_TO_SEE_TO))
+fn exit_code(last: Option<&Result<Health, ClientError>>, signal: Option<u8>) -> Option<u8> {
+    match last {
+        Some(Ok(health)) => (!health.is_well()).then_some(LEFT_TO_SEE_TO),
+        Some(Err(_)) => Some(FAILED),
+        None => signal,
+    }
 }
 
 /// What is amiss; lists that are empty are what one wants.
@@ -425,8 +427,14 @@ mod tests {
     fn a_signal_before_the_first_look_is_no_success() {
         let (well, ill) = (judged(&[], &[&[1, 2, 3]], 1), judged(&[2], &[&[1, 2, 3]], 1));
         assert_eq!(exit_code(None, Some(130)), Some(130));
-        assert_eq!(exit_code(Some(&well), Some(130)), None);
-        assert_eq!(exit_code(Some(&ill), None), Some(LEFT_TO_SEE_TO));
+        assert_eq!(exit_code(Some(&Ok(well)), Some(130)), None);
+        assert_eq!(exit_code(Some(&Ok(ill)), None), Some(LEFT_TO_SEE_TO));
+    }
+
+    #[test]
+    fn a_watch_whose_last_look_has_failed_is_no_success() {
+        let gone = Err(ClientError::Unreachable("refused".into()));
+        assert_eq!(exit_code(Some(&gone), Some(130)), Some(FAILED));
     }
 
     #[test]
