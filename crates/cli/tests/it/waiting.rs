@@ -201,6 +201,30 @@ fn a_partition_that_is_offline_keeps_nobody_from_the_others() {
 }
 
 #[test]
+fn a_move_that_crawls_names_its_throttle() {
+    let disks = TwoDisks::format();
+    let server = disks.start();
+    let on = |line: &str| {
+        let words = line.split(' ').chain(["-b", &server.server]);
+        run(&words.collect::<Vec<_>>(), "")
+    };
+    on("topic create t").ok();
+    on("perf produce t --records 5000 --size 1000").ok();
+    let throttle = "replica.alter.log.dirs.io.max.bytes.per.second=1";
+    on(&format!("config set --broker 1 {throttle}")).ok();
+    let dirs = [disks.folder.path().join("data"), disks.second()];
+    let other = dirs.iter().find(|dir| !dir.join("t-0").exists()).unwrap();
+    on(&format!(
+        "partition move t --log-dir 1:{} --no-wait",
+        other.display()
+    ))
+    .ok();
+    let hint = format!("a throttle may slow the moves: {throttle} on broker 1;");
+    // A broker is waited for only some seconds.
+    assert!((0..20).any(|_| on("partition moves").err.contains(&hint)));
+}
+
+#[test]
 fn who_watches_a_cluster_is_told_of_each_change_until_a_signal() {
     let dev = Dev::start();
     let mut watch = dev.begin(&["cluster", "health", "--watch"]);

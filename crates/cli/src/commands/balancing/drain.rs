@@ -1,18 +1,16 @@
 //! `gracchus broker drain`: it ends when the broker is empty, or with the reason for each replica that cannot leave.
 
-use std::collections::BTreeMap;
-
 use anyhow::bail;
 use balancer::{Aim, Blocked, Bounds, forecast, plan};
 use clap::Args;
-use client::{Client, ConfigDetail, ConfigResource, Drain};
+use client::{Client, Drain};
 use serde_json::json;
-use tokio::time::timeout;
 
 use super::look::{Look, is_copied};
 use super::watch::{Left, Watch};
-use super::{blocked_json, blocked_lines, named, print_plan};
-use crate::args::{Format, PATIENCE};
+use super::{blocked_json, blocked_lines, print_plan};
+use crate::args::Format;
+use crate::commands::moves::throttles;
 use crate::commands::topic::ClusterArgs;
 use crate::exit::LEFT_TO_SEE_TO;
 use crate::failure::Exit;
@@ -21,12 +19,6 @@ use crate::signals::until_signal;
 
 /// After so many looks in a row at which nothing could move, waiting is left to the cluster.
 const STUCK_LOOKS: usize = 5;
-/// The settings of a broker that limit its moves.
-const THROTTLES: [&str; 3] = [
-    "leader.replication.throttled.rate",
-    "follower.replication.throttled.rate",
-    "reassignment.max.bytes.per.second",
-];
 
 #[derive(Debug, Args)]
 pub(crate) struct DrainArgs {
@@ -98,36 +90,6 @@ fn left(look: &Look, id: i32) -> Left {
     }
 }
 
-/// A line for each throttle that is set. Under one that was forgotten a drain crawls, and never stands still to be explained.
-async fn throttles(client: &Client, look: &Look) -> Vec<String> {
-    let mut set_on = BTreeMap::<String, Vec<String>>::new();
-    for id in look.told.keys() {
-        let resources = [ConfigResource::Broker(*id)];
-        let asked = client.describe_configs(&resources, ConfigDetail::Values);
-        // It is only a hint: a broker that does not answer holds up no drain.
-        let Ok(Ok(mut outcomes)) = timeout(PATIENCE, asked).await else {
-            continue;
-        };
-        let Some((_, Ok(entries))) = outcomes.pop() else {
-            continue;
-        };
-        for entry in entries {
-            if THROTTLES.contains(&entry.name.as_str()) && !entry.is_default() {
-                let setting = format!("{}={}", entry.name, entry.value.as_deref().unwrap_or_default());
-                set_on.entry(setting).or_default().push(id.to_string());
-            }
-        }
-    }
-    let mut lines = Vec::new();
-    for (setting, brokers) in set_on {
-        lines.push(format!(
-            "a throttle may slow the drain: {setting} on broker {}; `gracchus config unset` removes it",
-            named(&brokers)
-        ));
-    }
-    lines
-}
-
 async fn follow(
     client: &Client,
     format: Format,
@@ -135,7 +97,9 @@ async fn follow(
     before: &Look,
     at_the_end: &str,
 ) -> anyhow::Result<()> {
-    let (at_first, hints) = (left(before, id), throttles(client, before).await);
+    let brokers: Vec<i32> = before.told.keys().copied().collect();
+    let hints = throttles::hints(client, &brokers, &throttles::BETWEEN_BROKERS, "the drain").await;
+    let at_first = left(before, id);
     let mut watch = Watch::new(format, &format!("draining broker {id}"), "replicas", at_first);
     let (mut was_heard, mut stuck) = (false, 0);
     loop {

@@ -6,6 +6,7 @@ pub(crate) mod places;
 pub(crate) mod placing;
 pub(crate) mod plan;
 mod running;
+pub(crate) mod throttles;
 mod wish;
 
 use std::collections::BTreeMap;
@@ -262,7 +263,13 @@ pub(crate) async fn run_moves(args: MovesArgs) -> anyhow::Result<()> {
         &columns,
         moves.iter().map(move_row).collect(),
         &json!(json),
-    )
+    )?;
+    if format == Format::Table {
+        for hint in running::hints(&client, &moves).await {
+            eprintln!("{}", output::harmless(&hint));
+        }
+    }
+    Ok(())
 }
 
 fn move_row((partition, it): (&TopicPartition, &Move)) -> Vec<String> {

@@ -7,6 +7,7 @@ use client::{Client, ClientError, PartitionDescription, Reassignment};
 use model::{TopicPartition, counted};
 
 use super::places::{Disks, described, serving, topics_of};
+use super::throttles::{self, BETWEEN_BROKERS, BETWEEN_DIRS};
 use crate::args::Format;
 use crate::bar::{Bar, Unit, size};
 use crate::commands::topic::ids;
@@ -85,6 +86,22 @@ pub(super) async fn look(client: &Client, among: Option<&[TopicPartition]>) -> R
         it.dirs.push(DirMove { broker, from, to });
     }
     Ok(moves)
+}
+
+/// A line for each throttle that is set on a broker that has a part in these moves.
+pub(super) async fn hints(client: &Client, moves: &Moves) -> Vec<String> {
+    let (mut copying, mut shifting) = (BTreeSet::<i32>::new(), BTreeSet::<i32>::new());
+    for it in moves.values() {
+        copying.extend(it.brokers.iter().flat_map(|moving| &moving.replicas));
+        shifting.extend(it.dirs.iter().map(|dir| dir.broker));
+    }
+    let serving = serving(client).await.unwrap_or_default();
+    let mut lines = Vec::new();
+    for (brokers, keys) in [(copying, &BETWEEN_BROKERS[..]), (shifting, &BETWEEN_DIRS[..])] {
+        let brokers: Vec<i32> = brokers.intersection(&serving).copied().collect();
+        lines.extend(throttles::hints(client, &brokers, keys, "the moves").await);
+    }
+    lines
 }
 
 fn bytes(told: i64) -> u64 {
@@ -178,11 +195,16 @@ pub(super) async fn wait(
     let mut bar = Bar::new(format, "moving", Unit::Bytes);
     let mut watch = Watch::new(Instant::now());
     let mut pause = FIRST_PAUSE;
+    let mut hints_at = Some(Instant::now() + LASTING);
     loop {
         match look(client, among).await {
             Ok(moves) if moves.is_empty() => return Ok(watch.total()),
             Ok(moves) => {
-                for line in watch.news(&moves, Instant::now()) {
+                let mut lines = watch.news(&moves, Instant::now());
+                if hints_at.take_if(|at| *at <= Instant::now()).is_some() {
+                    lines.extend(hints(client, &moves).await);
+                }
+                for line in lines {
                     bar.say(&line);
                 }
                 bar.note(&format!("{} to go", counted(moves.len(), "partition")));
