@@ -1,7 +1,8 @@
 //! Requests and answers of flexible versions as bytes, field by field: no code of the broker writes or reads them.
 
-use std::io::Read as _;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail};
 
@@ -147,4 +148,30 @@ pub(crate) fn receive(connection: &mut TcpStream) -> Result<Vec<u8>> {
     let mut answer = vec![0; usize::try_from(u32::from_be_bytes(length))?];
     connection.read_exact(&mut answer)?;
     Ok(answer)
+}
+
+/// A connection, and when patience ends.
+pub(crate) struct Line(pub(crate) TcpStream, pub(crate) Instant);
+
+impl Line {
+    pub(crate) fn to(address: &str, deadline: Instant) -> Result<Line> {
+        let stream = TcpStream::connect(address)?;
+        stream.set_nodelay(true)?;
+        Ok(Line(stream, deadline))
+    }
+
+    pub(crate) fn send(&mut self, request: Frame) -> Result<()> {
+        Ok(self.0.write_all(&request.finish())?)
+    }
+
+    pub(crate) fn receive(&mut self) -> Result<Vec<u8>> {
+        let left = self.1.checked_duration_since(Instant::now());
+        self.0.set_read_timeout(Some(left.context("not done in time")?))?;
+        receive(&mut self.0)
+    }
+
+    pub(crate) fn call(&mut self, request: Frame) -> Result<Vec<u8>> {
+        self.send(request)?;
+        self.receive()
+    }
 }

@@ -24,6 +24,24 @@ pub(crate) fn metadata(topic: Option<&str>) -> Frame {
     frame
 }
 
+/// CreateTopics 5 of topics with one partition and one replica.
+pub(crate) fn create_topics(names: &[String]) -> Frame {
+    let mut frame = Frame::new(19, 5);
+    frame.array(names.len());
+    for name in names {
+        frame.bytes(name.as_bytes());
+        frame.i32(1);
+        frame.i16(1);
+        frame.array(0);
+        frame.array(0);
+        frame.end();
+    }
+    frame.i32(600_000);
+    frame.i8(0);
+    frame.end();
+    frame
+}
+
 /// FindCoordinator 3 of a group.
 pub(crate) fn find_coordinator(group: &str) -> Frame {
     let mut frame = Frame::new(10, 3);

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use anyhow::{Context as _, Result};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Fields of `/proc/PID/stat`, counted from behind the name.
 const PARENT: usize = 1;
@@ -35,6 +36,13 @@ pub(crate) fn tree_resident_mb(pid: u32) -> Result<f64> {
 /// The most that a process has had resident, in the same unit.
 pub(crate) fn peak_resident_mb(pid: u32) -> f64 {
     status_kb(pid, "VmHWM:") / 1024.0
+}
+
+/// Lets this program open as many files as the system allows it.
+pub(crate) fn raise_open_files() -> Result<()> {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let current = maximum;
+    Ok(setrlimit(Resource::Nofile, Rlimit { current, maximum })?)
 }
 
 /// User and system time of the children that this program has waited for, in seconds.

@@ -6,19 +6,16 @@
 mod assigned;
 mod classic;
 
-use std::io::Write as _;
-use std::net::TcpStream;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Args;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::bench::process::{peak_resident_mb, tree_resident_mb};
+use crate::bench::process::{peak_resident_mb, raise_open_files, tree_resident_mb};
 use crate::node::{Node, fresh_dir};
-use crate::raw::{Answer, Frame, receive};
+use crate::raw::{Answer, Line};
 use crate::requests;
 
 /// How large, and which.
@@ -119,30 +116,7 @@ impl Crowd<'_> {
     }
 
     fn connect(&self) -> Result<Line> {
-        let stream = TcpStream::connect(self.bootstrap)?;
-        stream.set_nodelay(true)?;
-        Ok(Line(stream, self.deadline))
-    }
-}
-
-/// A connection, and when patience ends.
-struct Line(TcpStream, Instant);
-
-impl Line {
-    fn send(&mut self, request: Frame) -> Result<()> {
-        Ok(self.0.write_all(&request.finish())?)
-    }
-
-    fn receive(&mut self) -> Result<Vec<u8>> {
-        let left = self.1.checked_duration_since(Instant::now());
-        self.0
-            .set_read_timeout(Some(left.context("not settled in time")?))?;
-        receive(&mut self.0)
-    }
-
-    fn call(&mut self, request: Frame) -> Result<Vec<u8>> {
-        self.send(request)?;
-        self.receive()
+        Line::to(self.bootstrap, self.deadline)
     }
 }
 
@@ -153,14 +127,7 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         "no more topics than members"
     );
     // A member of a classic group waits on a connection of its own.
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    setrlimit(
-        Resource::Nofile,
-        Rlimit {
-            current: maximum,
-            maximum,
-        },
-    )?;
+    raise_open_files()?;
     let home = fresh_dir(&work.join("crowds"))?;
     let topics: Vec<String> = (0..options.topics).map(|it| format!("t{it:04}")).collect();
     let mut is_clean = true;
@@ -246,21 +213,7 @@ fn prepare(crowd: &Crowd<'_>) -> Result<()> {
     const EXISTS: i16 = 36;
     let mut line = crowd.connect()?;
     for names in crowd.topics.chunks(500) {
-        // CreateTopics 5.
-        let mut request = Frame::new(19, 5);
-        request.array(names.len());
-        for name in names {
-            request.bytes(name.as_bytes());
-            request.i32(1);
-            request.i16(1);
-            request.array(0);
-            request.array(0);
-            request.end();
-        }
-        request.i32(600_000);
-        request.i8(0);
-        request.end();
-        let answer = line.call(request)?;
+        let answer = line.call(requests::create_topics(names))?;
         let mut answer = Answer::new(&answer);
         let (_throttle, _count, name) = (answer.i32()?, answer.length()?, answer.string()?);
         let code = answer.i16()?;
