@@ -7,13 +7,14 @@ use std::fs;
 use std::process::{Child, Command, Stdio};
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
-pub(crate) const JUDGES: [&str; 12] = [
+pub(crate) const JUDGES: [&str; 13] = [
     "conformance",
     "crash",
     "chaos",
     "operations",
     "scrub",
     "crowds",
+    "growth",
     "differ",
     "rolling",
     "upgrade",

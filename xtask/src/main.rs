@@ -36,6 +36,8 @@ const HELP: &str = "cargo xtask CHORE
                           killed meanwhile; ARGS go to its `operations`: [--only STEP] [--kills N] [--partitions N] [--jobs N]
   scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
   crowds [ARGS..]         groups of every kind with 10,000 members and 5,000 topics; ARGS go to its `crowds`
+  growth [--only KIND] [--up-to N]
+                          the partitions, topics, connections and groups of one node are doubled: what bends
   differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
   rolling [ARGS..]        nodes are restarted one after the other under foreign clients; ARGS go to its `rolling`
   upgrade --previous BINARY
@@ -55,7 +57,7 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, operations, scrub, crowds, differ, rolling, upgrade, exactly-once, security, interop,
+Campaigns (crash, chaos, operations, scrub, crowds, growth, differ, rolling, upgrade, exactly-once, security, interop,
 conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.

@@ -12,6 +12,7 @@ mod crowds;
 mod dashboard;
 mod differ;
 mod exactly_once;
+mod growth;
 mod interop;
 mod layout;
 mod node;
@@ -65,6 +66,8 @@ enum Command {
     Scrub(scrub::Options),
     /// Fill groups of every kind with 10,000 members and 5,000 topics, and check that they settle or are refused by a bound.
     Crowds(crowds::Options),
+    /// Double the partitions, topics, connections and groups of one node, and name what bends.
+    Growth(growth::Options),
     /// Send the same requests to Apache Kafka and to us, and compare the answers.
     Differ(differ::Options),
     /// Look at a broker through Prometheus with the dashboard of `deploy/grafana`.
@@ -94,6 +97,7 @@ fn main() -> ExitCode {
         Command::Operations(options) => operations::run(&arguments.binary, &arguments.work, options),
         Command::Scrub(options) => scrub::run(&arguments.binary, &arguments.work, options),
         Command::Crowds(options) => crowds::run(&arguments.binary, &arguments.work, options),
+        Command::Growth(options) => growth::run(&arguments.binary, &arguments.work, options),
         Command::Dashboard => dashboard::run(&arguments.binary, &arguments.work),
         Command::Differ(options) => differ::run(&arguments.binary, &arguments.work, options),
         Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),

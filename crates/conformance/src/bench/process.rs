@@ -17,7 +17,7 @@ const USER_OF_CHILDREN: usize = 13;
 const SYSTEM_OF_CHILDREN: usize = 14;
 
 /// User and system time of a process and all below it so far, in seconds.
-pub(super) fn tree_cpu(pid: u32) -> Result<f64> {
+pub(crate) fn tree_cpu(pid: u32) -> Result<f64> {
     let all = all_stats();
     let ticks: f64 = tree(pid, &all)
         .filter_map(|pid| all.get(&pid))

@@ -3,7 +3,7 @@
 use crate::raw::Frame;
 
 /// Produce 9 of one batch to each of so many partitions.
-pub(super) fn produce(topic: &str, acks: i16, partitions: i32, batch: &[u8]) -> Vec<u8> {
+pub(crate) fn produce(topic: &str, acks: i16, partitions: i32, batch: &[u8]) -> Vec<u8> {
     let mut frame = Frame::new(0, 9);
     frame.varint(0);
     frame.i16(acks);
@@ -23,19 +23,19 @@ pub(super) fn produce(topic: &str, acks: i16, partitions: i32, batch: &[u8]) -> 
 
 /// What a fetch asks for.
 #[derive(Clone, Copy)]
-pub(super) struct Fetch<'a> {
-    pub(super) topic: &'a str,
+pub(crate) struct Fetch<'a> {
+    pub(crate) topic: &'a str,
     /// Partitions from 0 on; none in a later round of a session.
-    pub(super) partitions: i32,
-    pub(super) offset: i64,
-    pub(super) max_bytes: i32,
-    pub(super) max_wait_ms: i32,
+    pub(crate) partitions: i32,
+    pub(crate) offset: i64,
+    pub(crate) max_bytes: i32,
+    pub(crate) max_wait_ms: i32,
     /// The session's id and epoch; 0 and -1 for none.
-    pub(super) session: (i32, i32),
+    pub(crate) session: (i32, i32),
 }
 
 /// Fetch 12.
-pub(super) fn fetch(fetch: Fetch<'_>) -> Vec<u8> {
+pub(crate) fn fetch(fetch: Fetch<'_>) -> Vec<u8> {
     let mut frame = Frame::new(1, 12);
     frame.i32(-1);
     frame.i32(fetch.max_wait_ms);
@@ -77,7 +77,7 @@ pub(super) fn heartbeat(group: &str, generation: i32, member: &str) -> Vec<u8> {
 }
 
 /// A batch of at most `size` bytes, of records with values of 200 bytes.
-pub(super) fn batch(size: usize, now_ms: i64) -> Vec<u8> {
+pub(crate) fn batch(size: usize, now_ms: i64) -> Vec<u8> {
     const VALUE: [u8; 200] = [b'v'; 200];
     let mut records = Frame(Vec::new());
     let mut count = 0;

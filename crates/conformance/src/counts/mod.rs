@@ -12,7 +12,7 @@
 
 mod baseline;
 mod callgrind;
-mod messages;
+pub(crate) mod messages;
 mod trace;
 
 use std::path::{Path, PathBuf};
