@@ -1,10 +1,10 @@
 //! The partitions this broker hosts, found by topic name or topic id, without a lock on the way of a request.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, Guard};
-use model::Uuid;
+use model::{SharedMap, Uuid};
 
 use super::partition::HostedPartition;
 
@@ -44,11 +44,11 @@ pub(crate) struct HostedTopic {
     pub(crate) partitions: BTreeMap<i32, Hosted>,
 }
 
-/// One state of the table.
+/// One state of the table. A clone shares everything; a change copies little of it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Topics {
-    by_name: HashMap<Arc<str>, Arc<HostedTopic>>,
-    names: HashMap<Uuid, Arc<str>>,
+    by_name: SharedMap<Arc<str>, Arc<HostedTopic>>,
+    names: SharedMap<Uuid, Arc<str>>,
 }
 
 impl Topics {
@@ -60,9 +60,9 @@ impl Topics {
         }
     }
 
-    /// Every topic, in no order.
+    /// Every topic, ordered by name.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<HostedTopic>> {
-        self.by_name.values()
+        self.by_name.iter().map(|(_, topic)| topic)
     }
 
     pub(crate) fn by_name(&self, name: &str) -> Option<&Arc<HostedTopic>> {
@@ -98,24 +98,19 @@ impl Topics {
 
     /// Adds a partition, or puts it in place of what was known of it.
     pub(super) fn insert(&mut self, name: &Arc<str>, id: Uuid, partition: i32, hosted: Hosted) {
-        let topic = self.by_name.entry(name.clone()).or_insert_with(|| {
-            Arc::new(HostedTopic {
-                name: name.clone(),
-                id,
-                partitions: BTreeMap::new(),
-            })
-        });
-        let topic = Arc::make_mut(topic);
-        if topic.id != id {
-            // A topic of the same name took its place; the old one's partitions were removed before.
-            self.names.remove(&topic.id);
-            *topic = HostedTopic {
-                name: name.clone(),
-                id,
-                partitions: BTreeMap::new(),
-            };
+        if let Some(topic) = self.by_name.get_mut(name).filter(|topic| topic.id == id) {
+            Arc::make_mut(topic).partitions.insert(partition, hosted);
+            return;
         }
-        topic.partitions.insert(partition, hosted);
+        let topic = HostedTopic {
+            name: name.clone(),
+            id,
+            partitions: BTreeMap::from([(partition, hosted)]),
+        };
+        if let Some(old) = self.by_name.insert(name.clone(), Arc::new(topic)) {
+            // A topic of the same name took its place; the old one's partitions were removed before.
+            self.names.remove(&old.id);
+        }
         self.names.insert(id, name.clone());
     }
 
@@ -127,8 +122,8 @@ impl Topics {
 
     /// Removes a topic.
     pub(super) fn remove(&mut self, id: Uuid) -> Option<Arc<HostedTopic>> {
-        let name = self.names.remove(&id)?;
-        self.by_name.remove(&name)
+        let (_, name) = self.names.remove(&id)?;
+        self.by_name.remove(&name).map(|(_, topic)| topic)
     }
 }
 
@@ -178,6 +173,21 @@ mod tests {
             topics.by_name("orders").is_some(),
             "a request keeps the state it began with"
         );
+    }
+
+    #[test]
+    fn one_more_topic_copies_few_of_the_others() {
+        let add = |topics: &mut Topics, number: u128| {
+            let name: Arc<str> = format!("t{number}").into();
+            topics.insert(&name, Uuid(number.to_be_bytes()), 0, Hosted::Offline);
+        };
+        let table = Table::default();
+        table.update(|topics| (0..5_000).for_each(|number| add(topics, number)));
+        let before = table.load();
+        table.update(|topics| add(topics, 5_000));
+        let copied = before.iter().filter(|topic| Arc::strong_count(topic) > 1);
+        assert!(copied.count() < 500);
+        assert_eq!(table.load().iter().count(), 5_001);
     }
 
     #[test]
