@@ -188,7 +188,10 @@ struct Sizes {
 
 impl Reconfigured for Sizes {
     fn reconfigure(&self, now: &NodeConfig) {
-        self.limits.reconfigure(&now.network);
+        // What is set for brokers must not shut the controllers: only they can take it back, and a restart brings it again.
+        if self.serves == Serves::Clients {
+            self.limits.reconfigure(&now.network);
+        }
         let (network_threads, io_threads) = self.serves.threads(&now.network);
         let socket = |_: &Listener| Socket::ToBind(Box::new(now.network.clone()));
         let resized = self
@@ -244,7 +247,10 @@ impl NetworkServer {
             end_log: end_log.clone(),
         };
         let processors = Processors::start(parts, phase_receiver, network_threads)?;
-        let limits = Arc::new(ConnectionLimits::new(config));
+        let limits = Arc::new(ConnectionLimits::new(match serves {
+            Serves::Clients => config,
+            Serves::Nodes => &node.config.network,
+        }));
         let acceptors = Acceptors::new(
             serves.listeners(),
             apis,

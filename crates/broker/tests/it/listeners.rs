@@ -64,6 +64,22 @@ fn a_full_listener_or_broker_keeps_no_other_broker_out() {
 }
 
 #[test]
+fn limits_that_keep_everybody_out_are_taken_back_at_the_controller() {
+    for (limit, value) in [
+        ("max.connections", "0"),
+        ("max.connections.per.ip.overrides", "127.0.0.1:0"),
+    ] {
+        let mut node = Node::start(&[]);
+        alter(&mut node.connect(), BROKER, "", &[(limit, Some(value))]);
+        node.restart_loading();
+        let mut controller = Client::connect(node.address_of("CONTROLLER"));
+        alter(&mut controller, BROKER, "", &[(limit, None)]);
+        node.restart();
+        node.assert_alive();
+    }
+}
+
+#[test]
 fn a_listener_gets_threads_of_its_own_and_loses_them() {
     const THREADS: &str = "listener.name.plaintext.num.network.threads";
     let node = Node::start(&[]);
