@@ -13,6 +13,7 @@ mod failure;
 mod log_dump;
 mod log_json;
 mod log_levels;
+mod log_line;
 mod output;
 mod perf;
 mod reference;

@@ -17,6 +17,7 @@ use crate::exit;
 use crate::failure::{self, Usage};
 use crate::log_json::{self, JsonLines};
 use crate::log_levels::{PARTS, Printer};
+use crate::log_line::OneLine;
 
 #[derive(Debug, Args)]
 pub(crate) struct ServerArgs {
@@ -186,6 +187,7 @@ pub(crate) fn log_to_stdout(level: &str) {
         log.with(fmt::layer().event_format(JsonLines)).init();
     } else {
         let text = fmt::layer().with_ansi(std::io::stdout().is_terminal());
+        let text = text.with_writer(|| OneLine(std::io::stdout()));
         log.with(text.with_target(false)).init();
     }
     // It fails only where nothing is printed any more.

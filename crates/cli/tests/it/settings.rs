@@ -180,6 +180,13 @@ fn the_script_changes_and_shows_what_apache_kafka_does() {
 }
 
 #[test]
+fn no_name_begins_a_line_of_the_log() {
+    let dev = Dev::start_with_variable("GRACCHUS_LOG_FORMAT", "text", &["--override", "odd\nkey\rä=1"]);
+    let is_whole = |line: &String| line.contains(r"odd\nkey\rä");
+    assert!(dev.log.iter().any(is_whole), "{:?}", dev.log);
+}
+
+#[test]
 fn the_log_is_json_lines_on_request_and_its_levels_still_change() {
     let parsed = |line: &String| serde_json::from_str::<serde_json::Value>(line).unwrap();
     let says = |event: &serde_json::Value, words| event["message"].as_str().unwrap().contains(words);
