@@ -32,10 +32,9 @@ const SLOW_WRITE: Duration = Duration::from_millis(50);
 /// For how long request handlers have the writes then.
 const SLOW_FOR: Duration = Duration::from_secs(1);
 
-/// How often a processor has freed memory given back to the system.
+/// How often the allocator is asked to give back what was freed a while ago. By itself it does so only when it frees
+/// something else: a broker that is idle after a burst would keep the memory of all its requests.
 const GIVE_BACK_EVERY: Duration = Duration::from_secs(10);
-/// Too large to be served from what a thread keeps for itself.
-const GIVE_BACK_BYTES: usize = 64 * 1024 * 1024;
 
 /// How far the end of the reactor has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -237,7 +236,7 @@ async fn run(
                 }
             },
             Some(_) = connections.join_next(), if !connections.is_empty() => {}
-            _ = give_back.tick() => give_back_memory(),
+            _ = give_back.tick() => mimalloc::collect(false),
             changed = phase.changed() => {
                 if changed.is_err() {
                     break;
@@ -246,15 +245,6 @@ async fn run(
         }
     }
     connections.shutdown().await;
-}
-
-/// An allocator gives back what was freed a while ago when it frees something else, and not by itself: a broker that is
-/// idle after a burst would keep the memory of all its requests. The bytes are never touched, so they cost nothing.
-fn give_back_memory() {
-    let mut nothing: Vec<u8> = Vec::new();
-    // Where even addresses are short there is nothing to do.
-    let _ = nothing.try_reserve_exact(GIVE_BACK_BYTES);
-    drop(std::hint::black_box(nothing));
 }
 
 async fn serve(accepted: Accepted, shared: Rc<Shared>, end_log: Arc<EndLog>) {
