@@ -213,6 +213,21 @@ impl Cluster {
         Ok(())
     }
 
+    /// Has nodes that do not run work for a while with a scrubber that begins at once, and stops them again.
+    pub(crate) fn scrub(&mut self) -> Result<Vec<Broken>> {
+        for node in &self.nodes {
+            let file = std::fs::read_to_string(node.properties())?;
+            std::fs::write(
+                node.properties(),
+                file + &crate::scrub::SETTINGS.join("\n") + "\n",
+            )?;
+        }
+        let broken = self.mend()?;
+        std::thread::sleep(std::time::Duration::from_secs(10));
+        self.stop(&[0, 1, 2])?;
+        Ok(broken)
+    }
+
     pub(crate) fn is_running(&mut self, number: usize) -> bool {
         self.nodes.get_mut(number).is_some_and(Node::is_running)
     }

@@ -222,7 +222,19 @@ impl Job<'_> {
         let mut broken = load.told.judge(&held);
         broken.extend(load.told.judge_rest(&held));
         cluster.stop(&[0, 1, 2])?;
-        broken.extend(replicas::compare(&cluster.data_of_all()?)?);
+        let mut differences = replicas::compare(&cluster.data_of_all()?)?;
+        // Damage that nobody has read is the scrubber's, whose first pass comes later than a leg lasts. It changes no batch
+        // that is sound, so replicas that have gone different ways still differ after it.
+        if !differences.is_empty() && kinds.contains(&Kind::Damage) {
+            println!(
+                "cluster-{}: {} partitions are left to the scrubber",
+                self.number,
+                differences.len()
+            );
+            broken.extend(cluster.scrub()?);
+            differences = replicas::compare(&cluster.data_of_all()?)?;
+        }
+        broken.extend(differences);
         let round = Round {
             kind: "final".to_owned(),
             acknowledged: load.told.acknowledged() - before,

@@ -34,7 +34,8 @@ pub(crate) struct Options {
 }
 
 const TOPIC: &str = "scrubbed";
-const SETTINGS: [&str; 2] = [
+/// A scrubber that is always at work.
+pub(crate) const SETTINGS: [&str; 2] = [
     "log.scrubber.interval.ms=500",
     "log.scrubber.io.max.bytes.per.second=67108864",
 ];
