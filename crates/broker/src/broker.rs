@@ -127,11 +127,20 @@ pub struct Broker {
 impl Broker {
     /// Starts a node and returns once it serves.
     pub fn start(config: NodeConfig) -> Result<Broker, StartError> {
-        Broker::start_serving(config, APIS)
+        Broker::start_on(Arc::new(RealDisk), config)
+    }
+
+    /// The same on a disk of the caller's, such as one in memory.
+    pub fn start_on(disk: Arc<dyn Disk>, config: NodeConfig) -> Result<Broker, StartError> {
+        Broker::start_serving(disk, config, APIS)
     }
 
     /// The same with a table of its own, for tests of the reactor.
-    pub(crate) fn start_serving(config: NodeConfig, apis: &'static [Api]) -> Result<Broker, StartError> {
+    pub(crate) fn start_serving(
+        disk: Arc<dyn Disk>,
+        config: NodeConfig,
+        apis: &'static [Api],
+    ) -> Result<Broker, StartError> {
         let bound = network::bind(&config.listeners, &config.network)?;
         let listeners: Vec<_> = bound.iter().map(|bound| bound.info.clone()).collect();
         let http = network::bind_http(&config.network)?;
@@ -141,7 +150,7 @@ impl Broker {
         let probes = has_probes
             .then(|| Probes::start(http, collector, progress.clone()))
             .transpose()?;
-        let mut opened = Opened::open(Arc::new(RealDisk), Arc::new(config), &bound, &progress)?;
+        let mut opened = Opened::open(disk, Arc::new(config), &bound, &progress)?;
         let is_clients = |bound: &Bound| bound.info.used_by == ListenerUse::Broker;
         let (clients, controllers): (Vec<_>, Vec<_>) = bound.into_iter().partition(is_clients);
         let node = opened.node.clone();

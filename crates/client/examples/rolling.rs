@@ -8,7 +8,7 @@ use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use client::{
+use gracchus_client::{
     Client, ClientConfig, ClientError, Consumer, ConsumerConfig, OffsetReset, Producer, ProducerConfig,
     ProducerRecord,
 };

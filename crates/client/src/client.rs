@@ -97,6 +97,11 @@ struct Inner {
 }
 
 impl Client {
+    /// A client with the default settings, of the cluster that has these brokers: `host:port`, separated by commas.
+    pub fn of(bootstrap_servers: &str) -> Result<Client, ClientError> {
+        Client::new(ClientConfig::default().bootstrap_servers(bootstrap_servers))
+    }
+
     /// A client; reads its certificates and keys now, and connects when it is first used.
     pub fn new(config: ClientConfig) -> Result<Client, ClientError> {
         if config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty() {

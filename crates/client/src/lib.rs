@@ -18,6 +18,7 @@ mod metadata;
 mod patience;
 mod producer;
 mod secured;
+mod serdes;
 mod setting;
 mod share_consumer;
 mod wanted;
@@ -34,6 +35,12 @@ pub use metadata::{Broker, Metadata, Partition, Topic};
 pub use producer::*;
 pub use secured::SecuritySettings;
 pub use security::SecurityProtocol;
-pub use setting::SettingError;
+pub use serdes::{Decode, Encode, Encoded, Json, Part, Resources, Serde, SerdeContext, SerdeError, Wait};
+pub use setting::{IntoSetting, SettingError};
 pub use share_consumer::{Acknowledge, ShareConsumer, ShareRecord};
 pub use transport::Versions;
+
+// What the signatures of this crate name, so that an application needs no other.
+pub use bytes::Bytes;
+pub use model::{ErrorCode, TopicPartition, Uuid};
+pub use wire::records::{Codec, HeaderRef, RecordHeader, RecordHeaders, TimestampType};

@@ -77,6 +77,34 @@ impl FromText for Vec<String> {
     }
 }
 
+/// What the builder of a setting of type `T` takes: a `T`, and a `&str` for texts and lists of them.
+pub trait IntoSetting<T> {
+    /// The value.
+    fn into_setting(self) -> T;
+}
+
+impl<T> IntoSetting<T> for T {
+    fn into_setting(self) -> T {
+        self
+    }
+}
+
+macro_rules! into_setting_from_text {
+    ($($from:ty => $($type:ty),*;)*) => {
+        $($(impl IntoSetting<$type> for $from {
+            fn into_setting(self) -> $type {
+                <$type>::from_text(&self).unwrap_or_default()
+            }
+        })*)*
+    };
+}
+
+into_setting_from_text! {
+    &str => String, Option<String>, Vec<String>;
+    &String => String, Option<String>, Vec<String>;
+    String => Option<String>, Vec<String>;
+}
+
 /// Declares a struct of settings: field, type, default, Kafka's name for it. Behind `and` may stand a field that takes
 /// whole families of names.
 macro_rules! settings {
@@ -103,6 +131,20 @@ macro_rules! settings {
         impl $name {
             /// The names of these settings, as Kafka spells them.
             pub const KEYS: &'static [&'static str] = &[$($key),*];
+
+            $(
+                #[doc = concat!("These settings with another `", $key, "`.")]
+                #[must_use]
+                pub fn $field(mut self, value: impl $crate::setting::IntoSetting<$type>) -> Self {
+                    self.$field = value.into_setting();
+                    self
+                }
+            )*
+
+            /// These settings with one changed, by Kafka's name for it and as a properties file has its value.
+            pub fn with(mut self, key: &str, value: &str) -> Result<Self, $crate::setting::SettingError> {
+                self.set(key, value).map(|()| self)
+            }
 
             pub(crate) fn has_setting(key: &str) -> bool {
                 Self::KEYS.contains(&key) $(|| <$family_type>::knows(key))?

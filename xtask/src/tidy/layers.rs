@@ -61,6 +61,9 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("client", &["model", "wire", "security", "transport"]),
+    ("schemas", &["client", "transport"]),
+    ("streams", &["model", "client"]),
+    ("test-cluster", &["storage", "broker"]),
     (
         "cli",
         &[

@@ -213,7 +213,7 @@ impl Fixture {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk);
         format(&disk, &config, &FormatOptions::standalone("test"), now_ms()).unwrap();
         Fixture {
-            broker: Broker::start_serving(config, apis).unwrap(),
+            broker: Broker::start_serving(Arc::new(storage::RealDisk), config, apis).unwrap(),
             _dir: dir,
         }
     }

@@ -13,7 +13,20 @@ use crate::client::Client;
 use crate::error::ClientError;
 
 /// Of each partition the next offset to read.
-pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
+pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
+
+/// Who a member of a group is at present: offsets count under it only while the group agrees (KIP-447).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupMetadata {
+    /// The group.
+    pub group_id: String,
+    /// The generation of a classic group, the member's epoch in the others; -1 for who is no member.
+    pub generation: i32,
+    /// The member; empty for who is none.
+    pub member_id: String,
+    /// The name of a static member.
+    pub group_instance_id: Option<String>,
+}
 
 #[derive(Debug)]
 pub(crate) struct Commits {

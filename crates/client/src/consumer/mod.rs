@@ -26,6 +26,7 @@ mod record;
 mod session;
 
 pub use assignor::{Assignment, Assignor, Member};
+pub use commits::{GroupMetadata, Offsets};
 pub use metrics::ConsumerMetrics;
 pub use record::ConsumerRecord;
 
@@ -37,7 +38,7 @@ use crate::error::ClientError;
 use crate::metadata::Metadata;
 use crate::patience::Patience;
 use beginnings::Beginnings;
-use commits::{Commits, Offsets};
+use commits::Commits;
 use fetcher::Fetcher;
 use group::{GroupEvent, Membership, Wish};
 use positions::{Place, Positions};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{ClientError, WhenMissing};
+use gracchus_client::{ClientError, WhenMissing};
 use model::ErrorCode;
 use wire::ApiKey;
 

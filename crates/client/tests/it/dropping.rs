@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Consumer, ConsumerConfig, OffsetReset, Producer, ProducerConfig, ProducerRecord};
+use gracchus_client::{Consumer, ConsumerConfig, OffsetReset, Producer, ProducerConfig, ProducerRecord};
 use model::{ErrorCode, TopicPartition};
 use wire::ApiKey;
 

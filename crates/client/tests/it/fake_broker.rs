@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Client, ClientConfig};
+use gracchus_client::{Client, ClientConfig};
 use model::{ErrorCode, Uuid};
 use tokio::net::{TcpListener, TcpStream};
 use transport::FramedConnection;

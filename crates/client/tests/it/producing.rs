@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Acks, ClientError, Producer, ProducerConfig, ProducerRecord, Sent};
+use gracchus_client::{Acks, ClientError, Producer, ProducerConfig, ProducerRecord, Sent};
 use model::ErrorCode;
 use wire::ApiKey;
 

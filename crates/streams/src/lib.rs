@@ -1,0 +1,23 @@
+//! Stream processing on Kafka topics.
+
+#![expect(dead_code, reason = "until the threads that run tasks are there")]
+
+mod error;
+mod processor;
+mod record;
+mod state;
+mod task;
+mod test_driver;
+mod topology;
+
+pub use client::{
+    Bytes, Decode, Encode, Encoded, Json, RecordHeader, RecordHeaders, Resources, Serde, SerdeContext,
+    SerdeError,
+};
+pub use error::{Result, StreamsError};
+pub use processor::{Clock, Context, Processor, Punctuation, Schedule, Setup, from_fn};
+pub use record::{Data, Origin, Record, Stamped, Storable};
+pub use state::{Entries, KeyValue, KeyValueStore, Order, StoreHandle, Stored, Touched};
+pub use task::{Reaction, TaskId};
+pub use test_driver::TestDriver;
+pub use topology::{Node, Sink, Source, StoreId, Topic, Topology};

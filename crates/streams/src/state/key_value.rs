@@ -1,0 +1,167 @@
+//! A store of one value for each key. Its changelog is that of Java's timestamped key-value store.
+
+use std::marker::PhantomData;
+use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
+
+use client::{Encoded, Part};
+
+use super::{Layout, Order, Pages, SharedStore, Stored, Touched};
+use crate::error::{Result, StreamsError};
+use crate::record::{Stamped, Storable, decode, encode};
+
+/// The kind of store that has one value for each key.
+#[derive(Debug)]
+pub struct KeyValue<K, V>(PhantomData<fn() -> (K, V)>);
+
+impl<K, V> KeyValue<K, V> {
+    /// It has no settings.
+    pub fn new() -> KeyValue<K, V> {
+        KeyValue(PhantomData)
+    }
+}
+
+impl<K, V> Default for KeyValue<K, V> {
+    fn default() -> Self {
+        KeyValue::new()
+    }
+}
+
+struct AsInTheChangelog;
+
+impl Layout for AsInTheChangelog {}
+
+impl<K: Storable, V: Storable> Stored for KeyValue<K, V> {
+    type Store = KeyValueStore<K, V>;
+
+    fn layout(&self) -> Arc<dyn Layout> {
+        Arc::new(AsInTheChangelog)
+    }
+
+    fn open(&self, store: SharedStore) -> KeyValueStore<K, V> {
+        KeyValueStore {
+            store,
+            key: Vec::new(),
+            value: Vec::new(),
+            types: PhantomData,
+        }
+    }
+}
+
+/// One value for each key, in the order of the keys' bytes. A value whose bytes are null deletes; no key is null.
+pub struct KeyValueStore<K, V> {
+    store: SharedStore,
+    /// Room for the bytes of the key and the value at hand.
+    key: Vec<u8>,
+    value: Vec<u8>,
+    types: PhantomData<fn() -> (K, V)>,
+}
+
+impl<K: Storable, V: Storable> KeyValueStore<K, V> {
+    /// The value of a key.
+    pub fn get(&mut self, key: &K) -> Result<Option<V>> {
+        Ok(self.get_stamped(key)?.map(|stamped| stamped.value))
+    }
+
+    /// The value of a key, and the time of the event that made it.
+    pub fn get_stamped(&mut self, key: &K) -> Result<Option<Stamped<V>>> {
+        if !self.select(key)? {
+            return Ok(None);
+        }
+        self.get_selected()
+    }
+
+    /// Gives a key a value, as of the time of an event.
+    pub fn put(&mut self, key: &K, value: &V, timestamp: i64) -> Result<Touched> {
+        self.write(key, Some(value), timestamp)
+    }
+
+    /// Takes a key's value away, as of the time of an event.
+    pub fn delete(&mut self, key: &K, timestamp: i64) -> Result<Touched> {
+        self.write(key, None, timestamp)
+    }
+
+    fn write(&mut self, key: &K, value: Option<&V>, timestamp: i64) -> Result<Touched> {
+        if !self.select(key)? {
+            let words = format!("the store of `{}` takes no null key", self.store.topic());
+            return Err(StreamsError::application(words));
+        }
+        self.put_selected(value, timestamp)
+    }
+
+    /// Makes a key the one at hand, so that it is encoded once for a read and a write; false where it is null.
+    #[inline]
+    pub(crate) fn select(&mut self, key: &K) -> Result<bool> {
+        self.key.clear();
+        Ok(encode(key, &self.store.context(Part::Key), &mut self.key)? == Encoded::Present)
+    }
+
+    #[inline]
+    pub(crate) fn get_selected(&self) -> Result<Option<Stamped<V>>> {
+        self.store
+            .read()
+            .get(&self.key, |found| value_of(&self.store, found))
+    }
+
+    #[inline]
+    pub(crate) fn put_selected(&mut self, value: Option<&V>, timestamp: i64) -> Result<Touched> {
+        self.value.clear();
+        let encoded = encode(&value, &self.store.context(Part::Value), &mut self.value)?;
+        let value = (encoded == Encoded::Present).then_some(&self.value[..]);
+        self.store.write().put(&self.key, value, timestamp)
+    }
+
+    /// The entries whose keys' bytes lie between those of the bounds; `..` is all. The store may be written to meanwhile.
+    pub fn range(&self, keys: impl RangeBounds<K>, order: Order) -> Result<Entries<K, V>> {
+        let bound = |bound: Bound<&K>| -> Result<_> {
+            let mut bytes = Vec::new();
+            if let Bound::Included(key) | Bound::Excluded(key) = bound {
+                encode(key, &self.store.context(Part::Key), &mut bytes)?;
+            }
+            Ok(bound.map(|_| bytes))
+        };
+        Ok(self.entries(bound(keys.start_bound())?, bound(keys.end_bound())?, order))
+    }
+
+    /// The entries whose keys' bytes begin with these, in ascending order.
+    pub fn with_prefix(&self, prefix: &[u8]) -> Entries<K, V> {
+        let last = match prefix.iter().rposition(|byte| *byte < u8::MAX) {
+            Some(place) => Bound::Excluded([&prefix[..place], &[prefix[place] + 1]].concat()),
+            None => Bound::Unbounded,
+        };
+        self.entries(Bound::Included(prefix.to_vec()), last, Order::Ascending)
+    }
+
+    fn entries(&self, first: Bound<Vec<u8>>, last: Bound<Vec<u8>>, order: Order) -> Entries<K, V> {
+        Entries(Pages::new(self.store.clone(), first, last, order), PhantomData)
+    }
+}
+
+fn value_of<V: Storable>(store: &SharedStore, found: Stamped<&[u8]>) -> Result<Stamped<V>> {
+    Ok(Stamped {
+        value: decode(&store.context(Part::Value), Some(found.value))?,
+        timestamp: found.timestamp,
+    })
+}
+
+/// Entries of a [`KeyValueStore`], read some at a time.
+pub struct Entries<K, V>(Pages, PhantomData<fn() -> (K, V)>);
+
+impl<K: Storable, V: Storable> Iterator for Entries<K, V> {
+    type Item = Result<(K, Stamped<V>)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let found = self.0.next()?;
+        let store = &self.0.store;
+        Some(found.and_then(|(key, Stamped { value, timestamp })| {
+            let value = value_of(
+                store,
+                Stamped {
+                    value: &value,
+                    timestamp,
+                },
+            )?;
+            Ok((decode(&store.context(Part::Key), Some(&key))?, value))
+        }))
+    }
+}

@@ -1,0 +1,109 @@
+//! State stores: bytes by key in an engine, and before it what was written since the last commit.
+//!
+//! What is not committed stays in memory ([`Store`]). At a commit each key that changed goes to the changelog once; when
+//! the commit has succeeded, the changes go to the engine together with the place in the changelog, in one atomic write.
+//! An engine so never has what was aborted, and a crash never makes it worthless: it is behind, and catches up.
+//!
+//! Engines know bytes in order. How a kind of store lays its keys out there, and how the same stand in a changelog, where
+//! they are Java's, is its [`Layout`].
+
+mod disk;
+mod engine;
+mod key_value;
+mod store;
+
+use std::fmt;
+use std::sync::Arc;
+
+pub(crate) use disk::StateDir;
+pub use engine::Order;
+pub(crate) use engine::{Bounds, Engine, MemoryEngine};
+pub use key_value::{Entries, KeyValue, KeyValueStore};
+pub(crate) use store::{Pages, Store};
+pub use store::{SharedStore, Touched};
+
+use crate::error::Result;
+use crate::topology::StoreId;
+
+/// How the entries of a kind of store stand in its changelog. Values and timestamps are the same in both.
+pub trait Layout: Send + Sync + 'static {
+    /// Appends the key that the changelog has for a key of the store.
+    fn changelog_key(&self, stored: &[u8], out: &mut Vec<u8>) {
+        out.extend_from_slice(stored);
+    }
+
+    /// Appends the key that the store has for a key of the changelog.
+    fn stored_key(&self, logged: &[u8], out: &mut Vec<u8>) -> Result {
+        out.extend_from_slice(logged);
+        Ok(())
+    }
+
+    /// The key below which nothing is needed any more at a stream time, where entries expire.
+    fn floor(&self, _stream_time: i64) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// The settings of its changelog topic.
+    fn changelog_configs(&self) -> Vec<(String, String)> {
+        vec![("cleanup.policy".to_owned(), "compact".to_owned())]
+    }
+}
+
+/// A kind of store with its types and its settings, such as [`KeyValue`].
+pub trait Stored: Send + Sync + 'static {
+    /// What a processor, a query or a test reads and writes.
+    type Store;
+
+    #[doc(hidden)]
+    fn layout(&self) -> Arc<dyn Layout>;
+
+    #[doc(hidden)]
+    fn open(&self, store: SharedStore) -> Self::Store;
+}
+
+/// A store of a topology: the way to it for processors, queries and tests. Cheap to clone.
+pub struct StoreHandle<S> {
+    id: StoreId,
+    name: Arc<str>,
+    kind: Arc<S>,
+}
+
+impl<S: Stored> StoreHandle<S> {
+    pub(crate) fn new(id: StoreId, name: Arc<str>, kind: Arc<S>) -> StoreHandle<S> {
+        StoreHandle { id, name, kind }
+    }
+
+    /// What connects it to a processor.
+    pub fn id(&self) -> StoreId {
+        self.id
+    }
+
+    /// Its name.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(crate) fn kind(&self) -> &S {
+        &self.kind
+    }
+
+    pub(crate) fn open(&self, store: SharedStore) -> S::Store {
+        self.kind.open(store)
+    }
+}
+
+impl<S> Clone for StoreHandle<S> {
+    fn clone(&self) -> Self {
+        StoreHandle {
+            id: self.id,
+            name: self.name.clone(),
+            kind: self.kind.clone(),
+        }
+    }
+}
+
+impl<S> fmt::Debug for StoreHandle<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "StoreHandle({})", self.name)
+    }
+}

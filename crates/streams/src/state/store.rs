@@ -1,0 +1,362 @@
+//! One store of one task, in bytes: what is committed, and before it what is not.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
+
+use client::{Part, Resources, SerdeContext};
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use super::Layout;
+use super::engine::{Bounds, Engine, Order};
+use crate::error::{Result, StreamsError};
+use crate::record::Stamped;
+
+/// fjall takes keys of up to 65,535 bytes, and a layout adds some.
+const KEY_BYTES_MAX: usize = 65_000;
+/// About what an entry takes in memory beside its key and its value.
+const ENTRY_BYTES: usize = 96;
+/// A value lies behind its timestamp.
+const TIMESTAMP_BYTES: usize = 8;
+/// How many entries an iterator reads at a time.
+const PAGE: usize = 256;
+
+/// Whether a key was written to before, since the task was last flushed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Touched {
+    /// It was not.
+    First,
+    /// It was.
+    Again,
+}
+
+/// A store as its task, the restoration and queries share it. Cheap to clone.
+#[derive(Clone)]
+pub struct SharedStore(Arc<Shared>);
+
+struct Shared {
+    /// What formats take for its topic.
+    topic: Arc<str>,
+    resources: Resources,
+    store: RwLock<Store>,
+}
+
+impl SharedStore {
+    /// A store whose changelog is `topic`, or would be.
+    pub(crate) fn new(
+        topic: Arc<str>,
+        resources: Resources,
+        layout: Arc<dyn Layout>,
+        engine: Box<dyn Engine>,
+    ) -> SharedStore {
+        let store = RwLock::new(Store {
+            layout,
+            engine,
+            changes: BTreeMap::new(),
+            bytes: 0,
+            floor: Vec::new(),
+        });
+        SharedStore(Arc::new(Shared {
+            topic,
+            resources,
+            store,
+        }))
+    }
+
+    pub(crate) fn topic(&self) -> &Arc<str> {
+        &self.0.topic
+    }
+
+    pub(crate) fn context(&self, part: Part) -> SerdeContext<'_> {
+        SerdeContext {
+            topic: &self.0.topic,
+            part,
+            resources: &self.0.resources,
+        }
+    }
+
+    /// Not to be held while a record is forwarded: a child may use the same store.
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, Store> {
+        self.0.store.read()
+    }
+
+    /// Not to be held while a record is forwarded: a child may use the same store.
+    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, Store> {
+        self.0.store.write()
+    }
+}
+
+/// What was written to a key since the last commit.
+struct Change {
+    /// The timestamp, and behind it the value.
+    bytes: Vec<u8>,
+    is_deleted: bool,
+    /// The changelog was given this.
+    is_logged: bool,
+}
+
+impl Change {
+    fn set(&mut self, value: Option<&[u8]>, timestamp: i64) {
+        self.bytes.clear();
+        self.bytes
+            .reserve_exact(TIMESTAMP_BYTES + value.map_or(0, <[u8]>::len));
+        self.bytes.extend_from_slice(&timestamp.to_be_bytes());
+        self.bytes.extend_from_slice(value.unwrap_or_default());
+        (self.is_deleted, self.is_logged) = (value.is_none(), false);
+    }
+
+    fn value(&self) -> Option<Stamped<&[u8]>> {
+        (!self.is_deleted).then(|| stamped(&self.bytes))
+    }
+}
+
+fn stamped(bytes: &[u8]) -> Stamped<&[u8]> {
+    let (timestamp, value) = bytes.split_first_chunk().unwrap_or((&[0; TIMESTAMP_BYTES], &[]));
+    Stamped {
+        value,
+        timestamp: i64::from_be_bytes(*timestamp),
+    }
+}
+
+/// Keys and values as bytes, in the order of the keys.
+pub(crate) struct Store {
+    layout: Arc<dyn Layout>,
+    engine: Box<dyn Engine>,
+    changes: BTreeMap<Box<[u8]>, Change>,
+    /// About the memory of the changes.
+    bytes: usize,
+    floor: Vec<u8>,
+}
+
+impl Store {
+    /// What `read` makes of the value of a key.
+    #[inline]
+    pub(crate) fn get<T>(
+        &self,
+        key: &[u8],
+        read: impl FnOnce(Stamped<&[u8]>) -> Result<T>,
+    ) -> Result<Option<T>> {
+        if let Some(change) = self.changes.get(key) {
+            return change.value().map(read).transpose();
+        }
+        let (mut read, mut found) = (Some(read), None);
+        if key.len() <= KEY_BYTES_MAX {
+            let mut visit = |bytes: &[u8]| found = read.take().map(|read| read(stamped(bytes)));
+            self.engine.get(key, &mut visit)?;
+        }
+        found.transpose()
+    }
+
+    /// Writes a value, or with `None` deletes it.
+    pub(crate) fn put(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Result<Touched> {
+        if let Some(change) = self.changes.get_mut(key) {
+            let (touched, before) = (change.is_logged, change.bytes.capacity());
+            change.set(value, timestamp);
+            self.bytes += change.bytes.capacity() - before;
+            return Ok(if touched { Touched::First } else { Touched::Again });
+        }
+        if key.len() > KEY_BYTES_MAX {
+            let words = format!(
+                "a store takes keys of up to {KEY_BYTES_MAX} bytes, and one has {}",
+                key.len()
+            );
+            return Err(StreamsError::application(words));
+        }
+        let mut change = Change {
+            bytes: Vec::new(),
+            is_deleted: false,
+            is_logged: false,
+        };
+        change.set(value, timestamp);
+        self.bytes += ENTRY_BYTES + key.len() + change.bytes.capacity();
+        self.changes.insert(key.into(), change);
+        Ok(Touched::First)
+    }
+
+    /// Shows the entries of a range until `visit` has enough.
+    pub(crate) fn scan(
+        &self,
+        bounds: Bounds<'_>,
+        order: Order,
+        mut visit: impl FnMut(&[u8], Stamped<&[u8]>) -> ControlFlow<()>,
+    ) -> Result {
+        let bounds = (
+            storable(bounds.0, Bound::Excluded),
+            storable(bounds.1, Bound::Included),
+        );
+        if is_empty(bounds) {
+            return Ok(());
+        }
+        let mut changes = self.changes.range::<[u8], _>(bounds);
+        let mut next = order.next(&mut changes);
+        let mut flow = ControlFlow::Continue(());
+        // Shows the changes before a committed key, and then what that key has now.
+        let mut merge = |committed: Option<(&[u8], &[u8])>| {
+            while let Some((key, change)) = next
+                && committed.is_none_or(|(other, _)| !order.precedes(other, key))
+            {
+                next = order.next(&mut changes);
+                if let Some(value) = change.value() {
+                    visit(key, value)?;
+                }
+                if committed.is_some_and(|(other, _)| other == &**key) {
+                    return ControlFlow::Continue(());
+                }
+            }
+            committed.map_or(ControlFlow::Continue(()), |(key, bytes)| {
+                visit(key, stamped(bytes))
+            })
+        };
+        self.engine.scan(bounds, order, &mut |key, bytes| {
+            flow = merge(Some((key, bytes)));
+            flow
+        })?;
+        if flow.is_continue() {
+            let _ = merge(None);
+        }
+        Ok(())
+    }
+
+    /// About the memory of what is not committed.
+    pub(crate) fn uncommitted_bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Shows what the changelog lacks, each key once and as the changelog has it: key, value, timestamp.
+    pub(crate) fn log_changes(&mut self, mut log: impl FnMut(&[u8], Option<&[u8]>, i64)) {
+        let mut logged = Vec::new();
+        for (key, change) in &mut self.changes {
+            if !std::mem::replace(&mut change.is_logged, true) {
+                logged.clear();
+                self.layout.changelog_key(key, &mut logged);
+                let value = change.value().map(|stamped| stamped.value);
+                log(&logged, value, stamped(&change.bytes).timestamp);
+            }
+        }
+    }
+
+    /// Takes a record of the changelog; [`Store::commit`] follows.
+    pub(crate) fn restore(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Result {
+        let mut stored = Vec::with_capacity(key.len() + 16);
+        self.layout.stored_key(key, &mut stored)?;
+        self.put(&stored, value, timestamp).map(drop)
+    }
+
+    /// The changes count: the engine gets them, and `checkpoint`, which says how far the changelog is in it then.
+    pub(crate) fn commit(&mut self, checkpoint: &[u8]) -> Result {
+        self.bytes = 0;
+        let changes = std::mem::take(&mut self.changes).into_iter();
+        let mut writes = changes.map(|(key, change)| (key, (!change.is_deleted).then_some(change.bytes)));
+        self.engine.apply(&mut writes, checkpoint)
+    }
+
+    /// The changes never were.
+    pub(crate) fn abort(&mut self) {
+        self.bytes = 0;
+        self.changes.clear();
+    }
+
+    /// Lets go what is too old at a stream time that is committed.
+    pub(crate) fn expire(&mut self, stream_time: i64) {
+        if let Some(floor) = self.layout.floor(stream_time)
+            && floor > self.floor
+        {
+            self.engine.expire(&floor);
+            self.floor = floor;
+        }
+    }
+
+    /// What the last [`Store::commit`] was given; empty before the first.
+    pub(crate) fn checkpoint(&self) -> Result<Vec<u8>> {
+        self.engine.checkpoint()
+    }
+
+    /// Forgets everything.
+    pub(crate) fn clear(&mut self) -> Result {
+        self.abort();
+        self.floor.clear();
+        self.engine.clear()
+    }
+}
+
+/// A bound that no engine refuses, and that takes the same keys: none is longer than what `cut` gets.
+fn storable<'a>(bound: Bound<&'a [u8]>, cut: fn(&'a [u8]) -> Bound<&'a [u8]>) -> Bound<&'a [u8]> {
+    match bound {
+        Bound::Included(key) | Bound::Excluded(key) if key.len() > KEY_BYTES_MAX => {
+            cut(&key[..KEY_BYTES_MAX])
+        }
+        bound => bound,
+    }
+}
+
+/// A map panics on such a range.
+fn is_empty(bounds: Bounds<'_>) -> bool {
+    match bounds {
+        (Bound::Included(first), Bound::Included(last)) => first > last,
+        (Bound::Included(first) | Bound::Excluded(first), Bound::Included(last) | Bound::Excluded(last)) => {
+            first >= last
+        }
+        _ => false,
+    }
+}
+
+/// The entries of a range, read a page at a time: the store is not locked between them, and may be written to.
+pub(crate) struct Pages {
+    pub(crate) store: SharedStore,
+    /// What is still to be read; `None` behind the last page.
+    rest: Option<[Bound<Vec<u8>>; 2]>,
+    order: Order,
+    page: VecDeque<(Vec<u8>, Stamped<Vec<u8>>)>,
+}
+
+impl Pages {
+    pub(crate) fn new(
+        store: SharedStore,
+        first: Bound<Vec<u8>>,
+        last: Bound<Vec<u8>>,
+        order: Order,
+    ) -> Pages {
+        Pages {
+            store,
+            rest: Some([first, last]),
+            order,
+            page: VecDeque::new(),
+        }
+    }
+
+    fn turn(&mut self) -> Result {
+        let Some(mut rest) = self.rest.take() else {
+            return Ok(());
+        };
+        let [first, last] = rest.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice));
+        self.store.read().scan((first, last), self.order, |key, found| {
+            let (value, timestamp) = (found.value.to_vec(), found.timestamp);
+            self.page.push_back((key.to_vec(), Stamped { value, timestamp }));
+            match self.page.len() {
+                PAGE => ControlFlow::Break(()),
+                _ => ControlFlow::Continue(()),
+            }
+        })?;
+        if let Some((key, _)) = self.page.get(PAGE - 1) {
+            rest[usize::from(self.order == Order::Descending)] = Bound::Excluded(key.clone());
+            self.rest = Some(rest);
+        }
+        Ok(())
+    }
+}
+
+impl Iterator for Pages {
+    type Item = Result<(Vec<u8>, Stamped<Vec<u8>>)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.page.is_empty()
+            && let Err(error) = self.turn()
+        {
+            return Some(Err(error));
+        }
+        self.page.pop_front().map(Ok)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,115 @@
+//! What all nodes of a task share: its times, its stores, its schedules and its output.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use client::{Resources, TopicPartition};
+
+use super::{Output, TaskId};
+use crate::processor::Clock;
+use crate::record::Origin;
+use crate::state::SharedStore;
+use crate::topology::StoreId;
+
+/// What becomes of a record that cannot be decoded, or on which a processor fails. A failing disk, cluster or registry is
+/// never the record's fault, and always ends the application.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Reaction {
+    /// The application ends, and meets the record again at its next start.
+    #[default]
+    Fail,
+    /// It is logged and left out. What processors did with it before the failure stays.
+    Skip,
+    /// The same, and it goes to this topic as it was, with headers that say why (KIP-1034).
+    DeadLetter(String),
+}
+
+/// What tasks are told.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TaskSettings {
+    pub(crate) resources: Resources,
+    /// Whether updates of tables may be held until the next commit.
+    pub(crate) is_caching: bool,
+    pub(crate) on_undecodable: Reaction,
+    pub(crate) on_failure: Reaction,
+    /// How many partitions the topics of sources and sinks have.
+    pub(crate) partitions: BTreeMap<Arc<str>, i32>,
+}
+
+/// A schedule of a processor.
+#[derive(Debug)]
+pub(crate) struct Timer {
+    pub(crate) node: usize,
+    pub(crate) clock: Clock,
+    pub(crate) interval: i64,
+    /// `None` when it is cancelled.
+    pub(crate) due: Option<i64>,
+}
+
+impl Timer {
+    /// Whether it is due; then the next time is the first of its intervals that ends later.
+    pub(super) fn take_if_due(&mut self, time: i64) -> bool {
+        let Some(due) = self.due.filter(|due| *due <= time) else {
+            return false;
+        };
+        self.due = (time - (time - due) % self.interval).checked_add(self.interval);
+        true
+    }
+}
+
+/// What is handed down with every record.
+pub(crate) struct Environment {
+    pub(crate) id: TaskId,
+    pub(crate) settings: Arc<TaskSettings>,
+    pub(crate) stores: BTreeMap<StoreId, SharedStore>,
+    pub(crate) output: Output,
+    pub(crate) timers: Vec<Timer>,
+    pub(crate) stream_time: i64,
+    pub(crate) now: i64,
+    pub(crate) wants_commit: bool,
+    /// How many records were left out.
+    pub(crate) dropped: u64,
+    /// Those of the inputs.
+    pub(super) partitions: Vec<TopicPartition>,
+    /// The input and the offset of the record that is being processed.
+    pub(super) present: Option<(usize, i64)>,
+}
+
+impl Environment {
+    pub(super) fn new(
+        id: TaskId,
+        stores: BTreeMap<StoreId, SharedStore>,
+        settings: Arc<TaskSettings>,
+        now: i64,
+    ) -> Environment {
+        Environment {
+            id,
+            settings,
+            stores,
+            output: Output::default(),
+            timers: Vec::new(),
+            stream_time: -1,
+            now,
+            wants_commit: false,
+            dropped: 0,
+            partitions: Vec::new(),
+            present: None,
+        }
+    }
+
+    pub(crate) fn origin(&self) -> Option<Origin> {
+        self.present.map(|(input, offset)| Origin {
+            partition: self.partitions[input].clone(),
+            offset,
+        })
+    }
+
+    /// Counts a record that is left out, and says so ever more rarely.
+    #[cold]
+    pub(crate) fn drop_record(&mut self, why: &'static str) {
+        self.dropped += 1;
+        if self.dropped.is_power_of_two() {
+            tracing::warn!(task = %self.id, so_far = self.dropped, "a record is left out: {why}");
+        }
+    }
+}

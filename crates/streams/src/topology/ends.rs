@@ -1,0 +1,112 @@
+//! Where a topology reads, and where it writes.
+
+use std::sync::Arc;
+
+/// A topic that a source reads or a sink writes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Topic {
+    /// One of this very name, which somebody else makes.
+    Named(String),
+    /// One of the application's own, from [`Topology::add_repartition_topic`](crate::Topology::add_repartition_topic).
+    Repartition(String),
+}
+
+impl From<&str> for Topic {
+    fn from(name: &str) -> Topic {
+        Topic::Named(name.to_owned())
+    }
+}
+
+impl From<String> for Topic {
+    fn from(name: String) -> Topic {
+        Topic::Named(name)
+    }
+}
+
+pub(crate) type Timestamps<K, V> = Arc<dyn Fn(&K, &V, i64) -> i64 + Send + Sync>;
+pub(crate) type Partitioner<K, V> = Arc<dyn Fn(&K, &V, Option<&[u8]>, i32) -> Option<i32> + Send + Sync>;
+type Chooser<K, V> = Arc<dyn Fn(&K, &V) -> String + Send + Sync>;
+
+/// What a source reads.
+pub struct Source<K, V> {
+    pub(crate) topics: Vec<Topic>,
+    pub(crate) timestamps: Option<Timestamps<K, V>>,
+}
+
+impl<K, V> Source<K, V> {
+    /// One topic.
+    pub fn topic(topic: impl Into<Topic>) -> Source<K, V> {
+        Source::topics([topic])
+    }
+
+    /// Several topics, whose records are taken in the order of their timestamps as far as they are there.
+    pub fn topics(topics: impl IntoIterator<Item = impl Into<Topic>>) -> Source<K, V> {
+        Source {
+            topics: topics.into_iter().map(Into::into).collect(),
+            timestamps: None,
+        }
+    }
+
+    /// Takes the time of an event from its key, its value and the record's own timestamp, all in milliseconds since 1970.
+    /// A record whose time is negative is left out.
+    #[must_use]
+    pub fn with_timestamps(
+        mut self,
+        of: impl Fn(&K, &V, i64) -> i64 + Send + Sync + 'static,
+    ) -> Source<K, V> {
+        self.timestamps = Some(Arc::new(of));
+        self
+    }
+}
+
+impl<K, V, T: Into<Topic>> From<T> for Source<K, V> {
+    fn from(topic: T) -> Source<K, V> {
+        Source::topic(topic)
+    }
+}
+
+pub(crate) enum Destination<K, V> {
+    Fixed(Topic),
+    Chosen(Chooser<K, V>),
+}
+
+/// Where a sink writes. Unless it is told otherwise, the bytes of a key choose the partition, as in Java.
+pub struct Sink<K, V> {
+    pub(crate) destination: Destination<K, V>,
+    pub(crate) partitioner: Option<Partitioner<K, V>>,
+}
+
+impl<K, V> Sink<K, V> {
+    /// One topic.
+    pub fn topic(topic: impl Into<Topic>) -> Sink<K, V> {
+        Sink {
+            destination: Destination::Fixed(topic.into()),
+            partitioner: None,
+        }
+    }
+
+    /// The topic that each record's key and value name.
+    pub fn chosen_by(choose: impl Fn(&K, &V) -> String + Send + Sync + 'static) -> Sink<K, V> {
+        Sink {
+            destination: Destination::Chosen(Arc::new(choose)),
+            partitioner: None,
+        }
+    }
+
+    /// Chooses the partition from the key, the value, the key's bytes and the number of partitions; `None` leaves it
+    /// to the key's bytes. For a sink of one topic.
+    #[must_use]
+    pub fn with_partitioner(
+        mut self,
+        choose: impl Fn(&K, &V, Option<&[u8]>, i32) -> Option<i32> + Send + Sync + 'static,
+    ) -> Sink<K, V> {
+        self.partitioner = Some(Arc::new(choose));
+        self
+    }
+}
+
+impl<K, V, T: Into<Topic>> From<T> for Sink<K, V> {
+    fn from(topic: T) -> Sink<K, V> {
+        Sink::topic(topic)
+    }
+}

@@ -1,0 +1,4 @@
+//! Topologies as applications write them.
+#![expect(clippy::unwrap_used, reason = "a test that is wrong panics")]
+
+mod processors;
