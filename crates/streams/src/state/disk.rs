@@ -106,7 +106,15 @@ struct DiskEngine {
 }
 
 fn entry(key: &[u8]) -> Slice {
-    Slice::fused(&ENTRY, key)
+    // Most keys are short, and joined without an allocation.
+    let mut room = [ENTRY[0]; 128];
+    match room.get_mut(..=key.len()) {
+        Some(joined) => {
+            joined[ENTRY.len()..].copy_from_slice(key);
+            Slice::new(joined)
+        }
+        None => Slice::new(&[&ENTRY, key].concat()),
+    }
 }
 
 impl Engine for DiskEngine {
