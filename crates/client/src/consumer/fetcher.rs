@@ -108,6 +108,10 @@ impl Fetcher {
     /// leave the buffer and the moment the caller has them.
     pub(crate) fn send_fetches(&mut self, positions: &Positions) {
         self.refresh_stale();
+        self.buffered.retain(|fetched| {
+            let position = positions.get(&fetched.partition);
+            position.is_some_and(|position| position.serial == fetched.serial)
+        });
         let metadata = self.client.metadata();
         let now = Instant::now();
         let mut by_leader: BTreeMap<i32, Plan> = BTreeMap::new();
@@ -123,6 +127,7 @@ impl Fetcher {
                 continue;
             };
             let offset = match waiting.get(partition) {
+                _ if position.is_paused => continue,
                 Some((count, _)) if *count >= AHEAD => continue,
                 Some((_, end)) => *end,
                 None => offset,
@@ -141,6 +146,13 @@ impl Fetcher {
                 .is_some_and(|node| !node.takes_requests(now))
             {
                 continue;
+            }
+            // It was assigned anew between two requests: only a new session tells its end again.
+            if position.end.is_none()
+                && let Some(node) = self.nodes.get_mut(&leader)
+                && node.session.knows(partition)
+            {
+                node.session.failed();
             }
             let wanted = Wanted {
                 topic_id,
@@ -252,6 +264,13 @@ impl Fetcher {
             };
             for data in topic.partitions {
                 let partition = TopicPartition::new(name.clone(), data.partition_index);
+                let end = match self.config.isolation_level {
+                    IsolationLevel::ReadUncommitted => data.high_watermark,
+                    IsolationLevel::ReadCommitted => data.last_stable_offset,
+                };
+                if data.error_code == 0 && end >= 0 {
+                    positions.change(&partition, |it| it.end = Some(end));
+                }
                 let Some(&(offset, serial)) = answer.asked.get(&partition) else {
                     continue;
                 };
@@ -354,15 +373,21 @@ impl Fetcher {
         positions: &mut Positions,
     ) -> Result<Vec<ConsumerRecord>, ClientError> {
         let mut records = Vec::new();
+        let mut next = 0;
         while records.len() < limit {
-            let Some(fetched) = self.buffered.front_mut() else {
+            let Some(fetched) = self.buffered.get_mut(next) else {
                 break;
             };
-            let is_current = positions.get(&fetched.partition).is_some_and(|position| {
+            let position = positions.get(&fetched.partition);
+            if position.is_some_and(|position| position.is_paused) {
+                next += 1;
+                continue;
+            }
+            let is_current = position.is_some_and(|position| {
                 position.serial == fetched.serial && position.place.is_at(fetched.next_offset())
             });
             if !is_current {
-                self.buffered.pop_front();
+                self.buffered.remove(next);
                 continue;
             }
             if records.is_empty() {
@@ -377,13 +402,13 @@ impl Fetcher {
             );
             match read {
                 Ok(true) => {
-                    self.buffered.pop_front();
+                    self.buffered.remove(next);
                 }
                 Ok(false) => {}
                 // What came before the damage is given out first.
                 Err(_) if !records.is_empty() => break,
                 Err(error) => {
-                    self.buffered.pop_front();
+                    self.buffered.remove(next);
                     return Err(error);
                 }
             }

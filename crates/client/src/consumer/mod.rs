@@ -18,6 +18,7 @@ mod beginnings;
 mod commits;
 mod fetched;
 mod fetcher;
+mod flow;
 mod group;
 mod metrics;
 mod positions;
@@ -196,6 +197,11 @@ impl Consumer {
                     "its other members have them all, or its topics are not there",
                 ));
             }
+            // A poll without time never waits, and must get on all the same.
+            if !self.beginnings.is_idle() && !self.beginnings.is_running() {
+                let found = self.beginnings.finished().await;
+                self.begin_at(found)?;
+            }
             self.look_for_beginnings();
             self.commit_by_the_way();
             self.fetcher.receive_ready(&mut self.positions)?;
@@ -210,6 +216,7 @@ impl Consumer {
             }
             self.check_denials()?;
             if Instant::now() >= deadline {
+                tokio::task::yield_now().await;
                 return Ok(records);
             }
             self.wait(deadline).await?;

@@ -33,6 +33,19 @@ pub(crate) struct Position {
     pub(crate) place: Place,
     /// Changes whenever the place does otherwise than by reading on: what was fetched for an older one is dropped.
     pub(crate) serial: u64,
+    pub(crate) is_paused: bool,
+    /// Behind the last record that may be read, as the last fetch saw it.
+    pub(crate) end: Option<i64>,
+}
+
+impl Position {
+    /// How far it is from the end.
+    pub(crate) fn lag(&self) -> Option<i64> {
+        let Place::At { offset, .. } = self.place else {
+            return None;
+        };
+        Some(self.end?.saturating_sub(offset).max(0))
+    }
 }
 
 /// The positions of all partitions a consumer has.
@@ -57,11 +70,21 @@ impl Positions {
     /// Puts a partition somewhere else.
     pub(crate) fn move_to(&mut self, partition: &TopicPartition, place: Place) {
         self.last_serial += 1;
+        let before = self.get(partition);
         let position = Position {
             place,
             serial: self.last_serial,
+            is_paused: before.is_some_and(|it| it.is_paused),
+            end: before.and_then(|it| it.end),
         };
         self.partitions.insert(partition.clone(), position);
+    }
+
+    /// Changes what is noted beside the place of a partition, if it is assigned.
+    pub(crate) fn change(&mut self, partition: &TopicPartition, change: impl FnOnce(&mut Position)) {
+        if let Some(position) = self.partitions.get_mut(partition) {
+            change(position);
+        }
     }
 
     /// Moves on behind a record, unless the partition was put somewhere else meanwhile.

@@ -70,6 +70,11 @@ impl FetchSession {
         request
     }
 
+    /// Whether the broker remembers a partition, and so says nothing of it while nothing changes.
+    pub(crate) fn knows(&self, partition: &TopicPartition) -> bool {
+        self.known.contains_key(partition)
+    }
+
     /// The broker answered, and named the session; 0 when it keeps none.
     pub(crate) fn succeeded(&mut self, id: i32) {
         if id == 0 {
