@@ -2,6 +2,7 @@
 
 #![expect(dead_code, reason = "until the threads that run tasks are there")]
 
+mod dsl;
 mod error;
 mod processor;
 mod record;
@@ -14,6 +15,7 @@ pub use client::{
     Bytes, Decode, Encode, Encoded, Json, RecordHeader, RecordHeaders, Resources, Serde, SerdeContext,
     SerdeError,
 };
+pub use dsl::{Branches, Cogrouped, GroupedStream, Materialized, Stream, StreamsBuilder, Table};
 pub use error::{Result, StreamsError};
 pub use processor::{Clock, Context, Processor, Punctuation, Schedule, Setup, from_fn};
 pub use record::{Data, Origin, Record, Stamped, Storable};

@@ -50,6 +50,31 @@ impl<K, V> Record<K, V> {
             headers: self.headers,
         }
     }
+
+    /// Another value, with the same key, time and headers.
+    #[inline]
+    pub fn map_value<V2>(self, map: impl FnOnce(&K, V) -> V2) -> Record<K, V2> {
+        let (value, rest) = self.take_value();
+        let value = map(&rest.key, value);
+        rest.with_value(value)
+    }
+
+    #[inline]
+    pub(crate) fn with_value<V2>(self, value: V2) -> Record<K, V2> {
+        self.map(|key, _| (key, value))
+    }
+
+    /// The value, and all else.
+    #[inline]
+    pub(crate) fn take_value(self) -> (V, Record<K, ()>) {
+        let rest = Record {
+            key: self.key,
+            value: (),
+            timestamp: self.timestamp,
+            headers: self.headers,
+        };
+        (self.value, rest)
+    }
 }
 
 /// A value of a store, with the time of the event that made it.

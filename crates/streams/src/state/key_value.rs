@@ -111,6 +111,48 @@ impl<K: Storable, V: Storable> KeyValueStore<K, V> {
         self.store.write().put(&self.key, value, timestamp)
     }
 
+    /// The bytes of the key at hand.
+    pub(crate) fn selected(&self) -> &[u8] {
+        &self.key
+    }
+
+    /// Gives the key at hand the value and the timestamp that `change` makes, and yields them; a value whose bytes are
+    /// null as `None`. `change` gets the present value only where `is_read` says so.
+    #[inline]
+    pub(crate) fn update_selected(
+        &mut self,
+        is_read: impl FnOnce(Touched) -> bool,
+        change: impl FnOnce(Option<Stamped<V>>, Touched) -> (Option<V>, i64),
+    ) -> Result<(Option<V>, i64)> {
+        let (store, room, mut written) = (&self.store, &mut self.value, (None, 0));
+        let slot = &mut written;
+        store.write().update(
+            &self.key,
+            |found, touched| is_read(touched).then(|| value_of(store, found)).transpose(),
+            move |found, touched| {
+                let (room, (value, timestamp)) = (room, change(found.flatten(), touched));
+                room.clear();
+                let is_present = encode(&value, &store.context(Part::Value), room)? == Encoded::Present;
+                *slot = (value.filter(|_| is_present), timestamp);
+                Ok((is_present.then_some(&room[..]), timestamp))
+            },
+        )?;
+        Ok(written)
+    }
+
+    /// What was written to the key at hand since the last commit, a deletion with its timestamp too.
+    pub(crate) fn uncommitted_selected(&self) -> Result<Option<Stamped<Option<V>>>> {
+        let store = self.store.read();
+        let Some(Stamped { value, timestamp }) = store.uncommitted(&self.key) else {
+            return Ok(None);
+        };
+        let value = value.map(|bytes| decode(&self.store.context(Part::Value), Some(bytes)));
+        Ok(Some(Stamped {
+            value: value.transpose()?,
+            timestamp,
+        }))
+    }
+
     /// The entries whose keys' bytes lie between those of the bounds; `..` is all. The store may be written to meanwhile.
     pub fn range(&self, keys: impl RangeBounds<K>, order: Order) -> Result<Entries<K, V>> {
         let bound = |bound: Bound<&K>| -> Result<_> {

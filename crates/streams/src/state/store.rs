@@ -173,6 +173,41 @@ impl Store {
         Ok(Touched::First)
     }
 
+    /// Reads a key and writes it, with one search where it was written since the last commit. `write` gets what `read`
+    /// made of the value, and yields the new one and its timestamp.
+    #[inline]
+    pub(crate) fn update<'a, T>(
+        &mut self,
+        key: &[u8],
+        read: impl FnOnce(Stamped<&[u8]>, Touched) -> Result<T>,
+        write: impl FnOnce(Option<T>, Touched) -> Result<(Option<&'a [u8]>, i64)>,
+    ) -> Result {
+        let Some(change) = self.changes.get_mut(key) else {
+            let found = self.get(key, |found| read(found, Touched::First))?;
+            let (value, timestamp) = write(found, Touched::First)?;
+            return self.put(key, value, timestamp).map(drop);
+        };
+        let touched = if change.is_logged {
+            Touched::First
+        } else {
+            Touched::Again
+        };
+        let found = change.value().map(|found| read(found, touched)).transpose()?;
+        let (value, timestamp) = write(found, touched)?;
+        let before = change.bytes.capacity();
+        change.set(value, timestamp);
+        self.bytes += change.bytes.capacity() - before;
+        Ok(())
+    }
+
+    /// What was written to a key since the last commit, a deletion with its timestamp too.
+    pub(crate) fn uncommitted(&self, key: &[u8]) -> Option<Stamped<Option<&[u8]>>> {
+        self.changes.get(key).map(|change| Stamped {
+            value: change.value().map(|stamped| stamped.value),
+            timestamp: stamped(&change.bytes).timestamp,
+        })
+    }
+
     /// Shows the entries of a range until `visit` has enough.
     pub(crate) fn scan(
         &self,

@@ -167,6 +167,7 @@ struct Writing<K, V> {
     topic: Arc<str>,
     destination: Destination<K, V>,
     partitioner: Option<Partitioner<K, V>>,
+    drops_null_keys: bool,
 }
 
 pub(crate) fn sink<K: Data + Encode, V: Data + Encode>(sink: &Sink<K, V>, plan: &Plan) -> Instance {
@@ -178,6 +179,7 @@ pub(crate) fn sink<K: Data + Encode, V: Data + Encode>(sink: &Sink<K, V>, plan: 
         topic,
         destination,
         partitioner: sink.partitioner.clone(),
+        drops_null_keys: sink.drops_null_keys,
     }));
     Instance {
         inlet: Box::new(inlet),
@@ -208,6 +210,10 @@ impl<K: Encode, V: Encode> Inlet<K, V> for Writing<K, V> {
             resources,
         };
         let key = append(&record.key, &context(Part::Key), &mut output.bytes)?;
+        if key.is_none() && self.drops_null_keys {
+            environment.drop_record("its key is null");
+            return Ok(());
+        }
         let value = append(&record.value, &context(Part::Value), &mut output.bytes)?;
         let partition = match &self.partitioner {
             Some(choose) => {

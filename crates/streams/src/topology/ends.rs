@@ -74,6 +74,8 @@ pub(crate) enum Destination<K, V> {
 pub struct Sink<K, V> {
     pub(crate) destination: Destination<K, V>,
     pub(crate) partitioner: Option<Partitioner<K, V>>,
+    /// Whether a record whose key is null is left out, and counted.
+    pub(crate) drops_null_keys: bool,
 }
 
 impl<K, V> Sink<K, V> {
@@ -82,6 +84,7 @@ impl<K, V> Sink<K, V> {
         Sink {
             destination: Destination::Fixed(topic.into()),
             partitioner: None,
+            drops_null_keys: false,
         }
     }
 
@@ -90,6 +93,7 @@ impl<K, V> Sink<K, V> {
         Sink {
             destination: Destination::Chosen(Arc::new(choose)),
             partitioner: None,
+            drops_null_keys: false,
         }
     }
 

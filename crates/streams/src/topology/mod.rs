@@ -234,6 +234,10 @@ impl Topology {
         self.copartitions.push(vec![one.index, other.index]);
     }
 
+    pub(crate) fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
     /// Notes a mistake, with which the topology is refused when it is to run.
     pub(crate) fn refuse(&mut self, words: impl Into<String>) {
         self.mistakes.push(words.into());

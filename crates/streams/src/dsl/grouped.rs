@@ -1,0 +1,141 @@
+//! Aggregations of one stream, or of several, by key and without windows.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use super::stream::pass;
+use super::updates::TableStore;
+use super::{Change, KeyPartitioner, Materialized, NullKeys, Stream, StreamsBuilder, Table};
+use crate::record::Storable;
+use crate::topology::Node;
+
+/// A stream by its keys, to be aggregated: Java's `KGroupedStream`.
+///
+/// Records whose key is null are left out and counted. Every value counts, a `None` too, where Java leaves nulls out. A
+/// result has the newest timestamp of all that went into it; one whose bytes are null deletes its key.
+#[derive(Clone)]
+#[must_use = "it is not aggregated"]
+pub struct GroupedStream<K, V> {
+    pub(crate) stream: Stream<K, V>,
+}
+
+impl<K: Storable, V: Storable> GroupedStream<K, V> {
+    /// Names the repartition topic, where one is needed. All aggregations of the result share it; otherwise each has its
+    /// own, named after its store.
+    pub fn named(&self, name: &str) -> GroupedStream<K, V> {
+        self.partitioned(name).group_by_key()
+    }
+
+    /// How many records each key has had.
+    pub fn count(&self, store: impl Into<Materialized>) -> Table<K, i64> {
+        self.fold(&store.into(), |_, _, count| Some(count.unwrap_or(0) + 1))
+    }
+
+    /// Each key's first value, combined with each that follows: `reduce(so_far, value)`.
+    pub fn reduce(
+        &self,
+        store: impl Into<Materialized>,
+        reduce: impl Fn(V, V) -> V + Send + Sync + 'static,
+    ) -> Table<K, V> {
+        self.fold(&store.into(), move |_, value, so_far| match so_far {
+            Some(so_far) => Some(reduce(so_far, value)),
+            None => Some(value),
+        })
+    }
+
+    /// For each key what `initial` makes, with each value added to it: `add(key, value, so_far)`.
+    pub fn aggregate<A: Storable>(
+        &self,
+        store: impl Into<Materialized>,
+        initial: impl Fn() -> A + Send + Sync + 'static,
+        add: impl Fn(&K, V, A) -> A + Send + Sync + 'static,
+    ) -> Table<K, A> {
+        self.fold(&store.into(), move |key, value, so_far| {
+            Some(add(key, value, so_far.unwrap_or_else(&initial)))
+        })
+    }
+
+    /// Begins an aggregation of several streams into one store; `add` is how this one's values go into it.
+    pub fn cogroup<A: Storable>(
+        &self,
+        add: impl Fn(&K, V, A) -> A + Send + Sync + 'static,
+    ) -> Cogrouped<K, A> {
+        let nothing = Cogrouped {
+            builder: self.stream.builder.clone(),
+            partitioner: self.stream.partitioner.clone(),
+            members: Vec::new(),
+        };
+        nothing.cogroup(self, add)
+    }
+
+    /// The records with equal keys in one task, for the operation of a name.
+    pub(crate) fn partitioned(&self, name: &str) -> Stream<K, V> {
+        self.stream.partitioned(name, NullKeys::Drop)
+    }
+
+    fn fold<A: Storable>(
+        &self,
+        store: &Materialized,
+        fold: impl Fn(&K, V, Option<A>) -> Option<A> + Send + Sync + 'static,
+    ) -> Table<K, A> {
+        let stream = self.partitioned(&store.name);
+        let store = TableStore::new(&stream.builder, store);
+        let node = store.add_fold("KSTREAM-AGGREGATE", stream.node, Arc::new(fold));
+        store.table(node).partitioned_by(stream.partitioner)
+    }
+}
+
+type Initial<A> = Arc<dyn Fn() -> A + Send + Sync>;
+/// Adds the nodes of one stream, given the name for its repartition topic.
+type Member<K, A> = Rc<dyn Fn(&str, &TableStore<K, A>, Initial<A>) -> Node<K, Change<A>>>;
+
+/// Streams with keys `K` that go into one aggregate `A` for each key: one store, where joins would take several.
+#[derive(Clone)]
+#[must_use = "it is not aggregated"]
+pub struct Cogrouped<K, A> {
+    builder: StreamsBuilder,
+    partitioner: Option<KeyPartitioner>,
+    members: Vec<Member<K, A>>,
+}
+
+impl<K: Storable, A: Storable> Cogrouped<K, A> {
+    /// One more stream, and how its values go into the aggregate. All must have as many partitions as each other.
+    pub fn cogroup<V: Storable>(
+        mut self,
+        other: &GroupedStream<K, V>,
+        add: impl Fn(&K, V, A) -> A + Send + Sync + 'static,
+    ) -> Cogrouped<K, A> {
+        self.builder.expect_same(&other.stream.builder);
+        let (other, add) = (other.clone(), Arc::new(add));
+        self.members.push(Rc::new(move |name, store, initial| {
+            let add = add.clone();
+            let fold = move |key: &K, value, so_far: Option<A>| {
+                Some(add(key, value, so_far.unwrap_or_else(&*initial)))
+            };
+            store.add_fold(
+                "COGROUPKSTREAM-AGGREGATE",
+                other.partitioned(name).node,
+                Arc::new(fold),
+            )
+        }));
+        self
+    }
+
+    /// For each key what `initial` makes, with the values of all streams added. A stream that has to be repartitioned,
+    /// and is not [named](GroupedStream::named), goes through `APPLICATION-STORE-PLACE-repartition`, the first at 0.
+    pub fn aggregate(
+        &self,
+        store: impl Into<Materialized>,
+        initial: impl Fn() -> A + Send + Sync + 'static,
+    ) -> Table<K, A> {
+        let (builder, materialized) = (&self.builder, store.into());
+        let (store, initial): (_, Initial<A>) = (TableStore::new(builder, &materialized), Arc::new(initial));
+        let members = self.members.iter().enumerate();
+        let nodes: Vec<_> = members
+            .map(|(place, add)| add(&format!("{}-{place}", materialized.name), &store, initial.clone()))
+            .collect();
+        let merged = builder.add_step("COGROUPKSTREAM-MERGE", &nodes, pass);
+        builder.topology().copartition(merged, merged);
+        store.table(merged).partitioned_by(self.partitioner.clone())
+    }
+}

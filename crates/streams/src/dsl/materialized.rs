@@ -1,0 +1,81 @@
+//! The name of a stateful operation, and how its store is kept.
+
+use crate::state::{StoreHandle, Stored};
+use crate::topology::Topology;
+
+/// A store by its name. A `&str` is one that lies on the disk, has the changelog `APPLICATION-NAME-changelog`, and
+/// caches. Where its operation has to repartition, that topic is `APPLICATION-NAME-repartition`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[must_use]
+pub struct Materialized {
+    pub(crate) name: String,
+    is_in_memory: bool,
+    is_logged: bool,
+    /// Whether updates may be held until the next commit, where the application's settings let them.
+    pub(crate) is_caching: bool,
+    changelog_configs: Vec<(String, String)>,
+}
+
+impl Materialized {
+    /// A store with the usual settings. Queries and tests find it by this name.
+    pub fn new(name: impl Into<String>) -> Materialized {
+        Materialized {
+            name: name.into(),
+            is_in_memory: false,
+            is_logged: true,
+            is_caching: true,
+            changelog_configs: Vec::new(),
+        }
+    }
+
+    /// Keeps it in memory: it is restored whole at every start.
+    pub fn in_memory(mut self) -> Materialized {
+        self.is_in_memory = true;
+        self
+    }
+
+    /// Does without a changelog: what it holds is lost when its task moves.
+    pub fn without_changelog(mut self) -> Materialized {
+        self.is_logged = false;
+        self
+    }
+
+    /// Forwards every update at once. Otherwise each key's last update is forwarded, at the next commit.
+    pub fn without_caching(mut self) -> Materialized {
+        self.is_caching = false;
+        self
+    }
+
+    /// Gives the changelog a setting of topics, for when it is made.
+    pub fn with_changelog_config(mut self, key: &str, value: &str) -> Materialized {
+        self.changelog_configs.push((key.to_owned(), value.to_owned()));
+        self
+    }
+
+    /// Adds a store of any kind that is named and kept like this.
+    pub(crate) fn add_to<S: Stored>(&self, topology: &mut Topology, kind: S) -> StoreHandle<S> {
+        let handle = topology.add_store(&self.name, kind);
+        if self.is_in_memory {
+            topology.keep_in_memory(handle.id());
+        }
+        if !self.is_logged {
+            topology.keep_without_changelog(handle.id());
+        }
+        for (key, value) in &self.changelog_configs {
+            topology.configure_changelog(handle.id(), key, value);
+        }
+        handle
+    }
+}
+
+impl From<&str> for Materialized {
+    fn from(name: &str) -> Materialized {
+        Materialized::new(name)
+    }
+}
+
+impl From<String> for Materialized {
+    fn from(name: String) -> Materialized {
+        Materialized::new(name)
+    }
+}
