@@ -14,6 +14,7 @@ mod config;
 mod connection;
 mod consumer;
 mod error;
+pub mod member;
 mod metadata;
 mod patience;
 mod producer;

@@ -21,6 +21,7 @@ use wire::messages::offset_fetch::{
 use super::{PartitionOutcomes, checked};
 use crate::client::{Client, WhenMissing};
 use crate::connection::Connection;
+use crate::consumer::{GroupMetadata, Offsets};
 use crate::error::{BrokerError, ClientError};
 
 /// A group as lists show it.
@@ -212,13 +213,33 @@ impl Client {
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
     ) -> Result<PartitionOutcomes, ClientError> {
         self.retry("setting offsets", || async {
-            self.commit_offsets(group, &Committer::outsider(), offsets).await
+            self.commit_once(group, &Committer::outsider(), offsets).await
         })
         .await
     }
 
+    /// Commits offsets as a member of a group, trying again for `default.api.timeout.ms` while the coordinator moves.
+    /// `UNKNOWN_MEMBER_ID`, `ILLEGAL_GENERATION` and `STALE_MEMBER_EPOCH` say that the group does not know the member so.
+    /// Where one partition is refused, the others may be committed.
+    pub async fn commit_offsets(&self, member: &GroupMetadata, offsets: &Offsets) -> Result<(), ClientError> {
+        if offsets.is_empty() {
+            return Ok(());
+        }
+        let committer = Committer {
+            generation: member.generation,
+            member_id: member.member_id.clone(),
+            instance_id: member.group_instance_id.clone(),
+        };
+        let what = format!("committing the offsets of group `{}`", member.group_id);
+        let outcomes = self.retry(&what, || self.commit_once(&member.group_id, &committer, offsets));
+        for (partition, outcome) in outcomes.await? {
+            outcome.map_err(|error| ClientError::broker(format!("committing {partition}"), error))?;
+        }
+        Ok(())
+    }
+
     /// Sends one commit. An error of the whole group fails the call; one of a partition is in the answer.
-    pub(crate) async fn commit_offsets(
+    pub(crate) async fn commit_once(
         &self,
         group: &str,
         committer: &Committer,

@@ -28,6 +28,18 @@ pub struct GroupMetadata {
     pub group_instance_id: Option<String>,
 }
 
+impl GroupMetadata {
+    /// Of who is no member.
+    pub(crate) fn outsider(group_id: &str, group_instance_id: Option<String>) -> GroupMetadata {
+        GroupMetadata {
+            group_id: group_id.to_owned(),
+            generation: -1,
+            member_id: String::new(),
+            group_instance_id,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Commits {
     client: Client,
@@ -55,6 +67,15 @@ impl Commits {
             last: Offsets::new(),
             is_last_try: false,
             begun: Instant::now(),
+        }
+    }
+
+    pub(crate) fn group_metadata(&self) -> GroupMetadata {
+        GroupMetadata {
+            group_id: self.group.clone(),
+            generation: self.committer.generation,
+            member_id: self.committer.member_id.clone(),
+            group_instance_id: self.committer.instance_id.clone(),
         }
     }
 
@@ -103,7 +124,7 @@ impl Commits {
         let (client, group, committer) = (self.client.clone(), self.group.clone(), self.committer.clone());
         self.under_way.begin(async move {
             let what = format!("committing the offsets of group `{group}`");
-            let committing = client.retry(&what, || client.commit_offsets(&group, &committer, &offsets));
+            let committing = client.retry(&what, || client.commit_once(&group, &committer, &offsets));
             let outcomes = timeout(limit, committing).await;
             let outcomes = outcomes.unwrap_or_else(|_| {
                 Err(ClientError::TimedOut {

@@ -38,6 +38,11 @@ impl Consumer {
         Ok(())
     }
 
+    /// Who it is in its group, for a producer that commits offsets in a transaction; `None` without `group.id`.
+    pub fn group_metadata(&self) -> Option<super::GroupMetadata> {
+        self.commits.as_ref().map(super::Commits::group_metadata)
+    }
+
     fn membership(&self) -> Result<&Membership, ClientError> {
         self.membership
             .as_ref()
