@@ -46,6 +46,8 @@ pub(crate) enum Use {
     Fetches,
     /// The coordinators of groups.
     Groups,
+    /// What a transaction asks of coordinators.
+    Transactions,
 }
 
 /// What has a coordinator, by its number on the wire.
@@ -546,7 +548,7 @@ impl Client {
         if moved
             || matches!(
                 error,
-                ClientError::Disconnected { .. } | ClientError::TimedOut { .. }
+                ClientError::Disconnected { .. } | ClientError::TimedOut { .. } | ClientError::Unreachable(_)
             )
         {
             self.forget_coordinator(group);

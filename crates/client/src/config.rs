@@ -17,6 +17,8 @@ settings! {
         bootstrap_controllers: Vec<String> = Vec::new(), "bootstrap.controllers";
         /// The name this client shows to brokers.
         client_id: String = "gracchus".to_owned(), "client.id";
+        /// The rack this client is in, as `broker.rack` names it.
+        client_rack: Option<String> = None, "client.rack";
         /// How long one request may take.
         request_timeout: Duration = Duration::from_secs(30), "request.timeout.ms";
         /// How long a call may take with all its retries.
@@ -50,6 +52,10 @@ settings! {
         buffer_memory: usize = 32 << 20, "buffer.memory";
         /// The codec of batches.
         compression: Codec = Codec::None, "compression.type";
+        /// How hard gzip tries, from 1 to 9; -1 is 6. Lz4 and snappy always work at their fastest.
+        gzip_level: i32 = -1, "compression.gzip.level";
+        /// How hard zstd tries, from -131072 to 22.
+        zstd_level: i32 = 3, "compression.zstd.level";
         /// Requests per broker that may wait for their answers.
         max_in_flight: usize = 5, "max.in.flight.requests.per.connection";
         /// Whether each record is written once, however often it had to be sent.
@@ -58,12 +64,22 @@ settings! {
         delivery_timeout: Duration = Duration::from_secs(120), "delivery.timeout.ms";
         /// The largest request, and so the largest record.
         max_request_size: usize = 1 << 20, "max.request.size";
-        /// How long `send` may wait for metadata and memory.
+        /// How long `send` may wait for metadata and memory, and a call for transactions for its end.
         max_block: Duration = Duration::from_secs(60), "max.block.ms";
         /// How often a batch is sent again after an error that may pass.
         retries: u32 = i32::MAX as u32, "retries";
-        /// Transactions, which must be refused: records would count without their end.
-        transactional_id: TransactionalId = TransactionalId::None, "transactional.id";
+        /// The name of a producer over its restarts; with one, records are sent in transactions and in no other way.
+        transactional_id: Option<String> = None, "transactional.id";
+        /// How long a transaction may stay open before its coordinator aborts it.
+        transaction_timeout: Duration = Duration::from_secs(60), "transaction.timeout.ms";
+        /// How a key chooses its partition. The name is librdkafka's, the default is Java's.
+        partitioner: KeyHash = KeyHash::Murmur2, "partitioner";
+        /// Whether records with a key are spread like those without.
+        partitioner_ignore_keys: bool = false, "partitioner.ignore.keys";
+        /// Whether partitions where more batches wait get fewer of the records without a key (KIP-794).
+        partitioner_adaptive: bool = true, "partitioner.adaptive.partitioning.enable";
+        /// Whether records without a key go to leaders in `client.rack`, while there are any (KIP-1123).
+        partitioner_rack_aware: bool = false, "partitioner.rack.aware";
     }
 }
 
@@ -243,10 +259,12 @@ choices! {
         /// JoinGroup, SyncGroup, Heartbeat; the leader assigns.
         Classic = "classic";
     }
-    /// The name of a producer over its restarts.
-    TransactionalId, "none, since this client has no transactions yet" {
-        /// None: no transactions.
-        None = "";
+    /// How a key chooses its partition. Records without one stay with a partition for a batch either way.
+    KeyHash, "`murmur2_random` or `consistent_random`" {
+        /// As in Java and franz-go.
+        Murmur2 = "murmur2_random";
+        /// As in librdkafka, for topics that it has filled; an empty key counts as none.
+        Crc32 = "consistent_random";
     }
 }
 
@@ -318,13 +336,6 @@ mod tests {
         assert_eq!(
             error.to_string(),
             "`2` cannot be the value of `acks`: expected `all`, `1` or `0`"
-        );
-        let error = ProducerConfig::default()
-            .set("transactional.id", "x")
-            .unwrap_err();
-        assert!(
-            error.to_string().ends_with("this client has no transactions yet"),
-            "{error}"
         );
         assert!(ConsumerConfig::default().set("session.timeout.ms", "-1").is_err());
         assert!(ClientConfig::default().set("security.protocol", "TLS").is_err());

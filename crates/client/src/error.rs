@@ -188,6 +188,12 @@ pub enum ClientError {
     /// A call that cannot succeed as things are: the text says what would be right.
     #[error("{0}")]
     Refused(Arc<str>),
+    /// The transaction cannot be committed, for this reason.
+    #[error("{0}; abort the transaction, then begin the next")]
+    MustAbort(Arc<ClientError>),
+    /// The transactional producer can do nothing more, for this reason.
+    #[error("{0}; this producer cannot go on, make a new one")]
+    Fatal(Arc<ClientError>),
     /// The producer or consumer was closed.
     #[error("already closed")]
     Closed,
@@ -217,8 +223,47 @@ impl ClientError {
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             ClientError::Broker { error, .. } => Some(error.code),
+            ClientError::MustAbort(cause) | ClientError::Fatal(cause) => cause.code(),
             _ => None,
         }
+    }
+
+    /// This as the end of a producer.
+    pub(crate) fn fatal(self) -> ClientError {
+        match self {
+            ClientError::MustAbort(cause) | ClientError::Fatal(cause) => ClientError::Fatal(cause),
+            cause => ClientError::Fatal(cause.into()),
+        }
+    }
+
+    /// Whether the transaction has failed, and the producer can go on after
+    /// [`abort_transaction`](crate::Producer::abort_transaction).
+    pub fn requires_abort(&self) -> bool {
+        matches!(self, ClientError::MustAbort(_))
+    }
+
+    /// Whether the transactional producer can do nothing more. A new one with its id ends the transaction it left.
+    pub fn is_fatal(&self) -> bool {
+        matches!(self, ClientError::Fatal(_))
+    }
+
+    /// Whether the work has passed to somebody else: another producer has the transactional id, the coordinator took it
+    /// away when a transaction timed out, or the group no longer knows the member. In a transaction such an error also
+    /// [is fatal](ClientError::is_fatal) or [requires an abort](ClientError::requires_abort).
+    pub fn is_fenced(&self) -> bool {
+        matches!(
+            self.code(),
+            Some(
+                ErrorCode::ProducerFenced
+                    | ErrorCode::InvalidProducerEpoch
+                    | ErrorCode::InvalidProducerIdMapping
+                    | ErrorCode::FencedInstanceId
+                    | ErrorCode::UnknownMemberId
+                    | ErrorCode::IllegalGeneration
+                    | ErrorCode::FencedMemberEpoch
+                    | ErrorCode::StaleMemberEpoch
+            )
+        )
     }
 
     /// Whether the same call may succeed a little later.

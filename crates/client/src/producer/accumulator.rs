@@ -3,7 +3,7 @@
 //! With idempotence each batch has a sequence number from the moment it is first sent. When batches fail, nothing of
 //! their partition is sent until all answers are in; then they go again, in order, under the same numbers. A batch that
 //! the broker refused leaves its numbers to those behind it; one of which nobody knows whether it arrived ends the
-//! numbering, and the partition goes on under a new producer id.
+//! numbering, and the partition goes on under a new producer id. In a [`transaction`] either makes the whole fail.
 //!
 //! Time is an argument, nothing here does I/O.
 
@@ -14,15 +14,21 @@ use std::time::Duration;
 use model::TopicPartition;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
-use wire::records::Compression;
+use wire::records::{Attributes, Codec, Compression};
 
-use crate::config::ProducerConfig;
+use crate::config::{ClientConfig, ProducerConfig};
 use crate::error::ClientError;
 use crate::metadata::Metadata;
-use crate::producer::batch::{Batch, Identity, Sent, Sequence};
+use crate::producer::batch::{Batch, Identity, Sequence};
+use crate::producer::encoder::Format;
 use crate::producer::metrics::ProducerMetrics;
 use crate::producer::record::RecordView;
+use crate::producer::sent::{Sent, Stored};
 use crate::producer::topics::Topics;
+
+mod transaction;
+
+pub(crate) use transaction::{Phase, Protocol, Standing, Transaction};
 
 /// What became of a batch that was sent.
 #[derive(Debug)]
@@ -62,6 +68,12 @@ struct Queue {
     rewind_to: Option<u64>,
     /// The numbering is broken: go on under another identity.
     is_lost: bool,
+    /// Whether a batch under this producer id was delivered. Until then a broker takes any number for the first, and a
+    /// second batch could overtake one that is refused.
+    is_known: bool,
+    /// Whether the coordinator was told that the transaction writes here.
+    is_added: bool,
+    written_up_to: Option<i64>,
 }
 
 impl Queue {
@@ -72,6 +84,7 @@ impl Queue {
         }
         if std::mem::take(&mut self.is_lost) {
             self.identity = None;
+            self.is_known = false;
             self.rewind_to = Some(0);
         }
         if let Some(first) = self.rewind_to.take() {
@@ -90,7 +103,7 @@ impl Queue {
     fn ready_at(&self, linger: Duration, batch_size: usize, is_flushing: bool) -> Option<Instant> {
         let is_settled = self.failed.is_empty() && self.rewind_to.is_none() && !self.is_lost;
         let first = self.waiting.front().filter(|_| is_settled)?;
-        let is_full = first.bytes() >= batch_size || self.waiting.len() > 1;
+        let is_full = first.is_full || first.bytes() >= batch_size || self.waiting.len() > 1;
         if first.tries > 0 || is_full || is_flushing {
             return Some(first.not_before);
         }
@@ -111,6 +124,12 @@ impl Queue {
         batch.tries += 1;
         self.in_flight.insert(batch.order());
         Some(batch)
+    }
+
+    /// The first of the batches that have no outcome yet.
+    fn earliest(&self) -> Option<(u64, usize)> {
+        let unsent = self.failed.iter().chain(self.waiting.front()).map(Batch::order);
+        unsent.chain(self.in_flight.first().copied()).min()
     }
 
     /// Whether a batch before this one is still under way: then the broker was right to refuse this one's number.
@@ -135,6 +154,21 @@ pub(crate) struct Ready {
     pub(crate) wake_at: Option<Instant>,
 }
 
+/// A batch with its outcome, of which those who sent its records are yet to be told.
+#[derive(Debug)]
+pub(super) struct Finished {
+    place: usize,
+    pub(super) batch: Batch,
+    pub(super) answer: Result<Stored, ClientError>,
+}
+
+/// A record that has its place in a batch.
+pub(super) struct Taken {
+    pub(super) sent: Sent,
+    /// Whether the sender has more to do by it than it knows.
+    pub(super) is_news: bool,
+}
+
 /// All records on their way.
 #[derive(Debug)]
 pub(crate) struct Accumulator {
@@ -144,7 +178,7 @@ pub(crate) struct Accumulator {
     retries: u32,
     max_request_size: usize,
     is_idempotent: bool,
-    compression: Compression,
+    pub(super) format: Arc<Format>,
     topics: Topics,
     queues: Vec<Queue>,
     index: HashMap<TopicPartition, usize>,
@@ -155,11 +189,26 @@ pub(crate) struct Accumulator {
     next_batch: u64,
     /// Parts of each batch not yet done.
     incomplete: BTreeMap<u64, usize>,
+    finished: Vec<Finished>,
+    /// Why the first record failed since somebody last asked.
+    pub(super) first_failure: Option<ClientError>,
+    /// There with a transactional id.
+    pub(super) transaction: Option<Transaction>,
     pub(crate) metrics: ProducerMetrics,
 }
 
 impl Accumulator {
-    pub(crate) fn new(config: &ProducerConfig) -> Accumulator {
+    pub(crate) fn new(config: &ProducerConfig, client: &ClientConfig) -> Accumulator {
+        let mut compression = Compression::of(config.compression);
+        match config.compression {
+            Codec::Gzip if config.gzip_level >= 0 => compression.level = config.gzip_level.clamp(1, 9),
+            Codec::Zstd => compression.level = config.zstd_level.clamp(-(1 << 17), 22),
+            _ => {}
+        }
+        let attributes = match config.transactional_id {
+            Some(_) => Attributes::default().transactional(),
+            None => Attributes::default(),
+        };
         Accumulator {
             linger: config.linger,
             batch_size: config.batch_size,
@@ -167,19 +216,38 @@ impl Accumulator {
             retries: config.retries,
             max_request_size: config.max_request_size,
             is_idempotent: config.enable_idempotence,
-            compression: Compression::of(config.compression),
-            topics: Topics::new(config.batch_size),
+            format: Format::new(compression, attributes, config.batch_size),
+            topics: Topics::new(config, client),
             queues: Vec::new(),
             index: HashMap::new(),
             turn: 0,
             identity: None,
             next_batch: 0,
             incomplete: BTreeMap::new(),
+            finished: Vec::new(),
+            first_failure: None,
+            transaction: config.transactional_id.as_ref().map(|_| Transaction::default()),
             metrics: ProducerMetrics::default(),
         }
     }
 
-    /// The queue of the partition a record goes to; `None` while nothing is known of its topic.
+    /// Takes a record where that needs nothing but a batch that is open: no metadata, no clock, no memory.
+    #[inline]
+    pub(super) fn append_at_once(
+        &mut self,
+        record: &RecordView<'_>,
+        size: usize,
+    ) -> Result<Option<Taken>, ClientError> {
+        if let Some(transaction) = &self.transaction {
+            transaction.require(&[Phase::Open])?;
+        }
+        match self.topics.known_place(record, size) {
+            Some(place) => self.append(place, record, size),
+            None => Ok(None),
+        }
+    }
+
+    /// The queue of the partition a record goes to, by the latest metadata; `None` while nothing is known of its topic.
     pub(crate) fn route(
         &mut self,
         record: &RecordView<'_>,
@@ -189,7 +257,7 @@ impl Accumulator {
         let Some(topic) = self.topics.find(record.topic, metadata) else {
             return Ok(None);
         };
-        let partition = topic.choose(record, size)?;
+        let partition = topic.choose(record, size, |place| self.queues[place].waiting.len())?;
         if let Some(place) = topic.place(partition) {
             return Ok(Some(place));
         }
@@ -204,25 +272,30 @@ impl Accumulator {
         self.topics.last_learned()
     }
 
-    /// Takes a record into the last batch of a queue, where it has room. Gives the delivery to come, and whether the batch
-    /// is full.
-    pub(crate) fn append(
+    /// Takes a record into the last batch of a queue, where it has room.
+    #[inline]
+    pub(super) fn append(
         &mut self,
         place: usize,
         record: &RecordView<'_>,
         size: usize,
-    ) -> Result<Option<(Sent, bool)>, ClientError> {
-        let limit = self.batch_size;
-        let last = self.queues[place].waiting.back_mut();
-        let Some(batch) = last.filter(|batch| batch.has_room(size, limit)) else {
+    ) -> Result<Option<Taken>, ClientError> {
+        let waiting = &mut self.queues[place].waiting;
+        let is_first = waiting.len() == 1;
+        let Some(batch) = waiting.back_mut() else {
             return Ok(None);
         };
+        if !batch.has_room(size, self.batch_size) {
+            batch.is_full = true;
+            return Ok(None);
+        }
         let sent = batch.append(record, size)?;
-        Ok(Some((sent, batch.bytes() >= limit)))
+        let is_news = is_first && batch.bytes() >= self.batch_size;
+        Ok(Some(Taken { sent, is_news }))
     }
 
     /// Takes a record into a new batch.
-    pub(crate) fn append_to_new(
+    pub(super) fn append_to_new(
         &mut self,
         place: usize,
         record: &RecordView<'_>,
@@ -230,16 +303,20 @@ impl Accumulator {
         memory: OwnedSemaphorePermit,
         now: Instant,
     ) -> Result<Sent, ClientError> {
-        let id = self.next_batch;
-        let queue = &mut self.queues[place];
-        let capacity = self.batch_size.max(size);
-        let mut batch = Batch::open(id, &queue.partition, self.compression, capacity, now);
+        let partition = &self.queues[place].partition;
+        let mut batch = Batch::open(self.next_batch, partition, &self.format, size, now);
         let sent = batch.append(record, size)?;
         batch.hold(memory);
-        queue.waiting.push_back(batch);
-        self.next_batch += 1;
-        self.incomplete.insert(id, 1);
+        self.queues[place].waiting.push_back(batch);
+        self.reserve();
         Ok(sent)
+    }
+
+    /// The id of something that a flush waits for.
+    fn reserve(&mut self) -> u64 {
+        self.incomplete.insert(self.next_batch, 1);
+        self.next_batch += 1;
+        self.next_batch - 1
     }
 
     fn place(&mut self, partition: &TopicPartition) -> usize {
@@ -257,6 +334,9 @@ impl Accumulator {
             next_sequence: 0,
             rewind_to: None,
             is_lost: false,
+            is_known: false,
+            is_added: false,
+            written_up_to: None,
         });
         self.index.insert(partition.clone(), place);
         place
@@ -274,6 +354,10 @@ impl Accumulator {
         let mut ready = Ready::default();
         let mut sizes: BTreeMap<i32, usize> = BTreeMap::new();
         let count = self.queues.len();
+        let needs_adding = self
+            .transaction
+            .as_ref()
+            .is_some_and(|it| it.protocol() == Protocol::V1);
         self.turn = (self.turn + 1) % count.max(1);
         for step in 0..count {
             let queue = &mut self.queues[(self.turn + step) % count];
@@ -290,7 +374,8 @@ impl Accumulator {
                 continue;
             };
             // A broker knows a repetition only among the last five batches: none may overtake one whose fate is open.
-            if !queue.in_flight.is_empty() && queue.sent_to != leader {
+            let must_wait = queue.sent_to != leader || (self.is_idempotent && !queue.is_known);
+            if (must_wait && !queue.in_flight.is_empty()) || (needs_adding && !queue.is_added) {
                 continue;
             }
             let bytes = queue.waiting.front().map_or(0, Batch::bytes);
@@ -312,6 +397,9 @@ impl Accumulator {
                 request.push((queue.partition.clone(), batch));
             }
         }
+        if let Some(transaction) = &mut self.transaction {
+            transaction.is_started |= !ready.requests.is_empty();
+        }
         ready
     }
 
@@ -320,7 +408,7 @@ impl Accumulator {
         self.identity = Some(identity);
     }
 
-    /// Takes the outcome of a batch that was sent.
+    /// Takes the outcome of a batch that was sent. `retry_at` is the present for one that does not go again.
     pub(crate) fn complete(
         &mut self,
         partition: &TopicPartition,
@@ -343,19 +431,30 @@ impl Accumulator {
                 base_offset,
                 append_time,
             } => {
-                self.done(batch.id);
-                self.metrics.delivered(&batch);
-                batch.deliver(base_offset, append_time);
+                let at = retry_at;
+                self.deliver(
+                    place,
+                    batch,
+                    Stored {
+                        base_offset,
+                        append_time,
+                        at,
+                    },
+                );
             }
             Outcome::Retry(_) => self.try_again(place, batch, retry_at),
             Outcome::Renew(_) if self.queues[place].has_earlier(&batch) => {
                 self.try_again(place, batch, retry_at)
             }
+            Outcome::Renew(error) if self.transaction.is_some() => {
+                self.lose(place);
+                self.finish(place, batch, &error);
+            }
             Outcome::Renew(_) => {
                 self.lose(place);
                 self.try_again(place, batch, retry_at);
             }
-            Outcome::Split(error) if batch.len() > 1 => match batch.split() {
+            Outcome::Split(error) if batch.len() > 1 => match batch.split(&self.format) {
                 Ok((first, second)) => {
                     *self.incomplete.entry(first.id).or_default() += 1;
                     self.metrics.batches_split += 1;
@@ -366,11 +465,41 @@ impl Accumulator {
             },
             Outcome::Lost(error) => {
                 self.lose(place);
-                self.finish(batch, &error);
+                self.finish(place, batch, &error);
             }
             Outcome::Split(error) | Outcome::Refused(error) => self.refuse(place, batch, &error),
         }
         self.queues[place].settle();
+    }
+
+    fn deliver(&mut self, place: usize, batch: Batch, stored: Stored) {
+        let queue = &mut self.queues[place];
+        let end = stored
+            .base_offset
+            .map(|base| base.saturating_add(batch.len() as i64));
+        queue.written_up_to = end.or(queue.written_up_to);
+        queue.is_known = true;
+        self.done(batch.id);
+        self.metrics.delivered(&batch);
+        let answer = Ok(stored);
+        self.finished.push(Finished { place, batch, answer });
+    }
+
+    /// Takes the batches whose senders can be told, in order: those of whose partition no earlier batch is under way.
+    pub(super) fn take_finished(&mut self, into: &mut Vec<Finished>) {
+        let queues = &self.queues;
+        let is_due = |it: &mut Finished| {
+            queues[it.place]
+                .earliest()
+                .is_none_or(|first| first > it.batch.order())
+        };
+        into.extend(self.finished.extract_if(.., is_due));
+        into.sort_unstable_by_key(|it| it.batch.order());
+    }
+
+    /// The offset behind the last record that was delivered to a partition.
+    pub(super) fn written_up_to(&self, partition: &TopicPartition) -> Option<i64> {
+        self.queues[*self.index.get(partition)?].written_up_to
     }
 
     /// Fails a batch that the broker does not have: its numbers go to those behind it.
@@ -382,7 +511,7 @@ impl Accumulator {
                 .map_or(sequence.first, |first| first.min(sequence.first));
             queue.rewind_to = Some(earliest);
         }
-        self.finish(batch, error);
+        self.finish(place, batch, error);
     }
 
     fn try_again(&mut self, place: usize, mut batch: Batch, not_before: Instant) {
@@ -400,10 +529,21 @@ impl Accumulator {
         }
     }
 
-    fn finish(&mut self, batch: Batch, error: &ClientError) {
+    fn finish(&mut self, place: usize, batch: Batch, error: &ClientError) {
+        let error = match &mut self.transaction {
+            // An abort is no failure, and leaves the numbering whole as long as it takes only what was never sent.
+            Some(transaction) if transaction.phase == Phase::Aborting && error.code().is_none() => {
+                transaction.needs_epoch |= batch.tries > 0;
+                error.clone()
+            }
+            Some(transaction) => transaction.fail(error),
+            None => error.clone(),
+        };
+        self.first_failure.get_or_insert_with(|| error.clone());
         self.done(batch.id);
         self.metrics.records_failed += batch.len() as u64;
-        batch.fail(error);
+        let answer = Err(error);
+        self.finished.push(Finished { place, batch, answer });
     }
 
     fn done(&mut self, id: u64) {
@@ -445,14 +585,14 @@ impl Accumulator {
             what: format!("delivering to {}", self.queues[place].partition).into(),
             after: self.delivery_timeout,
         };
-        self.finish(batch, &error);
+        self.finish(place, batch, &error);
     }
 
     /// Fails everything that is not in flight.
     pub(crate) fn fail_waiting(&mut self, error: &ClientError) {
         for place in 0..self.queues.len() {
             while let Some(batch) = self.queues[place].waiting.pop_front() {
-                self.finish(batch, error);
+                self.finish(place, batch, error);
             }
         }
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use model::TopicPartition;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, timeout};
@@ -14,22 +15,27 @@ use wire::records::{HeaderRef, RecordHeader};
 
 mod accumulator;
 mod batch;
+mod coordinator;
+mod encoder;
 mod metrics;
 mod partitioner;
 mod record;
 mod request;
 mod sender;
+mod sent;
 mod topics;
+mod transactions;
 
-pub use batch::Sent;
-pub use metrics::ProducerMetrics;
-pub use partitioner::{murmur2, partition_for_key};
+pub use self::metrics::ProducerMetrics;
+pub use partitioner::{Partitioner, murmur2, partition_for_key};
 pub use record::{Delivery, ProducerRecord, RecordView};
+pub use sent::Sent;
 
 use crate::client::{Client, WhenMissing};
 use crate::config::{Acks, ProducerConfig};
 use crate::error::ClientError;
 use accumulator::Accumulator;
+use coordinator::Coordinator;
 use sender::Sender;
 
 /// The most requests in flight that a broker's memory of sequence numbers covers.
@@ -41,6 +47,7 @@ pub struct Producer {
     client: Client,
     config: ProducerConfig,
     shared: Arc<Shared>,
+    partitioner: Option<Box<dyn Partitioner>>,
 }
 
 /// What the producer and its task share.
@@ -55,11 +62,12 @@ pub(crate) struct Shared {
     /// The oldest batch that is not complete.
     progress: watch::Sender<u64>,
     is_abandoned: AtomicBool,
+    /// There with a transactional id.
+    coordinator: Option<Coordinator>,
 }
 
 impl Shared {
-    pub(crate) fn publish_progress(&self) {
-        let oldest = self.accumulator.lock().oldest();
+    fn publish_progress(&self, oldest: u64) {
         self.progress
             .send_if_modified(|known| std::mem::replace(known, oldest) != oldest);
     }
@@ -84,8 +92,11 @@ impl Producer {
         if config.enable_idempotence {
             config.max_in_flight = config.max_in_flight.min(IDEMPOTENT_IN_FLIGHT_MAX);
         }
+        config.batch_size = config.batch_size.min(config.buffer_memory);
+        let coordinator = |id| Coordinator::new(client.clone(), id, config.transaction_timeout);
         let shared = Arc::new(Shared {
-            accumulator: Mutex::new(Accumulator::new(&config)),
+            coordinator: config.transactional_id.clone().map(coordinator),
+            accumulator: Mutex::new(Accumulator::new(&config, client.config())),
             memory: Arc::new(Semaphore::new(config.buffer_memory.min(Semaphore::MAX_PERMITS))),
             wake: Notify::new(),
             flushing: AtomicUsize::new(0),
@@ -98,7 +109,15 @@ impl Producer {
             client,
             config,
             shared,
+            partitioner: None,
         }
+    }
+
+    /// This producer with an application's own choice of partitions, for records that name none.
+    #[must_use]
+    pub fn with_partitioner(mut self, partitioner: impl Partitioner) -> Producer {
+        self.partitioner = Some(Box::new(partitioner));
+        self
     }
 
     /// Takes a record. Ready when it has its place in a batch; the answer is ready when it is delivered. Records for one
@@ -126,22 +145,39 @@ impl Producer {
         }
         // Who sends without end must let the sender have its turn on the same thread.
         tokio::task::coop::consume_budget().await;
-        let mut memory = None;
-        match self.place(record, size, &mut memory)? {
+        let mut record = *record;
+        if let (Some(partitioner), None) = (&self.partitioner, record.partition) {
+            let known = self.client.current_metadata().topic(record.topic).cloned();
+            let topic = match known {
+                Some(topic) => topic,
+                None => {
+                    let topic = self.client.topic(record.topic, WhenMissing::Create);
+                    Box::pin(self.within_max_block(record.topic, topic)).await?
+                }
+            };
+            record.partition = partitioner.partition(&record, &topic);
+        }
+        match self.place(&record, size, &mut None)? {
             Ok(sent) => Ok(sent),
+            // Boxed, so that the future of every record does not carry the room for it.
             Err(lacking) => {
-                let placed = timeout(
-                    self.config.max_block,
-                    self.place_when_possible(record, size, lacking),
-                );
-                placed.await.unwrap_or_else(|_| {
-                    Err(ClientError::TimedOut {
-                        what: format!("taking a record for `{}`", record.topic).into(),
-                        after: self.config.max_block,
-                    })
-                })
+                let placed = self.place_when_possible(&record, size, lacking);
+                Box::pin(self.within_max_block(record.topic, placed)).await
             }
         }
+    }
+
+    async fn within_max_block<T>(
+        &self,
+        topic: &str,
+        step: impl Future<Output = Result<T, ClientError>>,
+    ) -> Result<T, ClientError> {
+        timeout(self.config.max_block, step).await.unwrap_or_else(|_| {
+            Err(ClientError::TimedOut {
+                what: format!("taking a record for `{topic}`").into(),
+                after: self.config.max_block,
+            })
+        })
     }
 
     /// Puts a record into a batch, or says what is lacking for that.
@@ -151,19 +187,34 @@ impl Producer {
         size: usize,
         memory: &mut Option<OwnedSemaphorePermit>,
     ) -> Result<Result<Sent, Lacking>, ClientError> {
-        let metadata = self.client.current_metadata();
         let mut accumulator = self.shared.accumulator.lock();
-        let Some(place) = accumulator.route(record, size, &metadata)? else {
+        let (placed, is_news) = match accumulator.append_at_once(record, size)? {
+            Some(taken) => (Ok(Ok(taken.sent)), taken.is_news),
+            // A batch is full or begins.
+            None => (self.place_anew(&mut accumulator, record, size, memory), true),
+        };
+        drop(accumulator);
+        if is_news {
+            self.shared.wake.notify_one();
+        }
+        placed
+    }
+
+    /// What is done once for each batch.
+    #[cold]
+    fn place_anew(
+        &self,
+        accumulator: &mut Accumulator,
+        record: &RecordView<'_>,
+        size: usize,
+        memory: &mut Option<OwnedSemaphorePermit>,
+    ) -> Result<Result<Sent, Lacking>, ClientError> {
+        let Some(place) = accumulator.route(record, size, &self.client.current_metadata())? else {
             return Ok(Err(Lacking::Topic));
         };
-        if let Some((sent, is_full)) = accumulator.append(place, record, size)? {
-            drop(accumulator);
-            if is_full {
-                self.shared.wake.notify_one();
-            }
-            return Ok(Ok(sent));
+        if let Some(taken) = accumulator.append(place, record, size)? {
+            return Ok(Ok(taken.sent));
         }
-        // The clock is looked at once for each batch.
         let now = Instant::now();
         let max_age = self.client.config().metadata_max_age;
         if accumulator
@@ -179,10 +230,9 @@ impl Producer {
         let Some(memory) = memory.take() else {
             return Ok(Err(Lacking::Memory));
         };
-        let sent = accumulator.append_to_new(place, record, size, memory, now)?;
-        drop(accumulator);
-        self.shared.wake.notify_one();
-        Ok(Ok(sent))
+        accumulator
+            .append_to_new(place, record, size, memory, now)
+            .map(Ok)
     }
 
     async fn place_when_possible(
@@ -214,7 +264,7 @@ impl Producer {
 
     /// The memory of a batch that begins with a record of `size` bytes.
     fn batch_memory(&self, size: usize) -> Result<u32, ClientError> {
-        let bytes = self.config.batch_size.min(self.config.buffer_memory).max(size);
+        let bytes = self.config.batch_size.max(size);
         u32::try_from(bytes).map_err(|_| ClientError::RecordTooLarge {
             bytes,
             limit: u32::MAX as usize,
@@ -234,20 +284,42 @@ impl Producer {
     /// Waits until every record taken so far is delivered or has failed. When this is dropped, they are delivered later.
     pub async fn flush(&self) {
         let mark = self.shared.accumulator.lock().next_batch();
+        if *self.shared.progress.borrow() >= mark {
+            return;
+        }
         let _hurry = Hurry::start(&self.shared);
         let mut progress = self.shared.progress.subscribe();
         // The sender lives as long as the producer, so this does not fail.
         let _ = progress.wait_for(|oldest| *oldest >= mark).await;
     }
 
-    /// Delivers what was taken, then ends. When this is dropped, what is not delivered by then fails.
+    /// [`Producer::flush`] for who does not wait for each record: fails with the error of the first record that failed
+    /// since this last returned. The records of a transaction that was aborted are forgotten with it.
+    pub async fn try_flush(&self) -> Result<(), ClientError> {
+        self.flush().await;
+        self.shared
+            .accumulator
+            .lock()
+            .first_failure
+            .take()
+            .map_or(Ok(()), Err)
+    }
+
+    /// The offset behind the last record that this producer delivered to a partition, whatever became of its
+    /// transaction; `None` before the first, and with `acks=0`. Records whose [`Delivery`] has no offset do not count.
+    pub fn written_up_to(&self, partition: &TopicPartition) -> Option<i64> {
+        self.shared.accumulator.lock().written_up_to(partition)
+    }
+
+    /// Delivers what was taken, then ends. When this is dropped, what is not sent by then fails. An open
+    /// transaction stays open until it times out, or the next producer of its id aborts it.
     pub async fn close(self) {
         self.flush().await;
     }
 }
 
 impl Drop for Producer {
-    /// What is not delivered by now fails; [`Producer::close`] waits for it instead.
+    /// What is not sent by now fails; [`Producer::close`] waits for it instead.
     fn drop(&mut self) {
         self.shared.is_abandoned.store(true, Ordering::Release);
         self.shared.wake.notify_one();
@@ -273,5 +345,5 @@ impl Drop for Hurry<'_> {
 
 fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+    (since.as_secs() as i64).saturating_mul(1000) + i64::from(since.subsec_millis())
 }

@@ -1,7 +1,51 @@
-//! Which partition a record goes to: by its key's murmur2 hash as Java's producer does, or, without a key, one partition
-//! for a batch's worth of bytes, then another (KIP-794).
+//! Which partition a record goes to: by its key's hash as Java's producer or librdkafka does, or, without a key, one
+//! partition for a batch's worth of bytes, then another (KIP-794).
 
+use std::fmt;
 use std::hash::{BuildHasher, RandomState};
+
+use crate::metadata::Topic;
+use crate::producer::record::RecordView;
+
+/// An application's own choice of partitions, for [`Producer::with_partitioner`](crate::Producer::with_partitioner).
+pub trait Partitioner: Send + Sync + 'static {
+    /// The partition of a record that names none; `None` leaves it to the producer. Called once for each record, by the
+    /// task that sends it, with no lock held.
+    fn partition(&self, record: &RecordView<'_>, topic: &Topic) -> Option<i32>;
+}
+
+impl<F: Fn(&RecordView<'_>, &Topic) -> Option<i32> + Send + Sync + 'static> Partitioner for F {
+    fn partition(&self, record: &RecordView<'_>, topic: &Topic) -> Option<i32> {
+        self(record, topic)
+    }
+}
+
+impl fmt::Debug for dyn Partitioner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Partitioner")
+    }
+}
+
+/// The CRC-32 of zlib, by which librdkafka places keys.
+pub(super) fn crc32(key: &[u8]) -> u32 {
+    const TABLE: [u32; 256] = {
+        let mut table = [0; 256];
+        let mut step = 0;
+        while step < 256 * 8 {
+            let crc = if step % 8 == 0 {
+                step as u32 / 8
+            } else {
+                table[step / 8]
+            };
+            table[step / 8] = (crc >> 1) ^ ((crc & 1) * 0xedb8_8320);
+            step += 1;
+        }
+        table
+    };
+    !key.iter().fold(!0, |crc: u32, byte| {
+        TABLE[usize::from(crc as u8 ^ byte)] ^ (crc >> 8)
+    })
+}
 
 /// Kafka's murmur2 of a key.
 pub fn murmur2(key: &[u8]) -> u32 {
@@ -50,22 +94,41 @@ impl StickyPartition {
         }
     }
 
-    /// The partition for a record of `bytes` bytes; `available` are those with a leader, and not empty.
-    pub(crate) fn choose(&mut self, available: &[i32], bytes: usize) -> i32 {
-        if let Some((partition, taken)) = &mut self.current
-            && *taken < self.switch_after_bytes
-            && available.contains(partition)
+    /// The present partition, for a record that goes there if the open batch has room.
+    #[inline]
+    pub(crate) fn stay(&mut self, bytes: usize) -> Option<i32> {
+        let (partition, taken) = self.current.as_mut()?;
+        *taken = taken.saturating_add(bytes);
+        Some(*partition)
+    }
+
+    /// The partition for a record that needs a new batch, and was counted by [`StickyPartition::stay`]: only here does
+    /// it change, so that no batch is left half full. The fewer batches are `queued` for one of the `available`, the
+    /// likelier it is drawn.
+    pub(crate) fn choose(&mut self, available: &[i32], bytes: usize, queued: impl Fn(i32) -> usize) -> i32 {
+        if let Some((partition, taken)) = self.current
+            && taken <= self.switch_after_bytes
+            && available.contains(&partition)
         {
-            *taken += bytes;
-            return *partition;
+            return partition;
         }
         let previous = self.current.map(|(partition, _)| partition);
-        let is_other = |partition: &&i32| Some(**partition) != previous;
-        let others = available.iter().filter(is_other).count();
+        // Of two partitions, always taking the other would load the slower as much.
+        let longest = available.iter().map(|it| queued(*it)).max().unwrap_or(0);
+        let is_even = available.iter().all(|it| queued(*it) + 1 >= longest);
+        let weight = |partition: i32| match is_even && Some(partition) == previous {
+            true => 0,
+            false => longest + 1 - queued(partition),
+        };
         self.draws += 1;
-        let draw = self.random.hash_one(self.draws) as usize % others.max(1);
-        let other = available.iter().filter(is_other).nth(draw);
-        let partition = other.or(available.first()).copied().unwrap_or(0);
+        let total: usize = available.iter().map(|it| weight(*it)).sum();
+        let draw = self.random.hash_one(self.draws) as usize % total.max(1);
+        let mut reached = 0;
+        let drawn = available.iter().find(|it| {
+            reached += weight(**it);
+            reached > draw
+        });
+        let partition = drawn.or(available.first()).copied().unwrap_or(0);
         self.current = Some((partition, bytes));
         partition
     }
@@ -90,6 +153,19 @@ mod tests {
     }
 
     #[test]
+    fn crc32_is_zlibs() {
+        assert_eq!([crc32(b"123456789"), crc32(b"")], [0xcbf4_3926, 0]);
+    }
+
+    #[test]
+    fn a_partition_with_a_long_queue_is_seldom_drawn() {
+        let mut sticky = StickyPartition::new(0);
+        let draws = (0..2000).map(|_| sticky.choose(&[0, 1], 1, |it| it as usize * 18));
+        let slow = draws.filter(|partition| *partition == 1).count();
+        assert!((20..300).contains(&slow), "one in twenty, not {slow} in 2000");
+    }
+
+    #[test]
     fn a_key_always_goes_to_the_same_partition_within_range() {
         for n in 0..1000 {
             let key = format!("key {n}");
@@ -103,9 +179,10 @@ mod tests {
     fn records_without_a_key_stay_together_for_a_batch_then_move() {
         let mut sticky = StickyPartition::new(100);
         let available = [0, 1, 2];
-        let mut runs = vec![(sticky.choose(&available, 50), 1)];
+        let mut runs = vec![(sticky.choose(&available, 50, |_| 0), 1)];
         for _ in 0..199 {
-            let partition = sticky.choose(&available, 50);
+            sticky.stay(50);
+            let partition = sticky.choose(&available, 50, |_| 0);
             match runs.last_mut() {
                 Some((last, count)) if *last == partition => *count += 1,
                 _ => runs.push((partition, 1)),
@@ -119,8 +196,8 @@ mod tests {
     #[test]
     fn a_partition_that_lost_its_leader_is_left_at_once() {
         let mut sticky = StickyPartition::new(1_000_000);
-        let first = sticky.choose(&[0, 1], 1);
-        let second = sticky.choose(&[1 - first], 1);
+        let first = sticky.choose(&[0, 1], 1, |_| 0);
+        let second = sticky.choose(&[1 - first], 1, |_| 0);
         assert_eq!(second, 1 - first);
     }
 }

@@ -4,6 +4,8 @@ use bytes::Bytes;
 use model::TopicPartition;
 use wire::records::{HeaderRef, RecordHeader};
 
+use crate::producer::encoder::varint_size;
+
 /// A record to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProducerRecord {
@@ -51,23 +53,20 @@ pub struct RecordView<'a> {
 
 impl RecordView<'_> {
     /// About the bytes it takes in a batch: timestamp and offset as in a batch of usual length.
+    #[inline]
     pub(crate) fn size(&self) -> usize {
-        let sized = |bytes: Option<&[u8]>| bytes.map_or(1, |bytes| length_size(bytes.len()) + bytes.len());
+        let body = 5 + self.content_size();
+        varint_size(body as i64) + body
+    }
+
+    /// The bytes of key, value and headers with their lengths.
+    #[inline]
+    pub(super) fn content_size(&self) -> usize {
+        let sized = |bytes: Option<&[u8]>| bytes.map_or(1, |it| varint_size(it.len() as i64) + it.len());
         let headers = self.headers.iter();
         let headers = headers.map(|header| sized(Some(header.key)) + sized(header.value));
-        let body = 5
-            + sized(self.key)
-            + sized(self.value)
-            + length_size(self.headers.len())
-            + headers.sum::<usize>();
-        length_size(body) + body
+        sized(self.key) + sized(self.value) + varint_size(self.headers.len() as i64) + headers.sum::<usize>()
     }
-}
-
-/// The bytes of a length as a varint.
-fn length_size(length: usize) -> usize {
-    let bits = usize::BITS - length.leading_zeros() + 1;
-    bits.div_ceil(7) as usize
 }
 
 /// Where a record went.

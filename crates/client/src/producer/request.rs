@@ -6,15 +6,31 @@ use std::sync::Arc;
 use model::acl::{Operation, Resource};
 use model::{ErrorCode, TopicPartition, Uuid};
 use wire::messages::produce::{
-    PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceData,
+    LeaderIdAndEpoch, PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
+    TopicProduceData,
 };
 use wire::{Records, Str};
 
 use crate::config::ProducerConfig;
 use crate::error::{BrokerError, ClientError};
 use crate::metadata::Metadata;
-use crate::producer::accumulator::Outcome;
+use crate::producer::accumulator::{Outcome, Protocol};
 use crate::producer::batch::Batch;
+
+/// The last version before topics are named by nothing but their ids.
+const NAMED_UP_TO: i16 = 12;
+/// The last version by which a broker does not add the partition to the transaction itself (KIP-890).
+const ADDED_BEFORE_UP_TO: i16 = 11;
+
+/// What became of one batch of a request.
+#[derive(Debug)]
+pub(crate) struct Answered {
+    pub(crate) partition: TopicPartition,
+    pub(crate) batch: Batch,
+    pub(crate) outcome: Outcome,
+    /// Who leads the partition, as a broker says that does not (KIP-951).
+    pub(crate) hint: Option<LeaderIdAndEpoch>,
+}
 
 /// A request with the batches in it.
 #[derive(Debug)]
@@ -23,8 +39,8 @@ pub(crate) struct Prepared {
     pub(crate) batches: Vec<(TopicPartition, Batch)>,
     /// The ids by which the answer may name topics.
     ids: BTreeMap<Uuid, Arc<str>>,
-    /// Whether every topic has an id: from version 13 on they are named by nothing else.
-    pub(crate) has_ids: bool,
+    /// The highest version at which it means what it shall.
+    pub(crate) version_max: i16,
 }
 
 /// Encodes batches into one request; those that have no form on the wire come back with the reason.
@@ -33,6 +49,7 @@ pub(crate) fn prepare(
     config: &ProducerConfig,
     timeout_ms: i32,
     metadata: &Metadata,
+    protocol: Option<Protocol>,
 ) -> (Prepared, Vec<(TopicPartition, Batch, ClientError)>) {
     let mut topics: BTreeMap<Arc<str>, Vec<PartitionProduceData>> = BTreeMap::new();
     let mut sent = Vec::new();
@@ -64,7 +81,7 @@ pub(crate) fn prepare(
         partition_data,
     };
     let request = ProduceRequest {
-        transactional_id: None,
+        transactional_id: config.transactional_id.as_deref().map(Str::from),
         acks: config.acks.code(),
         timeout_ms,
         topic_data: topics.into_iter().map(topic).collect(),
@@ -72,17 +89,18 @@ pub(crate) fn prepare(
     let prepared = Prepared {
         request,
         batches: sent,
-        has_ids: ids.keys().all(|id| !id.is_zero()),
+        version_max: match protocol {
+            Some(Protocol::V1) => ADDED_BEFORE_UP_TO,
+            _ if ids.keys().any(|id| id.is_zero()) => NAMED_UP_TO,
+            _ => i16::MAX,
+        },
         ids,
     };
     (prepared, unsendable)
 }
 
 /// The outcomes of all batches of a request, from its answer.
-pub(crate) fn outcomes(
-    prepared: Prepared,
-    response: ProduceResponse,
-) -> Vec<(TopicPartition, Batch, Outcome)> {
+pub(crate) fn outcomes(prepared: Prepared, response: ProduceResponse) -> Vec<Answered> {
     let mut answers: BTreeMap<TopicPartition, PartitionProduceResponse> = BTreeMap::new();
     for topic in response.responses {
         let name = match prepared.ids.get(&topic.topic_id) {
@@ -94,14 +112,22 @@ pub(crate) fn outcomes(
         }
     }
     let outcome = |(partition, batch): (TopicPartition, Batch)| {
-        let outcome = match answers.get(&partition) {
+        let answer = answers.get(&partition);
+        let hint = answer.map(|it| it.current_leader.clone());
+        let outcome = match answer {
             Some(answer) => read_answer(&partition, answer),
             None => Outcome::Retry(ClientError::Malformed {
                 api: "Produce",
                 reason: format!("no answer for {partition}").into(),
             }),
         };
-        (partition, batch, outcome)
+        let hint = hint.filter(|it| it.leader_id >= 0 && it.leader_epoch >= 0);
+        Answered {
+            partition,
+            batch,
+            outcome,
+            hint,
+        }
     };
     prepared.batches.into_iter().map(outcome).collect()
 }

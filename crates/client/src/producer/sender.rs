@@ -5,30 +5,32 @@
 //! leave in order.
 
 use std::collections::{BTreeSet, HashMap};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use model::{ProducerEpoch, ProducerId, TopicPartition};
+use model::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use wire::messages::init_producer_id::InitProducerIdRequest;
-use wire::messages::produce::ProduceRequest;
+use wire::messages::produce::{LeaderIdAndEpoch, ProduceRequest};
 
 use crate::backoff::Backoff;
 use crate::client::{Client, Use, WhenMissing};
 use crate::config::{Acks, ProducerConfig};
 use crate::error::{BrokerError, ClientError, without_leader};
+use crate::metadata::Metadata;
 use crate::patience::{FailingPartition, Patience};
 use crate::producer::Shared;
-use crate::producer::accumulator::{Outcome, Ready};
-use crate::producer::batch::{Batch, Identity};
-use crate::producer::request::{Prepared, outcomes, prepare};
+use crate::producer::accumulator::{Finished, Outcome, Protocol, Ready};
+use crate::producer::batch::Identity;
+use crate::producer::coordinator::pause_for_markers;
+use crate::producer::metrics::Hooks;
+use crate::producer::request::{Answered, Prepared, outcomes, prepare};
 
 /// How long the sender sleeps when there is nothing to wait for.
 const IDLE: Duration = Duration::from_secs(60);
-/// The first version that names topics by nothing but their ids.
-const NAMED_BY_ID_FROM: i16 = 13;
 
 /// What the sender's helpers bring back.
 enum Event {
@@ -36,7 +38,7 @@ enum Event {
     Done {
         leader: i32,
         took: Duration,
-        results: Vec<(TopicPartition, Batch, Outcome)>,
+        results: Vec<Answered>,
     },
     /// A producer id, or why there is none.
     Identity(Result<Identity, ClientError>),
@@ -56,6 +58,39 @@ pub(crate) struct Sender {
     /// Topics whose leaders seem to have moved.
     stale: BTreeSet<Arc<str>>,
     failing: FailingPartition,
+    hints: Hints,
+    hooks: Hooks,
+    /// Empty between rounds; kept for its room.
+    finished: Vec<Finished>,
+}
+
+/// The leaders that brokers named in their refusals, until the metadata has caught up.
+#[derive(Default)]
+struct Hints(HashMap<TopicPartition, LeaderIdAndEpoch>);
+
+impl Hints {
+    /// The leader of a partition and its epoch, by the later of hint and metadata.
+    fn leader(&self, partition: &TopicPartition, metadata: &Metadata) -> Option<(Option<i32>, i32)> {
+        let known = metadata.topic(&partition.topic)?.partition(partition.partition)?;
+        Some(match self.0.get(partition) {
+            Some(hint) if hint.leader_epoch > known.leader_epoch => (Some(hint.leader_id), hint.leader_epoch),
+            _ => (known.leader, known.leader_epoch),
+        })
+    }
+
+    /// Takes what a refusal by the broker `refuser` says; whether there is another broker to go to at once.
+    fn follow(&mut self, answered: &Answered, refuser: i32, metadata: &Metadata) -> bool {
+        let partition = &answered.partition;
+        if let (Some(hint), Some((leader, epoch))) = (&answered.hint, self.leader(partition, metadata))
+            && hint.leader_id != refuser
+            && (hint.leader_epoch > epoch || (hint.leader_epoch == epoch && leader == Some(hint.leader_id)))
+        {
+            self.0.insert(partition.clone(), hint.clone());
+            return true;
+        }
+        self.0.remove(partition);
+        false
+    }
 }
 
 struct Lane {
@@ -67,6 +102,9 @@ impl Sender {
     pub(crate) fn new(client: Client, config: ProducerConfig, shared: Arc<Shared>) -> Sender {
         let (events, inbox) = mpsc::channel(64);
         Sender {
+            hooks: Hooks::new(&client.config().client_id),
+            hints: Hints::default(),
+            finished: Vec::new(),
             client,
             config,
             shared,
@@ -80,47 +118,81 @@ impl Sender {
         }
     }
 
-    /// Works until the producer is closed and everything is delivered, or the producer is gone.
+    /// Works until the producer is gone and what was in flight then is answered.
     pub(crate) async fn run(mut self) {
+        let mut alarm = pin!(tokio::time::sleep(IDLE));
+        let mut is_idle = false;
         loop {
             let wake_at = self.send_ready();
-            self.shared.publish_progress();
-            if self.shared.is_abandoned() {
-                self.shared.accumulator.lock().fail_waiting(&ClientError::Closed);
-                self.shared.publish_progress();
+            if self.tell_finished() && self.shared.is_abandoned() {
                 return;
             }
-            tokio::select! {
-                event = self.inbox.recv() => if let Some(event) = event {
-                    self.take(event);
-                },
-                () = self.shared.wake.notified() => {}
-                () = tokio::time::sleep_until(wake_at) => {}
+            let now = Instant::now();
+            if wake_at.is_some_and(|at| at <= now) {
+                tokio::task::coop::consume_budget().await;
+            } else {
+                // An alarm that comes too early costs one round; setting it anew each round would cost more.
+                let at = wake_at.unwrap_or(now + IDLE);
+                if at < alarm.deadline() || alarm.deadline() <= now {
+                    alarm.as_mut().reset(at);
+                }
+                tokio::select! {
+                    biased;
+                    Some(event) = self.inbox.recv() => self.take(event),
+                    () = self.shared.wake.notified() => is_idle = false,
+                    () = &mut alarm => if wake_at.is_none() && std::mem::replace(&mut is_idle, true) {
+                        self.shared.accumulator.lock().format.shrink();
+                    },
+                }
+            }
+            while let Ok(event) = self.inbox.try_recv() {
+                self.take(event);
             }
         }
     }
 
+    /// Answers the records that have an outcome, with no lock held, and then who flushes; whether none is left.
+    fn tell_finished(&mut self) -> bool {
+        let mut accumulator = self.shared.accumulator.lock();
+        accumulator.take_finished(&mut self.finished);
+        let (oldest, next) = (accumulator.oldest(), accumulator.next_batch());
+        drop(accumulator);
+        for finished in self.finished.drain(..) {
+            self.hooks.finished(&finished);
+            finished.batch.answer(finished.answer);
+        }
+        self.shared.publish_progress(oldest);
+        oldest == next
+    }
+
     /// Sends what is due; returns when to look again at the latest.
-    fn send_ready(&mut self) -> Instant {
+    fn send_ready(&mut self) -> Option<Instant> {
         let now = Instant::now();
         let is_flushing = self.shared.flushing.load(Ordering::Acquire) > 0;
         let metadata = self.client.metadata();
-        let (mut ready, expiry) = {
-            let mut accumulator = self.shared.accumulator.lock();
-            let expiry = accumulator.expire(now);
-            let lanes = &self.lanes;
-            let ready = accumulator.take_ready(
-                now,
-                is_flushing,
-                |partition| metadata.leader(&partition.topic, partition.partition),
-                |leader| {
-                    lanes
-                        .get(&leader)
-                        .is_none_or(|lane| lane.in_flight < self.config.max_in_flight)
-                },
-            );
-            (ready, expiry)
-        };
+        let mut accumulator = self.shared.accumulator.lock();
+        if self.shared.is_abandoned() {
+            accumulator.fail_waiting(&ClientError::Closed);
+        }
+        let expiry = accumulator.expire(now);
+        accumulator.fail_doomed();
+        // While the first batch lingers.
+        let must_add = accumulator.begin_adding();
+        let has_room = |lane: &Lane| lane.in_flight < self.config.max_in_flight;
+        let mut ready = accumulator.take_ready(
+            now,
+            is_flushing,
+            |partition| self.hints.leader(partition, &metadata)?.0,
+            |leader| self.lanes.get(&leader).is_none_or(has_room),
+        );
+        let protocol = accumulator
+            .transaction
+            .as_ref()
+            .and_then(|it| Some(it.standing?.protocol));
+        drop(accumulator);
+        if must_add {
+            tokio::spawn(add_partitions(self.shared.clone()));
+        }
         if ready.needs_identity {
             self.identify();
         }
@@ -130,15 +202,17 @@ impl Sender {
             self.stale.insert(partition.topic);
         }
         self.refresh();
-        let wake_at = [ready.wake_at, expiry].into_iter().flatten().min();
-        self.dispatch(ready);
-        wake_at.unwrap_or(now + IDLE)
+        // A round takes one batch of each partition: where it took any, more may be ready.
+        let again = (!ready.requests.is_empty()).then_some(now);
+        let wake_at = [again, ready.wake_at, expiry].into_iter().flatten().min();
+        self.dispatch(ready, &metadata, protocol);
+        wake_at
     }
 
-    fn dispatch(&mut self, ready: Ready) {
-        let metadata = self.client.metadata();
+    fn dispatch(&mut self, ready: Ready, metadata: &Metadata, protocol: Option<Protocol>) {
         for (leader, batches) in ready.requests {
-            let (prepared, unsendable) = prepare(batches, &self.config, self.client.timeout_ms(), &metadata);
+            let timeout_ms = self.client.timeout_ms();
+            let (prepared, unsendable) = prepare(batches, &self.config, timeout_ms, metadata, protocol);
             if !unsendable.is_empty() {
                 let mut accumulator = self.shared.accumulator.lock();
                 for (partition, batch, error) in unsendable {
@@ -173,7 +247,7 @@ impl Sender {
                 if let Some(lane) = self.lanes.get_mut(&leader) {
                     lane.in_flight = lane.in_flight.saturating_sub(1);
                 }
-                self.complete(took, results);
+                self.complete(leader, took, results);
             }
             Event::Identity(Ok(identity)) => {
                 self.is_identifying = false;
@@ -189,30 +263,48 @@ impl Sender {
         }
     }
 
-    fn complete(&mut self, took: Duration, results: Vec<(TopicPartition, Batch, Outcome)>) {
+    fn complete(&mut self, leader: i32, took: Duration, results: Vec<Answered>) {
+        let now = Instant::now();
+        self.hooks.requested(took);
+        let pauses: Vec<Duration> = results.iter().map(|it| self.pause_after(leader, it)).collect();
         let mut accumulator = self.shared.accumulator.lock();
         accumulator.metrics.requested(took);
-        for (partition, batch, outcome) in results {
-            let mut retry_at = Instant::now();
-            match &outcome {
-                Outcome::Retry(error) | Outcome::Renew(error) => {
-                    self.failing
-                        .failed("writing to", &partition, batch.created(), error);
-                }
-                Outcome::Delivered { .. } => self.failing.succeeded(&partition),
-                _ => self.failing.given_up(&partition),
-            }
-            if let Outcome::Retry(error) | Outcome::Renew(error) = &outcome {
-                tracing::debug!(%partition, %error, records = batch.len(), "producing again");
-                self.stale.insert(partition.topic.clone());
-                let mut backoff = Backoff::new(self.client.config());
-                retry_at += (0..batch.tries())
-                    .map(|_| backoff.pause())
-                    .last()
-                    .unwrap_or_default();
-            }
-            accumulator.complete(&partition, batch, outcome, retry_at);
+        for (it, pause) in results.into_iter().zip(pauses) {
+            accumulator.complete(&it.partition, it.batch, it.outcome, now + pause);
         }
+    }
+
+    /// Learns from what became of a batch; how long it waits if it goes again.
+    fn pause_after(&mut self, leader: i32, answered: &Answered) -> Duration {
+        let Answered { partition, batch, .. } = answered;
+        let error = match &answered.outcome {
+            Outcome::Retry(error) | Outcome::Renew(error) => error,
+            Outcome::Delivered { .. } => {
+                self.failing.succeeded(partition);
+                return Duration::ZERO;
+            }
+            _ => {
+                self.failing.given_up(partition);
+                return Duration::ZERO;
+            }
+        };
+        self.failing
+            .failed("writing to", partition, batch.created(), error);
+        self.hooks.retried.increment(batch.len() as u64);
+        tracing::debug!(%partition, %error, records = batch.len(), "producing again");
+        // The second is what those get that were sent behind one that was refused.
+        if let Some(ErrorCode::ConcurrentTransactions | ErrorCode::OutOfOrderSequenceNumber) = error.code() {
+            return pause_for_markers(batch.tries());
+        }
+        self.stale.insert(partition.topic.clone());
+        if self
+            .hints
+            .follow(answered, leader, &self.client.current_metadata())
+        {
+            return Duration::ZERO;
+        }
+        let mut backoff = Backoff::new(self.client.config());
+        (0..batch.tries().min(32)).fold(Duration::ZERO, |_, _| backoff.pause())
     }
 
     /// Asks for a producer id, unless that is under way.
@@ -242,6 +334,17 @@ impl Sender {
             tokio::time::sleep(client.config().retry_backoff).await;
             let _ = events.send(Event::Refreshed).await;
         });
+    }
+}
+
+/// Tells the coordinator of the partitions whose records wait for that, for as long as any do.
+async fn add_partitions(shared: Arc<Shared>) {
+    if let Some(coordinator) = &shared.coordinator {
+        let outcome = coordinator
+            .add_partitions(|| shared.accumulator.lock().unadded())
+            .await;
+        shared.accumulator.lock().added(outcome);
+        shared.wake.notify_one();
     }
 }
 
@@ -276,48 +379,44 @@ async fn run_lane(
     mut requests: mpsc::Receiver<Prepared>,
     events: mpsc::Sender<Event>,
 ) {
-    while let Some(prepared) = requests.recv().await {
-        let began = Instant::now();
-        match start(leader, &client, &prepared).await {
-            Ok(answer) => {
-                let events = events.clone();
-                tokio::spawn(async move {
-                    let mut patience = Patience::since("writing records", began);
-                    let answer = patience.watch(answer).await;
-                    let results = match answer {
-                        Ok(Some(response)) => {
-                            patience.succeeded();
-                            outcomes(prepared, response)
-                        }
-                        Ok(None) => all(prepared, || Outcome::Delivered {
-                            base_offset: None,
-                            append_time: None,
-                        }),
-                        Err(error) => all(prepared, || failed(error.clone())),
-                    };
-                    let took = began.elapsed();
-                    let _ = events
-                        .send(Event::Done {
-                            leader,
-                            took,
-                            results,
-                        })
-                        .await;
-                });
-            }
-            Err(error) => {
-                let results = all(prepared, || failed(error.clone()));
-                let took = began.elapsed();
-                let _ = events
-                    .send(Event::Done {
-                        leader,
-                        took,
-                        results,
-                    })
-                    .await;
-            }
+    // It holds no more than the sender has in flight.
+    let (started, mut awaited) = mpsc::unbounded_channel();
+    let sending = async move {
+        while let Some(prepared) = requests.recv().await {
+            let began = Instant::now();
+            let answer = start(leader, &client, &prepared).await;
+            let _ = started.send((prepared, began, answer));
         }
-    }
+    };
+    let receiving = async move {
+        while let Some((prepared, began, answer)) = awaited.recv().await {
+            let mut patience = Patience::since("writing records", began);
+            let answer = match answer {
+                Ok(answer) => patience.watch(answer).await,
+                Err(error) => Err(error),
+            };
+            let results = match answer {
+                Ok(Some(response)) => {
+                    patience.succeeded();
+                    outcomes(prepared, response)
+                }
+                Ok(None) => all(prepared, || Outcome::Delivered {
+                    base_offset: None,
+                    append_time: None,
+                }),
+                Err(error) => all(prepared, || failed(error.clone())),
+            };
+            let took = began.elapsed();
+            let _ = events
+                .send(Event::Done {
+                    leader,
+                    took,
+                    results,
+                })
+                .await;
+        }
+    };
+    tokio::join!(sending, receiving);
 }
 
 type Response = wire::messages::produce::ProduceResponse;
@@ -329,10 +428,7 @@ async fn start(
     prepared: &Prepared,
 ) -> Result<impl Future<Output = Result<Option<Response>, ClientError>> + Send + use<>, ClientError> {
     let connection = client.to_broker(leader, Use::Calls).await?;
-    let mut version = connection.version::<ProduceRequest>()?;
-    if !prepared.has_ids {
-        version = version.min(NAMED_BY_ID_FROM - 1);
-    }
+    let version = connection.version::<ProduceRequest>()?.min(prepared.version_max);
     let timeout = client.config().request_timeout;
     let is_answered = prepared.request.acks != Acks::None.code();
     let answer = if is_answered {
@@ -349,10 +445,15 @@ async fn start(
     })
 }
 
-fn all(prepared: Prepared, outcome: impl Fn() -> Outcome) -> Vec<(TopicPartition, Batch, Outcome)> {
+fn all(prepared: Prepared, outcome: impl Fn() -> Outcome) -> Vec<Answered> {
     let batches = prepared.batches.into_iter();
     batches
-        .map(|(partition, batch)| (partition, batch, outcome()))
+        .map(|(partition, batch)| Answered {
+            partition,
+            batch,
+            outcome: outcome(),
+            hint: None,
+        })
         .collect()
 }
 

@@ -6,15 +6,27 @@ use std::sync::Arc;
 use model::TopicPartition;
 use tokio::time::Instant;
 
+use crate::config::{ClientConfig, KeyHash, ProducerConfig};
 use crate::error::ClientError;
 use crate::metadata::{Metadata, Topic};
-use crate::producer::partitioner::{StickyPartition, partition_for_key};
+use crate::producer::partitioner::{StickyPartition, crc32, partition_for_key};
 use crate::producer::record::RecordView;
+
+/// How partitions are chosen.
+#[derive(Debug)]
+struct Rules {
+    /// `None` when keys are ignored.
+    hash: Option<KeyHash>,
+    is_adaptive: bool,
+    /// The rack whose leaders get the records without a key (KIP-1123).
+    rack: Option<String>,
+}
 
 /// The topics written to, the one of the last record first at hand.
 #[derive(Debug)]
 pub(super) struct Topics {
     switch_after_bytes: usize,
+    rules: Arc<Rules>,
     known: Vec<KnownTopic>,
     index: HashMap<Arc<str>, usize>,
     last: usize,
@@ -24,10 +36,11 @@ pub(super) struct Topics {
 #[derive(Debug)]
 pub(super) struct KnownTopic {
     topic: Arc<Topic>,
+    rules: Arc<Rules>,
     /// Where `topic` is from: anything newer is looked at.
     metadata: Arc<Metadata>,
     learned: Instant,
-    /// The partitions with a leader; all when none has one.
+    /// The partitions with a leader, in the producer's rack where that counts and has any; all when none has one.
     available: Vec<i32>,
     /// The queues of the partitions that had records.
     places: Vec<Option<usize>>,
@@ -35,27 +48,45 @@ pub(super) struct KnownTopic {
 }
 
 impl Topics {
-    /// Records without a key change partitions after so many bytes.
-    pub(super) fn new(switch_after_bytes: usize) -> Topics {
+    pub(super) fn new(config: &ProducerConfig, client: &ClientConfig) -> Topics {
         Topics {
-            switch_after_bytes,
+            switch_after_bytes: config.batch_size,
+            rules: Arc::new(Rules {
+                hash: (!config.partitioner_ignore_keys).then_some(config.partitioner),
+                is_adaptive: config.partitioner_adaptive,
+                rack: client
+                    .client_rack
+                    .clone()
+                    .filter(|_| config.partitioner_rack_aware),
+            }),
             known: Vec::new(),
             index: HashMap::new(),
             last: 0,
         }
     }
 
+    /// Makes the topic of a name the last one; `None` when it had no record yet.
+    #[inline]
+    fn turn_to(&mut self, name: &str) -> Option<&mut KnownTopic> {
+        if *self.known.get(self.last)?.topic.name != *name {
+            self.last = *self.index.get(name)?;
+        }
+        self.known.get_mut(self.last)
+    }
+
+    /// The queue of a record by what was known when its topic last began a batch.
+    #[inline]
+    pub(super) fn known_place(&mut self, record: &RecordView<'_>, size: usize) -> Option<usize> {
+        let known = self.turn_to(record.topic)?;
+        let partition = record.partition.or_else(|| known.by_key(record));
+        let partition = partition.or_else(|| known.sticky.stay(size))?;
+        known.place(partition)
+    }
+
     /// The topic of a name; `None` when the metadata has none.
     pub(super) fn find(&mut self, name: &str, metadata: &Arc<Metadata>) -> Option<&mut KnownTopic> {
-        let is_last = self
-            .known
-            .get(self.last)
-            .is_some_and(|known| *known.topic.name == *name);
-        if !is_last {
-            self.last = match self.index.get(name) {
-                Some(place) => *place,
-                None => self.learn(name, metadata)?,
-            };
+        if self.turn_to(name).is_none() {
+            self.last = self.learn(name, metadata)?;
         }
         let known = self.known.get_mut(self.last)?;
         if !Arc::ptr_eq(&known.metadata, metadata) {
@@ -75,6 +106,7 @@ impl Topics {
         self.index.insert(topic.name.clone(), place);
         let mut known = KnownTopic {
             topic,
+            rules: self.rules.clone(),
             metadata: metadata.clone(),
             learned: Instant::now(),
             available: Vec::new(),
@@ -108,7 +140,15 @@ impl KnownTopic {
         self.metadata = metadata.clone();
         let partitions = self.topic.partitions.iter();
         let led = partitions.clone().filter(|partition| partition.leader.is_some());
-        self.available = led.map(|partition| partition.index).collect();
+        let rack_of = |leader: Option<i32>| metadata.brokers.get(&leader?)?.rack.as_ref();
+        let rack = self.rules.rack.as_ref();
+        let near = led
+            .clone()
+            .filter(|it| rack.is_some() && rack_of(it.leader) == rack);
+        self.available = near.map(|partition| partition.index).collect();
+        if self.available.is_empty() {
+            self.available = led.map(|partition| partition.index).collect();
+        }
         if self.available.is_empty() {
             self.available = partitions.map(|partition| partition.index).collect();
         }
@@ -124,18 +164,46 @@ impl KnownTopic {
         *self.places.get(usize::try_from(partition).ok()?)?
     }
 
-    /// The partition of a record.
-    pub(super) fn choose(&mut self, record: &RecordView<'_>, size: usize) -> Result<i32, ClientError> {
-        let count = i32::try_from(self.topic.partitions.len()).unwrap_or(i32::MAX);
-        match (record.partition, record.key) {
-            (Some(partition), _) if (0..count).contains(&partition) => Ok(partition),
-            (Some(partition), _) => Err(ClientError::refused(format!(
+    fn count(&self) -> i32 {
+        i32::try_from(self.topic.partitions.len()).unwrap_or(i32::MAX)
+    }
+
+    /// The partition that a record's key demands, if it does.
+    #[inline]
+    fn by_key(&self, record: &RecordView<'_>) -> Option<i32> {
+        let key = record.key?;
+        match self.rules.hash? {
+            KeyHash::Murmur2 => Some(partition_for_key(key, self.count())),
+            KeyHash::Crc32 if key.is_empty() => None,
+            KeyHash::Crc32 => Some((crc32(key) % self.count().max(1) as u32) as i32),
+        }
+    }
+
+    /// The partition of a record; `queued` tells how many batches wait in a queue.
+    pub(super) fn choose(
+        &mut self,
+        record: &RecordView<'_>,
+        size: usize,
+        queued: impl Fn(usize) -> usize,
+    ) -> Result<i32, ClientError> {
+        let count = self.count();
+        match record.partition.or_else(|| self.by_key(record)) {
+            Some(partition) if (0..count).contains(&partition) => Ok(partition),
+            Some(partition) => Err(ClientError::refused(format!(
                 "topic `{}` has no partition {partition}; it has 0 to {}",
                 record.topic,
                 count - 1
             ))),
-            (None, Some(key)) => Ok(partition_for_key(key, count)),
-            (None, None) => Ok(self.sticky.choose(&self.available, size)),
+            None => {
+                let places = if self.rules.is_adaptive {
+                    &self.places[..]
+                } else {
+                    &[]
+                };
+                let place = |partition: i32| *places.get(partition as usize)?;
+                let queued = |partition| place(partition).map_or(0, &queued);
+                Ok(self.sticky.choose(&self.available, size, queued))
+            }
         }
     }
 }

@@ -28,7 +28,7 @@ impl Fixture {
             ..ProducerConfig::default()
         };
         change(&mut config);
-        let mut accumulator = Accumulator::new(&config);
+        let mut accumulator = Accumulator::new(&config, &ClientConfig::default());
         accumulator.set_identity(identity(7));
         Fixture {
             accumulator,
@@ -44,6 +44,7 @@ impl Fixture {
             ..RecordView::default()
         };
         let place = self.accumulator.place(&topic_partition(partition));
+        self.accumulator.queues[place].is_known = true;
         let appended = self.accumulator.append(place, &record, 50).unwrap();
         appended.map_or_else(
             || {
@@ -53,7 +54,7 @@ impl Fixture {
                     .append_to_new(place, &record, 50, memory, self.now);
                 new.unwrap()
             },
-            |(sent, _)| sent,
+            |taken| taken.sent,
         )
     }
 
@@ -76,6 +77,13 @@ impl Fixture {
         let now = self.now;
         self.accumulator
             .complete(&topic_partition(0), batch, outcome, now);
+        self.answer();
+    }
+
+    fn answer(&mut self) {
+        let mut finished = Vec::new();
+        self.accumulator.take_finished(&mut finished);
+        finished.into_iter().for_each(|it| it.batch.answer(it.answer));
     }
 }
 
@@ -237,6 +245,7 @@ async fn a_record_that_waits_too_long_fails() {
     let later = fixture.accumulator.expire(fixture.now).unwrap();
     assert_eq!(later, fixture.now + Duration::from_millis(30));
     assert_eq!(fixture.accumulator.expire(later), None);
+    fixture.answer();
     assert!(matches!(answer.await, Err(ClientError::TimedOut { .. })));
     assert_eq!(fixture.memory.available_permits(), 1_000_000);
 }
@@ -293,4 +302,37 @@ async fn a_new_leader_gets_nothing_while_the_old_one_owes_an_answer() {
     };
     fixture.complete(unanswered, delivered);
     assert_eq!(to_another(&mut fixture), 1);
+}
+
+#[test]
+fn the_first_batch_of_a_producer_travels_alone() {
+    let mut fixture = Fixture::new(|_| {});
+    let _answers = ["a", "b", "c", "d", "e"].map(|value| fixture.append(0, value));
+    fixture.accumulator.queues[0].is_known = false;
+    let first = fixture.take_one();
+    assert!(fixture.take(10).is_empty());
+    fixture.complete(first, delivered(0));
+    let _both = [fixture.take_one(), fixture.take_one()];
+}
+
+#[test]
+fn callbacks_keep_their_order_when_a_later_batch_is_done_first_and_one_panics() {
+    let mut fixture = Fixture::new(|_| {});
+    let (called, calls) = std::sync::mpsc::channel();
+    let sent = ["a", "b", "c", "d"].map(|value| fixture.append(0, value));
+    for (n, sent) in sent.into_iter().enumerate().rev() {
+        let called = called.clone();
+        sent.on_delivery(move |answer| {
+            called.send((n, answer.is_ok())).unwrap();
+            assert_ne!(n, 0, "this one panics");
+        });
+    }
+    let [first, second] = [fixture.take_one(), fixture.take_one()];
+    fixture.complete(first, Outcome::Retry(error(ErrorCode::NetworkException)));
+    fixture.complete(second, Outcome::Refused(error(ErrorCode::InvalidRecord)));
+    assert!(calls.try_recv().is_err());
+    let again = fixture.take_one();
+    fixture.complete(again, delivered(0));
+    let calls: Vec<_> = calls.try_iter().collect();
+    assert_eq!(calls, [(0, true), (1, true), (2, false), (3, false)]);
 }

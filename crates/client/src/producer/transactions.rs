@@ -1,0 +1,264 @@
+//! The producer's calls for transactions: the order of their steps. Where a transaction stands is with the batches, and
+//! what is said to brokers is the [`Coordinator`]'s matter.
+
+use model::ErrorCode;
+use tokio::time::timeout;
+
+use crate::consumer::{GroupMetadata, Offsets};
+use crate::error::ClientError;
+use crate::producer::accumulator::{Phase, Protocol, Standing, Transaction};
+use crate::producer::coordinator::{Coordinator, End};
+use crate::producer::{Hurry, Producer};
+
+impl Producer {
+    /// Takes over the `transactional.id`, once, before the first transaction: a producer that had it is fenced, and the
+    /// transaction it left is brought to an end. Also settles the protocol: that of KIP-890 where the cluster's
+    /// `transaction.version` is 2 or more.
+    ///
+    /// This and the other calls for transactions try again for `max.block.ms`. One that timed out
+    /// ([`ClientError::is_retriable`]) or was dropped can be called again. Of other errors
+    /// [`ClientError::requires_abort`] and [`ClientError::is_fatal`] say what to do.
+    ///
+    /// ```no_run
+    /// # use gracchus_client::*;
+    /// # async fn pay(client: Client) -> Result<(), ClientError> {
+    /// let producer = Producer::new(client, ProducerConfig::default().transactional_id("payments"));
+    /// producer.init_transactions().await?;
+    /// producer.begin_transaction()?;
+    /// let paid = async {
+    ///     producer.send(ProducerRecord::new("debits", "ada 5")).await?;
+    ///     producer.send(ProducerRecord::new("credits", "bob 5")).await?;
+    ///     producer.commit_transaction().await
+    /// };
+    /// match paid.await {
+    ///     Err(error) if error.requires_abort() => producer.abort_transaction().await,
+    ///     outcome => outcome,
+    /// }
+    /// # }
+    /// ```
+    pub async fn init_transactions(&self) -> Result<(), ClientError> {
+        let coordinator = self.coordinator()?;
+        if !self.config.enable_idempotence {
+            return Err(ClientError::refused(
+                "transactions need acks=all and enable.idempotence=true",
+            ));
+        }
+        self.in_turn("initializing transactions", async {
+            self.transaction(|it| match it.phase {
+                Phase::Uninitialized if !it.is_fatal() => Ok(()),
+                _ if it.is_fatal() => Err(it.refusal()),
+                _ => Err(ClientError::refused("transactions are initialized already")),
+            })?;
+            let standing = coordinator.initialize().await;
+            let standing = standing.map_err(|error| self.fail(&error.fatal()))?;
+            self.shared.accumulator.lock().await_transaction(standing);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Opens a transaction, to which all records belong until it is committed or aborted. Asks no broker. A record that
+    /// [`Producer::send`] itself refuses is not part of it, and does not make it fail.
+    pub fn begin_transaction(&self) -> Result<(), ClientError> {
+        self.transaction(|it| {
+            it.require(&[Phase::Ready])?;
+            it.phase = Phase::Open;
+            Ok(())
+        })
+    }
+
+    /// Makes a group's offsets, of each partition the next to read, count if and when the transaction is committed. A
+    /// member that its group no longer knows is refused ([`ClientError::is_fenced`]), and the transaction must be aborted.
+    ///
+    /// One round trip, and one more in the old protocol; records do not linger meanwhile, since a commit usually follows.
+    /// Once the call has begun the offsets belong to the transaction: when it is dropped, the commit sends them.
+    pub async fn send_offsets_to_transaction(
+        &self,
+        offsets: &Offsets,
+        group: &GroupMetadata,
+    ) -> Result<(), ClientError> {
+        self.in_turn("sending offsets to the transaction", async {
+            let standing = self.transaction(|it| {
+                let standing = it.require(&[Phase::Open])?;
+                if !offsets.is_empty() {
+                    let earlier = it.offsets.remove(&group.group_id);
+                    let mut all = earlier.map(|(_, offsets)| offsets).unwrap_or_default();
+                    all.extend(offsets.clone());
+                    it.offsets.insert(group.group_id.clone(), (group.clone(), all));
+                }
+                Ok(standing)
+            })?;
+            let _hurry = Hurry::start(&self.shared);
+            self.hand_over_offsets(standing).await
+        })
+        .await
+    }
+
+    /// Delivers the records of the transaction and commits it: one round trip beyond the flush, none when it is empty.
+    /// Fails if any of its records failed, whether or not somebody waited for that one.
+    ///
+    /// After a timeout, or when this was dropped, the transaction may be committed or not: call this again. It can be
+    /// aborted instead only as long as it was still waiting for its records.
+    pub async fn commit_transaction(&self) -> Result<(), ClientError> {
+        let coordinator = self.coordinator()?;
+        self.in_turn("committing the transaction", async {
+            let mut standing = self.transaction(|it| {
+                let standing = it.require(&[Phase::Open, Phase::Flushing, Phase::Committing])?;
+                if it.phase == Phase::Open {
+                    it.phase = Phase::Flushing;
+                }
+                Ok(standing)
+            })?;
+            let ((), offsets) = tokio::join!(self.flush(), self.hand_over_offsets(standing));
+            offsets?;
+            let is_started = self.transaction(|it| {
+                it.require(&[Phase::Flushing, Phase::Committing])?;
+                it.phase = Phase::Committing;
+                Ok(it.is_started)
+            })?;
+            if is_started {
+                let ended = coordinator.end(standing, End::Commit).await;
+                standing.identity = ended.map_err(|error| match error.code() {
+                    Some(ErrorCode::TransactionAbortable | ErrorCode::UnknownProducerId) => self.fail(&error),
+                    // Nobody knows that it was not committed.
+                    _ => self.fail(&error.fatal()),
+                })?;
+            }
+            self.shared.accumulator.lock().await_transaction(standing);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Gives the transaction up: its records that are not sent yet fail, those in flight are waited for, and readers of
+    /// committed records see none of them. The next one can begin then, whatever made this one fail. Does nothing when
+    /// none is open.
+    pub async fn abort_transaction(&self) -> Result<(), ClientError> {
+        self.in_turn("aborting the transaction", async {
+            let standing = self.transaction(|it| match (it.phase, it.standing) {
+                _ if it.is_fatal() => Err(it.refusal()),
+                (Phase::Ready, _) => Ok(None),
+                (Phase::Committing, _) if !it.refusal().requires_abort() => Err(it.refusal()),
+                (_, Some(standing)) => {
+                    it.phase = Phase::Aborting;
+                    it.needs_epoch |= !std::mem::take(&mut it.offsets).is_empty();
+                    Ok(Some(standing))
+                }
+                (_, None) => Err(it.refusal()),
+            })?;
+            let Some(standing) = standing else {
+                return Ok(());
+            };
+            self.shared.accumulator.lock().fail_doomed();
+            self.flush().await;
+            let standing = self.abort_at_coordinator(standing).await;
+            let standing = standing.map_err(|error| self.fail(&error.fatal()))?;
+            self.shared.accumulator.lock().await_transaction(standing);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Yields who the producer is afterwards.
+    async fn abort_at_coordinator(&self, mut standing: Standing) -> Result<Standing, ClientError> {
+        let coordinator = self.coordinator()?;
+        let (is_started, mut needs_epoch) = self.transaction(|it| match it.is_fatal() {
+            true => Err(it.refusal()),
+            false => Ok((it.is_started, it.needs_epoch)),
+        })?;
+        if is_started {
+            match coordinator.end(standing, End::Abort).await {
+                Ok(identity) if identity != standing.identity => {
+                    return Ok(Standing { identity, ..standing });
+                }
+                Ok(_) => {}
+                // What was to begin it has not arrived, or not yet.
+                Err(error)
+                    if matches!(
+                        error.code(),
+                        Some(ErrorCode::InvalidTxnState | ErrorCode::UnknownProducerId)
+                    ) =>
+                {
+                    needs_epoch = true;
+                }
+                Err(error) => return Err(error),
+            }
+            self.transaction(|it| {
+                (it.is_started, it.needs_epoch) = (false, needs_epoch);
+                Ok(())
+            })?;
+        }
+        if needs_epoch {
+            standing.identity = coordinator.next_epoch(Some(standing.identity)).await?;
+        }
+        Ok(standing)
+    }
+
+    /// Sends the offsets that their groups have not confirmed.
+    async fn hand_over_offsets(&self, standing: Standing) -> Result<(), ClientError> {
+        let coordinator = self.coordinator()?;
+        let next = |it: &mut Transaction| {
+            let (member, offsets) = it.offsets.values().next()?.clone();
+            it.is_started = true;
+            let is_added = standing.protocol == Protocol::V2 || it.groups.contains(&member.group_id);
+            Some((member, offsets, is_added))
+        };
+        while let Some((member, offsets, is_added)) = self.transaction(|it| Ok(next(it)))? {
+            if !is_added {
+                let added = coordinator.add_group(standing.identity, &member.group_id).await;
+                added.map_err(|error| self.fail(&error))?;
+            }
+            let sent = coordinator.commit_offsets(standing, &member, &offsets).await;
+            sent.map_err(|error| self.fail(&error))?;
+            self.transaction(|it| {
+                it.offsets.remove(&member.group_id);
+                it.groups.insert(member.group_id);
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Runs one call when no other is running, for `max.block.ms` at most.
+    async fn in_turn(
+        &self,
+        what: &str,
+        call: impl Future<Output = Result<(), ClientError>>,
+    ) -> Result<(), ClientError> {
+        let coordinator = self.coordinator()?;
+        let after = self.config.max_block;
+        let called = timeout(after, async {
+            let _turn = coordinator.turn.lock().await;
+            call.await
+        });
+        Box::pin(called).await.unwrap_or_else(|_| {
+            let what = what.into();
+            Err(ClientError::TimedOut { what, after })
+        })
+    }
+
+    fn coordinator(&self) -> Result<&Coordinator, ClientError> {
+        self.shared.coordinator.as_ref().ok_or_else(without_id)
+    }
+
+    fn transaction<T>(
+        &self,
+        step: impl FnOnce(&mut Transaction) -> Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
+        let mut accumulator = self.shared.accumulator.lock();
+        step(accumulator.transaction.as_mut().ok_or_else(without_id)?)
+    }
+
+    /// Makes the transaction fail, with the records that wait; yields the error with its class.
+    fn fail(&self, error: &ClientError) -> ClientError {
+        let mut accumulator = self.shared.accumulator.lock();
+        let classed = accumulator.transaction.as_mut().map(|it| it.fail(error));
+        accumulator.fail_doomed();
+        self.shared.wake.notify_one();
+        classed.unwrap_or_else(without_id)
+    }
+}
+
+fn without_id() -> ClientError {
+    ClientError::refused("this producer has no transactions; set transactional.id")
+}
