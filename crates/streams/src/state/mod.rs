@@ -10,7 +10,11 @@
 mod disk;
 mod engine;
 mod key_value;
+mod segments;
+mod session;
 mod store;
+mod timed;
+mod window;
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,8 +23,12 @@ pub(crate) use disk::StateDir;
 pub use engine::Order;
 pub(crate) use engine::{Bounds, Engine, MemoryEngine};
 pub use key_value::{Entries, KeyValue, KeyValueStore};
+pub(crate) use segments::{Segments, Shape, Slot, number};
+pub use session::{BySession, SessionEntries, SessionStore};
 pub(crate) use store::{Pages, Store};
 pub use store::{SharedStore, Touched};
+pub(crate) use timed::{Timed, Walk};
+pub use window::{ByWindow, WindowEntries, WindowStore};
 
 use crate::error::Result;
 use crate::topology::StoreId;
@@ -40,6 +48,11 @@ pub trait Layout: Send + Sync + 'static {
 
     /// The key below which nothing is needed any more at a stream time, where entries expire.
     fn floor(&self, _stream_time: i64) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Its segments, where it goes by time.
+    fn segments(&self) -> Option<Segments> {
         None
     }
 

@@ -9,6 +9,7 @@ use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::Layout;
 use super::engine::{Bounds, Engine, Order};
+use super::segments::{MARKS, Slot, Timeline, index_of};
 use crate::error::{Result, StreamsError};
 use crate::record::Stamped;
 
@@ -47,9 +48,12 @@ impl SharedStore {
         topic: Arc<str>,
         resources: Resources,
         layout: Arc<dyn Layout>,
-        engine: Box<dyn Engine>,
+        mut engine: Box<dyn Engine>,
     ) -> SharedStore {
         let store = RwLock::new(Store {
+            timeline: layout
+                .segments()
+                .map(|segments| Timeline::load(segments, &mut *engine)),
             layout,
             engine,
             changes: BTreeMap::new(),
@@ -126,6 +130,8 @@ pub(crate) struct Store {
     /// About the memory of the changes.
     bytes: usize,
     floor: Vec<u8>,
+    /// Where its layout has segments.
+    pub(super) timeline: Option<Timeline>,
 }
 
 impl Store {
@@ -208,6 +214,57 @@ impl Store {
         })
     }
 
+    /// [`Store::put`] that keeps the time and the index of a store with segments.
+    #[inline]
+    pub(super) fn put_timed(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Result {
+        let touched = self.put(key, value, timestamp)?;
+        let Some(timeline) = &mut self.timeline else {
+            return Ok(());
+        };
+        timeline.note(Slot::of(key), timestamp);
+        if timeline.segments.is_indexed {
+            let index = index_of(key);
+            let is_listed = touched == Touched::Again
+                && self
+                    .changes
+                    .get(&index[..])
+                    .is_some_and(|change| !change.is_deleted);
+            if value.is_none() || !is_listed {
+                self.put_unlogged(index.into(), value.map(|_| &[][..]));
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes what follows from the entries, and is in no changelog.
+    fn put_unlogged(&mut self, key: Box<[u8]>, value: Option<&[u8]>) {
+        let change = Change {
+            bytes: [&[0; TIMESTAMP_BYTES], value.unwrap_or_default()].concat(),
+            is_deleted: value.is_none(),
+            is_logged: true,
+        };
+        let bytes = ENTRY_BYTES + key.len() + change.bytes.len();
+        if self.changes.insert(key, change).is_none() {
+            self.bytes += bytes;
+        }
+    }
+
+    /// [`Store::scan`] of a range of which the engine is known to have nothing.
+    #[inline]
+    pub(super) fn scan_changes(
+        &self,
+        bounds: Bounds<'_>,
+        order: Order,
+        mut visit: impl FnMut(&[u8], Stamped<&[u8]>) -> ControlFlow<()>,
+    ) {
+        if !is_empty(bounds) {
+            let mut changes = self.changes.range::<[u8], _>(bounds);
+            while let Some((key, change)) = order.next(&mut changes)
+                && change.value().is_none_or(|value| visit(key, value).is_continue())
+            {}
+        }
+    }
+
     /// Shows the entries of a range until `visit` has enough.
     pub(crate) fn scan(
         &self,
@@ -274,11 +331,17 @@ impl Store {
     pub(crate) fn restore(&mut self, key: &[u8], value: Option<&[u8]>, timestamp: i64) -> Result {
         let mut stored = Vec::with_capacity(key.len() + 16);
         self.layout.stored_key(key, &mut stored)?;
-        self.put(&stored, value, timestamp).map(drop)
+        self.put_timed(&stored, value, timestamp)
     }
 
     /// The changes count: the engine gets them, and `checkpoint`, which says how far the changelog is in it then.
     pub(crate) fn commit(&mut self, checkpoint: &[u8]) -> Result {
+        if let Some(timeline) = &mut self.timeline {
+            timeline.check()?;
+            if let Some(marks) = timeline.commit() {
+                self.put_unlogged(MARKS.into(), Some(&marks));
+            }
+        }
         self.bytes = 0;
         let changes = std::mem::take(&mut self.changes).into_iter();
         let mut writes = changes.map(|(key, change)| (key, (!change.is_deleted).then_some(change.bytes)));
@@ -289,11 +352,17 @@ impl Store {
     pub(crate) fn abort(&mut self) {
         self.bytes = 0;
         self.changes.clear();
+        self.timeline.iter_mut().for_each(Timeline::abort);
     }
 
     /// Lets go what is too old at a stream time that is committed.
     pub(crate) fn expire(&mut self, stream_time: i64) {
-        if let Some(floor) = self.layout.floor(stream_time)
+        // A store's own time lags behind its task's where not every record reaches it.
+        let own = self
+            .timeline
+            .as_ref()
+            .map_or(i64::MAX, |timeline| timeline.observed);
+        if let Some(floor) = self.layout.floor(stream_time.min(own))
             && floor > self.floor
         {
             self.engine.expire(&floor);
@@ -310,6 +379,7 @@ impl Store {
     pub(crate) fn clear(&mut self) -> Result {
         self.abort();
         self.floor.clear();
+        self.timeline.iter_mut().for_each(Timeline::clear);
         self.engine.clear()
     }
 }

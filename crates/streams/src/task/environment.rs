@@ -65,6 +65,8 @@ pub(crate) struct Environment {
     pub(crate) output: Output,
     pub(crate) timers: Vec<Timer>,
     pub(crate) stream_time: i64,
+    /// The stream time that was committed when the task began; -1 where none was.
+    pub(crate) resumed_at: i64,
     pub(crate) now: i64,
     pub(crate) wants_commit: bool,
     /// How many records were left out.
@@ -89,6 +91,7 @@ impl Environment {
             output: Output::default(),
             timers: Vec::new(),
             stream_time: -1,
+            resumed_at: -1,
             now,
             wants_commit: false,
             dropped: 0,

@@ -122,6 +122,7 @@ impl Task {
     pub(crate) fn resume_at(&mut self, input: usize, time: i64) {
         self.inputs[input].time = time;
         self.environment.stream_time = self.environment.stream_time.max(time);
+        self.environment.resumed_at = self.environment.stream_time;
     }
 
     /// Processes up to `limit` records, the oldest first, until an input that is not idle has none. Yields how many.

@@ -8,6 +8,7 @@ mod picture;
 mod plan;
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use crate::processor::{Processor, Setup};
 use crate::record::Data;
 use crate::state::{Layout, StoreHandle, Stored};
 use crate::task::{Head, Instance, instances};
+use crate::windows::Closing;
 
 /// A source or a processor that forwards keys `K` and values `V`: what children are added to.
 pub struct Node<K, V> {
@@ -90,6 +92,8 @@ pub struct Topology {
     repartitions: Vec<(String, Option<i32>)>,
     /// Nodes whose sources must have as many partitions as each other.
     copartitions: Vec<Vec<usize>>,
+    /// The nodes that aggregate in windows.
+    closings: Vec<(usize, Closing)>,
     mistakes: Vec<String>,
 }
 
@@ -236,6 +240,28 @@ impl Topology {
 
     pub(crate) fn node_count(&self) -> usize {
         self.nodes.len()
+    }
+
+    pub(crate) fn note_closing<K, V>(&mut self, node: Node<K, V>, closing: Closing) {
+        self.closings.push((node.index, closing));
+    }
+
+    /// Of the nearest windowed aggregations that feed a node, the one whose windows close last.
+    pub(crate) fn closing_above<K, V>(&self, node: Node<K, V>) -> Option<Closing> {
+        let (mut above, mut seen, mut last) = (vec![node.index], BTreeSet::new(), None);
+        while let Some(index) = above.pop() {
+            match self.closings.iter().find(|(other, _)| *other == index) {
+                Some((_, closing)) => last = last.max(Some(*closing)),
+                None => above.extend(
+                    self.nodes
+                        .get(index)?
+                        .parents
+                        .iter()
+                        .filter(|it| seen.insert(**it)),
+                ),
+            }
+        }
+        last
     }
 
     /// Notes a mistake, with which the topology is refused when it is to run.

@@ -1,0 +1,211 @@
+//! Windows, and keys that have one, with the bytes that Java's `WindowedSerdes` give them.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Decode, Encode, Encoded, SerdeContext, SerdeError};
+
+use super::millis;
+use crate::dsl::KeyPartitioner;
+use crate::state::number;
+use crate::topology::{Sink, Topic};
+
+/// A span of time, in milliseconds since 1970.
+pub trait Window: Copy + 'static {
+    /// Its first millisecond.
+    fn start(&self) -> i64;
+    /// Its end, which the kind of window includes or not.
+    fn end(&self) -> i64;
+
+    /// How many bytes it has behind a key.
+    #[doc(hidden)]
+    const BYTES: usize;
+
+    #[doc(hidden)]
+    fn between(start: i64, end: i64) -> Self;
+}
+
+/// A window of a fixed size. One of [`TimeWindows`](crate::TimeWindows) ends before `end`; one of
+/// [`SlidingWindows`](crate::SlidingWindows) includes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TimeWindow {
+    /// Milliseconds since 1970.
+    pub start: i64,
+    /// The same.
+    pub end: i64,
+}
+
+impl TimeWindow {
+    pub(crate) fn of(start: i64, size: i64) -> TimeWindow {
+        let end = start.saturating_add(size);
+        TimeWindow { start, end }
+    }
+}
+
+/// A session: from the time of its first record to that of its last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SessionWindow {
+    /// Milliseconds since 1970.
+    pub start: i64,
+    /// The same.
+    pub end: i64,
+}
+
+impl Window for TimeWindow {
+    const BYTES: usize = 8;
+
+    fn between(start: i64, end: i64) -> TimeWindow {
+        TimeWindow { start, end }
+    }
+
+    fn start(&self) -> i64 {
+        self.start
+    }
+
+    fn end(&self) -> i64 {
+        self.end
+    }
+}
+
+impl Window for SessionWindow {
+    const BYTES: usize = 16;
+
+    fn between(start: i64, end: i64) -> SessionWindow {
+        SessionWindow { start, end }
+    }
+
+    fn start(&self) -> i64 {
+        self.start
+    }
+
+    fn end(&self) -> i64 {
+        self.end
+    }
+}
+
+/// A key in a window; shown as `[KEY@START/END]`, as in Java.
+///
+/// Its bytes are the key's, and behind them the start of a [`TimeWindow`], or the end and the start of a
+/// [`SessionWindow`], in 8 bytes each. The end of a time window is so not written: it is read as `i64::MAX` unless the
+/// resources have a [`WindowSize`]. The results of an aggregation, and [`Sink::windowed`], take the partition from the key
+/// alone, so that all windows of a key lie in one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Windowed<K, W = TimeWindow> {
+    /// The key.
+    pub key: K,
+    /// The window.
+    pub window: W,
+}
+
+impl<K, W> Windowed<K, W> {
+    /// A key in a window.
+    pub fn new(key: K, window: W) -> Windowed<K, W> {
+        Windowed { key, window }
+    }
+}
+
+impl<K: fmt::Display, W: Window> fmt::Display for Windowed<K, W> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "[{}@{}/{}]", self.key, self.window.start(), self.window.end())
+    }
+}
+
+/// One of the [`Resources`](crate::Resources): the size of the time windows that are read, Java's `window.size.ms`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WindowSize(pub Duration);
+
+impl<K: Encode> Encode for Windowed<K, TimeWindow> {
+    fn encode(&self, context: &SerdeContext<'_>, out: &mut Vec<u8>) -> Result<Encoded, SerdeError> {
+        let encoded = self.key.encode(context, out)?;
+        out.extend_from_slice(&self.window.start.to_be_bytes());
+        Ok(encoded)
+    }
+}
+
+impl<K: Decode> Decode for Windowed<K, TimeWindow> {
+    fn decode(context: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<Self, SerdeError> {
+        let (key, times) = split::<8>(bytes)?;
+        let size = context
+            .resources
+            .get()
+            .map_or(i64::MAX, |WindowSize(size)| millis(*size));
+        let window = TimeWindow::of(number(times, 0), size);
+        Ok(Windowed::new(K::decode(context, Some(key))?, window))
+    }
+}
+
+impl<K: Encode> Encode for Windowed<K, SessionWindow> {
+    fn encode(&self, context: &SerdeContext<'_>, out: &mut Vec<u8>) -> Result<Encoded, SerdeError> {
+        let encoded = self.key.encode(context, out)?;
+        out.extend_from_slice(&self.window.end.to_be_bytes());
+        out.extend_from_slice(&self.window.start.to_be_bytes());
+        Ok(encoded)
+    }
+}
+
+impl<K: Decode> Decode for Windowed<K, SessionWindow> {
+    fn decode(context: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<Self, SerdeError> {
+        let (key, times) = split::<16>(bytes)?;
+        let (end, start) = (number(times, 0), number(times, 1));
+        Ok(Windowed::new(
+            K::decode(context, Some(key))?,
+            SessionWindow { start, end },
+        ))
+    }
+}
+
+/// Partitions keys with a window of so many bytes as `inner` does those without, or as a producer does.
+pub(super) fn partition_without_window(window_bytes: usize, inner: Option<KeyPartitioner>) -> KeyPartitioner {
+    Arc::new(move |bytes, partitions| {
+        let key = &bytes[..bytes.len().saturating_sub(window_bytes)];
+        match &inner {
+            Some(choose) => choose(key, partitions),
+            None => client::partition_for_key(key, partitions),
+        }
+    })
+}
+
+impl<K: 'static, W: Window, V: 'static> Sink<Windowed<K, W>, V> {
+    /// One topic, in which the key without its window chooses the partition.
+    pub fn windowed(topic: impl Into<Topic>) -> Sink<Windowed<K, W>, V> {
+        let choose = partition_without_window(W::BYTES, None);
+        Sink::topic(topic).with_partitioner(move |_, _, key, partitions| Some(choose(key?, partitions)))
+    }
+}
+
+fn split<const N: usize>(bytes: Option<&[u8]>) -> Result<(&[u8], &[u8; N]), SerdeError> {
+    let bytes = bytes.ok_or(SerdeError::Null)?;
+    let short = || {
+        SerdeError::Invalid(format!(
+            "it has {} bytes, and its window alone takes {N}",
+            bytes.len()
+        ))
+    };
+    bytes.split_last_chunk().ok_or_else(short)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{SessionWindows, StreamsBuilder, TimeWindows};
+
+    #[test]
+    fn results_lie_in_the_partition_of_their_key_whatever_the_window() {
+        let (builder, size) = (StreamsBuilder::new(), std::time::Duration::from_secs(1));
+        let grouped = builder.stream::<String, String>("in").group_by_key();
+        let of_times = grouped.windowed_by(TimeWindows::tumbling(size)).count("times");
+        let of_sessions = grouped
+            .windowed_by(SessionWindows::with_gap(size))
+            .count("sessions");
+        for (choose, bytes) in [
+            (of_times.to_stream().partitioner, 8),
+            (of_sessions.to_stream().partitioner, 16),
+        ] {
+            let key = [&b"key"[..], &vec![7; bytes]].concat();
+            assert_eq!(
+                choose.unwrap()(&key, 1000),
+                client::partition_for_key(b"key", 1000)
+            );
+        }
+    }
+}
