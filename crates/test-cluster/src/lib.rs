@@ -179,7 +179,10 @@ impl Node {
 
     fn run(&mut self) -> Result<(), ClusterError> {
         if self.running.is_none() {
-            self.running = Some(Broker::start_on(self.disk.clone(), self.config.clone())?);
+            let (disk, config) = (self.disk.clone(), self.config.clone());
+            // A broker makes and drops runtimes as it starts, which a thread that is inside one may not.
+            let started = std::thread::spawn(move || Broker::start_on(disk, config)).join();
+            self.running = Some(started.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
         }
         Ok(())
     }
