@@ -20,6 +20,7 @@ use crate::connection::{Boxed, Connection};
 use crate::error::{BrokerError, ClientError};
 use crate::metadata::{Broker, Metadata, Topic};
 use crate::patience::{Patience, SILENCE};
+use crate::serdes::Resources;
 
 /// What to do about a topic that does not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +35,7 @@ pub enum WhenMissing {
 #[derive(Clone, Debug)]
 pub struct Client {
     inner: Arc<Inner>,
+    resources: Arc<Resources>,
 }
 
 /// What a connection is for. Answers come in the order of requests: one that waits at the broker, for records or for the
@@ -138,7 +140,21 @@ impl Client {
                 slots: Mutex::default(),
                 coordinators: Mutex::default(),
             }),
+            resources: Arc::default(),
         })
+    }
+
+    /// This client with what the formats of keys and values need, such as a schema registry, in place of what it had.
+    /// Producers and consumers that are made of it from now on have them; earlier clones do not.
+    #[must_use]
+    pub fn with_resources(mut self, resources: Resources) -> Client {
+        self.resources = Arc::new(resources);
+        self
+    }
+
+    /// What the formats of keys and values are given.
+    pub fn resources(&self) -> &Resources {
+        &self.resources
     }
 
     /// Connects to any broker, or fails within `patience`: for tools, which should not wait for a broker that is not there

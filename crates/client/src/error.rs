@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::ErrorCode;
 use model::acl::{Operation, Resource, ResourceType};
+use model::{ErrorCode, TopicPartition};
 use wire::{DecodeError, EncodeError};
 
+use crate::serdes::{Part, SerdeError};
 use crate::setting::SettingError;
 
 /// An error that a broker answered.
@@ -182,6 +183,32 @@ pub enum ClientError {
         /// The largest request.
         limit: usize,
     },
+    /// A key or a value that has no bytes. Its record was not taken.
+    #[error("the {part} of a record for `{topic}` cannot be written: {cause}")]
+    Unwritable {
+        /// The topic.
+        topic: Arc<str>,
+        /// Which of the two.
+        part: Part,
+        /// Why.
+        cause: Arc<SerdeError>,
+    },
+    /// A key or a value that could not be read as the type that was asked for.
+    #[error(
+        "the {part} at offset {offset} of partition {} of `{}` cannot be read: {cause}",
+        .partition.partition,
+        .partition.topic
+    )]
+    Unreadable {
+        /// The record's partition.
+        partition: TopicPartition,
+        /// Its offset.
+        offset: i64,
+        /// Which of the two.
+        part: Part,
+        /// Why.
+        cause: Arc<SerdeError>,
+    },
     /// A setting that cannot be taken.
     #[error(transparent)]
     Setting(#[from] SettingError),
@@ -273,6 +300,9 @@ impl ClientError {
                 true
             }
             ClientError::Broker { error, .. } => error.code.is_retriable(),
+            ClientError::Unwritable { cause, .. } | ClientError::Unreadable { cause, .. } => {
+                matches!(**cause, SerdeError::Unavailable(_))
+            }
             _ => false,
         }
     }

@@ -22,6 +22,7 @@ mod secured;
 mod serdes;
 mod setting;
 mod share_consumer;
+mod typed;
 mod wanted;
 
 pub use admin::*;
@@ -40,6 +41,7 @@ pub use serdes::{Decode, Encode, Encoded, Json, Part, Resources, Serde, SerdeCon
 pub use setting::{IntoSetting, SettingError};
 pub use share_consumer::{Acknowledge, ShareConsumer, ShareRecord};
 pub use transport::Versions;
+pub use typed::TypedRecord;
 
 // What the signatures of this crate name, so that an application needs no other.
 pub use bytes::Bytes;

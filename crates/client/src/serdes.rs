@@ -20,6 +20,15 @@ pub enum Part {
     Value,
 }
 
+impl fmt::Display for Part {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Part::Key => "key",
+            Part::Value => "value",
+        })
+    }
+}
+
 /// What formats need beside the bytes, one of each type: the client of a schema registry, for one. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Resources(Vec<Arc<dyn Any + Send + Sync>>);

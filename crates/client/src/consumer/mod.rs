@@ -89,6 +89,11 @@ pub struct Consumer {
 }
 
 impl Consumer {
+    /// The client whose resources formats are given.
+    pub(crate) fn for_formats(&self) -> &Client {
+        &self.client
+    }
+
     /// A consumer that reads nothing yet; must be made inside a tokio runtime.
     pub fn new(client: Client, config: ConsumerConfig) -> Result<Consumer, ClientError> {
         let named = config.assignors.iter().map(|name| {

@@ -271,6 +271,11 @@ impl Producer {
         })
     }
 
+    /// What formats are given, and how long they may wait.
+    pub(crate) fn for_formats(&self) -> (&crate::Resources, std::time::Duration) {
+        (self.client.resources(), self.config.max_block)
+    }
+
     /// What it did so far.
     pub fn metrics(&self) -> ProducerMetrics {
         let total = self.config.buffer_memory;

@@ -7,3 +7,4 @@ mod consuming;
 mod dropping;
 mod fake_broker;
 mod producing;
+mod typed;
