@@ -1,0 +1,122 @@
+//! JSON that a schema describes. A `$ref` is followed only to the references that came with the schema: never to a URL
+//! or a file.
+
+use std::error::Error;
+use std::sync::OnceLock;
+
+use client::{Decode, Encode, Encoded, SerdeContext, SerdeError};
+use jsonschema::{Draft, Retrieve, Uri, Validator};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::formats::{Definition, Parsed, PerType, read_header, registry, write_header};
+use crate::protocol::SchemaType;
+
+/// A type that has a JSON schema.
+pub trait JsonSchemaType {
+    /// The schema, of draft 7 unless its `$schema` says otherwise; asked for once, and always the same.
+    fn schema() -> Definition;
+}
+
+impl<T: JsonSchemaType + ?Sized> JsonSchemaType for &T {
+    fn schema() -> Definition {
+        T::schema()
+    }
+}
+
+/// A key or a value in JSON, with the id of its schema before it.
+///
+/// It is validated when it is written, and with `json.fail.invalid.schema` when it is read; each costs a parse into a
+/// tree. Reading needs no schema of the type: `JsonSchema<serde_json::Value>` reads anything.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct JsonSchema<T>(pub T);
+
+struct Rules {
+    definition: Definition,
+    root: Value,
+    /// Made when it is first needed: who does not validate can read what has a `$ref` to elsewhere.
+    validator: OnceLock<Result<Validator, String>>,
+}
+
+impl Parsed for Rules {
+    const TYPE: SchemaType = SchemaType::Json;
+
+    fn parse(definition: Definition) -> Result<Rules, String> {
+        let root = serde_json::from_str(definition.text()).map_err(|error| error.to_string())?;
+        Ok(Rules {
+            definition,
+            root,
+            validator: OnceLock::new(),
+        })
+    }
+}
+
+impl Rules {
+    fn validate(&self, payload: &[u8]) -> Result<(), SerdeError> {
+        let validator = self.validator.get_or_init(|| {
+            let mut options = jsonschema::options().with_retriever(References(self.definition.clone()));
+            if self.root.get("$schema").is_none() {
+                options = options.with_draft(Draft::Draft7);
+            }
+            options.build(&self.root).map_err(|error| error.to_string())
+        });
+        let unusable = |error| SerdeError::Invalid(format!("its schema cannot be used: {error}"));
+        let value: Value = serde_json::from_slice(payload).map_err(SerdeError::invalid)?;
+        validator
+            .as_ref()
+            .map_err(unusable)?
+            .validate(&value)
+            .map_err(|error| {
+                // Without the value, which would end up in logs.
+                SerdeError::Invalid(format!(
+                    "it breaks its schema at `{}`: {}",
+                    error.instance_path(),
+                    error.masked()
+                ))
+            })
+    }
+}
+
+struct References(Definition);
+
+impl Retrieve for References {
+    fn retrieve(&self, uri: &Uri<String>) -> Result<Value, Box<dyn Error + Send + Sync>> {
+        // A relative name has been put behind the base of the schema that has it.
+        let is_meant = |name: &str| {
+            let before = uri
+                .as_str()
+                .strip_suffix(name.trim_end_matches('#').trim_start_matches(['.', '/']));
+            before.is_some_and(|before| before.is_empty() || before.ends_with(['/', '.']))
+        };
+        let meant = self.0.needs().into_iter().filter(|import| is_meant(&import.name));
+        let import = meant.max_by_key(|import| import.name.len());
+        let import =
+            import.ok_or("it is not among the references of the schema, and nothing else is fetched")?;
+        Ok(serde_json::from_str(import.definition.text())?)
+    }
+}
+
+impl<T: JsonSchemaType + Serialize> Encode for JsonSchema<T> {
+    fn encode(&self, context: &SerdeContext<'_>, out: &mut Vec<u8>) -> Result<Encoded, SerdeError> {
+        static ALL: PerType<Rules> = PerType::new();
+        let own = ALL.get(T::schema, Rules::parse)?;
+        let latest = write_header::<Rules>(context, &own.definition, own.root["title"].as_str(), out)?;
+        let start = out.len();
+        serde_json::to_writer(&mut *out, &self.0).map_err(SerdeError::invalid)?;
+        latest.as_deref().unwrap_or(own).validate(&out[start..])?;
+        Ok(Encoded::Present)
+    }
+}
+
+impl<T: DeserializeOwned> Decode for JsonSchema<T> {
+    fn decode(context: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<JsonSchema<T>, SerdeError> {
+        let (written, payload) = read_header::<Rules>(context, bytes)?;
+        if registry(context)?.config().json_fail_invalid_schema {
+            written.validate(payload)?;
+        }
+        serde_json::from_slice(payload)
+            .map(JsonSchema)
+            .map_err(SerdeError::invalid)
+    }
+}
