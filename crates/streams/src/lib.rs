@@ -16,7 +16,10 @@ pub use client::{
     Bytes, Decode, Encode, Encoded, Json, RecordHeader, RecordHeaders, Resources, Serde, SerdeContext,
     SerdeError,
 };
-pub use dsl::{Branches, Cogrouped, GroupedStream, Materialized, Stream, StreamsBuilder, Table};
+pub use dsl::{
+    Branches, Cogrouped, GlobalTable, GroupedStream, GroupedTable, Materialized, Stream, StreamsBuilder,
+    Table,
+};
 pub use error::{Result, StreamsError};
 pub use processor::{Clock, Context, Processor, Punctuation, Schedule, Setup, from_fn};
 pub use record::{Data, Origin, Record, Stamped, Storable};

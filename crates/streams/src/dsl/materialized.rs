@@ -66,6 +66,25 @@ impl Materialized {
         }
         handle
     }
+
+    /// Adds a store that has all of a topic.
+    pub(super) fn add_global_to<S: Stored>(
+        &self,
+        topology: &mut Topology,
+        topic: &str,
+        kind: S,
+    ) -> StoreHandle<S> {
+        let handle = topology.add_global_store(&self.name, topic, kind);
+        if self.is_in_memory {
+            topology.keep_in_memory(handle.id());
+        }
+        handle
+    }
+
+    /// Another store that is kept like this.
+    pub(crate) fn renamed(&self, name: String) -> Materialized {
+        Materialized { name, ..self.clone() }
+    }
 }
 
 impl From<&str> for Materialized {

@@ -3,7 +3,10 @@
 //! Each operation adds its nodes to the builder's [`Topology`] at once. Only what the application names becomes part of
 //! the name of a topic, so a topology can be edited without losing its state.
 
+mod foreign_key;
 mod grouped;
+mod grouped_table;
+mod joins;
 mod materialized;
 mod stream;
 mod table;
@@ -15,6 +18,8 @@ use std::sync::Arc;
 
 use client::{Decode, Encode};
 pub use grouped::{Cogrouped, GroupedStream};
+pub use grouped_table::GroupedTable;
+pub use joins::GlobalTable;
 pub use materialized::Materialized;
 pub use stream::{Branches, Stream};
 pub use table::Table;
@@ -24,7 +29,7 @@ use crate::error::Result;
 use crate::processor::{Context, Processor, Setup};
 use crate::record::{Data, Record, Storable};
 use crate::state::{StoreHandle, Stored};
-use crate::topology::{Node, Sink, Source, StoreId, Topology};
+use crate::topology::{Destination, Node, Sink, Source, StoreId, Topology};
 
 /// Chooses among a number of partitions by the bytes of a key, where not all of them count: those of a window do not.
 pub(crate) type KeyPartitioner = Arc<dyn Fn(&[u8], i32) -> i32 + Send + Sync>;
@@ -96,6 +101,11 @@ impl StreamsBuilder {
         store.into().add_to(&mut self.topology(), kind)
     }
 
+    /// The store of a name, that of a table too, where it is of the kind and the types asked for.
+    pub fn store<S: Stored>(&self, name: &str) -> Option<StoreHandle<S>> {
+        self.0.borrow().store(name)
+    }
+
     /// What was built so far. Mistakes, such as a name that is given twice, are told when it is run or described.
     pub fn build(&self) -> Topology {
         self.0.borrow().clone()
@@ -155,7 +165,7 @@ impl StreamsBuilder {
     ) {
         if let Some(choose) = partitioner.cloned()
             && sink.partitioner.is_none()
-            && matches!(sink.destination, crate::topology::Destination::Fixed(_))
+            && matches!(sink.destination, Destination::Fixed(_))
         {
             sink = sink.with_partitioner(move |_, _, key, partitions| Some(choose(key?, partitions)));
         }

@@ -1,4 +1,5 @@
 //! Topologies as applications write them.
 #![expect(clippy::unwrap_used, reason = "a test that is wrong panics")]
 
+mod dsl;
 mod processors;
