@@ -95,6 +95,12 @@ mod tests {
         some_seeds(1, 0..20);
     }
 
+    /// Once in 100,000 seeds.
+    #[test]
+    fn a_follower_whose_log_ends_inside_of_the_leaders_first_batch_begins_anew() {
+        some_seeds(3, 91_237..91_238);
+    }
+
     #[test]
     fn one_seed_run_twice_gives_equal_traces() {
         for seed in [3, 14, 15] {

@@ -310,6 +310,14 @@ impl Node {
                 let asked = (said.following, said.log_end_offset);
                 let appended = replica.append_fetched(asked, &found.records, found.marks, now_ms, woken);
                 match appended {
+                    Err(FollowRefused::InsideOfBatch(base)) if base != said.log_end_offset => {
+                        self.cut(tp, Cut::RestartAt(base), now_ms)?;
+                        let from_there = FollowerPosition {
+                            log_end_offset: base,
+                            ..*said
+                        };
+                        self.judge(tp, &from_there, Ok(found), now_ms)
+                    }
                     Ok(_) if found.records.is_empty() => Ok(Next::Same),
                     Ok(_) | Err(FollowRefused::Overtaken) => Ok(Next::Changed),
                     Err(FollowRefused::EmptyEpoch { .. }) => {
