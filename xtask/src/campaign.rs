@@ -7,7 +7,7 @@ use std::fs;
 use std::process::{Child, Command, Stdio};
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
-pub(crate) const JUDGES: [&str; 13] = [
+pub(crate) const JUDGES: [&str; 14] = [
     "conformance",
     "crash",
     "chaos",
@@ -19,6 +19,7 @@ pub(crate) const JUDGES: [&str; 13] = [
     "rolling",
     "upgrade",
     "exactly-once",
+    "smoke",
     "security",
     "interop",
 ];
@@ -29,6 +30,10 @@ pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     if matches!(campaign, "rolling" | "operations") {
         // Ours is one of the clients.
         run(cargo(JUDGED).args(["--package", "gracchus-client", "--example", "rolling"]))?;
+    }
+    if matches!(campaign, "exactly-once" | "smoke") {
+        let examples = "--package gracchus-streams --example counter --example smoke";
+        run(cargo(JUDGED).args(examples.split(' ')))?;
     }
     command.current_dir(root());
     if campaign == "conformance" {

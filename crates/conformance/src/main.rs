@@ -76,8 +76,10 @@ enum Command {
     Rolling(rolling::Options),
     /// Roll a cluster from the previous version to this one and back under load, before and after it is finalised.
     Upgrade(rolling::upgrade::Options),
-    /// Kill nodes and instances under transactional applications of Apache Kafka, and check that output equals input.
+    /// Kill nodes and instances under transactional applications, and check that output equals input.
     ExactlyOnce(exactly_once::Options),
+    /// Have the driver of Kafka Streams' smoke test judge that test's application on gracchus-streams, which is killed.
+    Smoke(exactly_once::smoke::Options),
     /// Connect other people's clients to secured nodes by every mechanism, try what TLS refuses, and flood a listener.
     Security(security::Options),
     /// Pass a data directory between us and Apache Kafka, let its tools judge ours, and run one cluster with it.
@@ -103,6 +105,7 @@ fn main() -> ExitCode {
         Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),
         Command::Upgrade(options) => rolling::upgrade::run(&arguments.binary, &arguments.work, options),
         Command::ExactlyOnce(options) => exactly_once::run(&arguments.binary, &arguments.work, options),
+        Command::Smoke(options) => exactly_once::smoke::run(&arguments.binary, &arguments.work, options),
         Command::Security(options) => security::run(&arguments.binary, &arguments.work, options),
         Command::Interop(options) => interop::run(&arguments.binary, &arguments.work, options),
         Command::Bench(options) => bench::run(&arguments.binary, &arguments.work, options),

@@ -26,6 +26,10 @@ pub(super) enum Trial {
     StreamsClassic,
     /// Kafka Streams in a streams group.
     StreamsStreams,
+    /// The same application on gracchus-streams: in a classic group, and in a streams group.
+    Gracchus,
+    /// One instance of Kafka Streams and one of gracchus-streams in one streams group: each restores the other's changelog.
+    Mixed,
 }
 
 /// What reads `NAME-in` and writes `NAME-out`, in a group of its name.
@@ -35,10 +39,16 @@ pub(super) enum Application {
     CopierInGroup,
     StreamsClassic,
     StreamsStreams,
+    GracchusClassic,
+    GracchusStreams,
+    Mixed,
 }
 
 impl Application {
-    pub(super) const ALL: [Application; 4] = [
+    pub(super) const ALL: [Application; 7] = [
+        Application::GracchusStreams,
+        Application::GracchusClassic,
+        Application::Mixed,
         Application::StreamsStreams,
         Application::StreamsClassic,
         Application::CopierInGroup,
@@ -51,6 +61,9 @@ impl Application {
             Application::CopierInGroup => "copier-group",
             Application::StreamsClassic => "streams-classic",
             Application::StreamsStreams => "streams-streams",
+            Application::GracchusClassic => "gracchus-classic",
+            Application::GracchusStreams => "gracchus-streams",
+            Application::Mixed => "mixed-streams",
         }
     }
 
@@ -59,6 +72,8 @@ impl Application {
             Application::Copier | Application::CopierInGroup => Trial::Copier,
             Application::StreamsClassic => Trial::StreamsClassic,
             Application::StreamsStreams => Trial::StreamsStreams,
+            Application::GracchusClassic | Application::GracchusStreams => Trial::Gracchus,
+            Application::Mixed => Trial::Mixed,
         }
     }
 
@@ -70,12 +85,16 @@ impl Application {
         }
     }
 
-    fn command(self, bootstrap: &str, number: usize, files: &Path) -> Command {
+    fn command(self, binary: &Path, bootstrap: &str, number: usize, files: &Path) -> Command {
         let name = self.name();
         if self.trial() != Trial::Copier {
-            let mut command = java("Counter");
+            let mut command = match (self.trial(), number) {
+                (Trial::Gracchus, _) | (Trial::Mixed, 1..) => Command::new(example(binary, "counter")),
+                _ => java("Counter"),
+            };
+            let protocol = name.split_once('-').map_or(name, |(_, protocol)| protocol);
             command
-                .args([bootstrap, name, name.strip_prefix("streams-").unwrap_or(name)])
+                .args([bootstrap, name, protocol])
                 .arg(files.with_extension("state"));
             return command;
         }
@@ -91,6 +110,11 @@ impl Application {
         }
         command
     }
+}
+
+/// An example of gracchus-streams, which is built beside the broker.
+pub(super) fn example(binary: &Path, name: &str) -> PathBuf {
+    binary.with_file_name("examples").join(name)
 }
 
 /// A program of `peers/exactly-once`, in a virtual machine that is cheap to start.
@@ -120,6 +144,7 @@ pub(super) struct Instance {
 impl Instance {
     /// Starts it, with its files in `home`.
     pub(super) fn start(
+        binary: &Path,
         application: Application,
         number: usize,
         bootstrap: &str,
@@ -128,14 +153,14 @@ impl Instance {
         let files = home.join(format!("{}-{number}", application.name()));
         let appended = |path: &Path| OpenOptions::new().create(true).append(true).open(path);
         let output = files.with_extension("out");
-        let mut command = application.command(bootstrap, number, &files);
+        let mut command = application.command(binary, bootstrap, number, &files);
         command
             .stdin(Stdio::null())
             .stdout(appended(&output)?)
             .stderr(appended(&files.with_extension("log"))?);
         Ok(Instance {
             application,
-            child: Owned(command.spawn().context("cannot run peers/kafka")?),
+            child: Owned(command.spawn().with_context(|| format!("cannot run {command:?}"))?),
             command,
             output,
             kills: 0,

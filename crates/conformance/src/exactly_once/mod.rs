@@ -1,12 +1,13 @@
-//! Apache Kafka's transactional applications work on three nodes, while nodes and instances are killed.
+//! Transactional applications, Apache Kafka's and ours, work on three nodes, while nodes and instances are killed.
 //!
 //! Numbers are fed all along, and the outputs are followed with read_committed. In each round a node is killed: the active
 //! controller, the coordinator of a group, or that of an open transaction. It stays away for a moment, or for longer than
-//! its session. Two instances are killed in a round, of one application after the other. At the end every output has to equal
+//! its session. Twice in a round instances are killed, of one application after the other. At the end every output has to equal
 //! its input, and no transaction may stay open.
 
 mod application;
 mod markers;
+pub(crate) mod smoke;
 mod tally;
 
 use std::path::{Path, PathBuf};
@@ -34,6 +35,9 @@ pub(crate) struct Options {
     /// Which applications, separated by commas; all of them side by side when none is named.
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     only: Vec<Trial>,
+    /// Of how many applications an instance is killed at a time.
+    #[arg(long, default_value_t = 1)]
+    at_a_time: usize,
     /// Chooses what is killed, and when.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -79,6 +83,7 @@ struct Campaign {
     three: Three,
     notes: Notes,
     random: Random,
+    at_a_time: usize,
     /// For each node that was killed, as what.
     killed: Vec<&'static str>,
 }
@@ -134,7 +139,7 @@ impl Campaign {
         let witness = Script::start(&mut command, home.join("witness.log"))?;
         let watch = |application| {
             let instances =
-                (0..INSTANCES).map(|number| Instance::start(application, number, &bootstrap, &home));
+                (0..INSTANCES).map(|number| Instance::start(binary, application, number, &bootstrap, &home));
             Ok(Watched {
                 application,
                 instances: instances.collect::<Result<_>>()?,
@@ -150,22 +155,23 @@ impl Campaign {
             three,
             notes: Notes::new(notes),
             random: Random(options.seed),
+            at_a_time: options.at_a_time,
             killed: Vec::new(),
         })
     }
 
-    /// Kills a node and two instances, one while the node is away and one after; says which.
+    /// Kills a node and instances, some while the node is away and some after; says which.
     fn round(&mut self) -> Result<String> {
         let round = self.killed.len();
         let (node, role) = self.victim(round)?;
         self.three.node(node)?.kill()?;
         self.killed.push(role);
         // Each application has its turn now while the node is away, now after it.
-        let first = self.kill_instance(2 * round + round / 2 % 2)?;
+        let first = self.kill_instances(2 * round + round / 2 % 2)?;
         self.pass(0, 7_000)?;
         self.three.node(node)?.start()?;
         self.pass(5_000, 9_000)?;
-        let second = self.kill_instance(2 * round + 1 - round / 2 % 2)?;
+        let second = self.kill_instances(2 * round + 1 - round / 2 % 2)?;
         self.pass(5_000, 9_000)?;
         let arrived: Vec<String> = self
             .all
@@ -192,6 +198,12 @@ impl Campaign {
             Ok(id @ 1..) => (id - 1, role),
             _ => (self.random.below(3), "any"),
         })
+    }
+
+    fn kill_instances(&mut self, turn: usize) -> Result<String> {
+        let turns = turn * self.at_a_time..(turn + 1) * self.at_a_time;
+        let killed = turns.map(|turn| self.kill_instance(turn));
+        Ok(killed.collect::<Result<Vec<_>>>()?.join(", "))
     }
 
     /// Kills an instance of the application whose turn it is.
