@@ -292,6 +292,11 @@ impl Client {
         Box::pin(async move {
             let connection = self.to_any().await?;
             let response = connection.call(request, self.config().request_timeout).await?;
+            if response.error_code == ErrorCode::RebootstrapRequired.code() {
+                self.forget_brokers();
+                let reason = "the one that did sent this client back to its bootstrap servers";
+                return Err(ClientError::Unreachable(reason.into()));
+            }
             if let Some(error) = BrokerError::from_code(response.error_code, None) {
                 return Err(ClientError::broker("fetching metadata", error));
             }
@@ -301,6 +306,17 @@ impl Client {
                 .rcu(|metadata| metadata.updated(&response, now));
             Ok(())
         })
+    }
+
+    /// Has the next call begin at the bootstrap servers (KIP-1102). Calls under way keep their connections.
+    fn forget_brokers(&self) {
+        self.inner.metadata.rcu(|metadata| Metadata {
+            brokers: BTreeMap::new(),
+            controller: None,
+            ..Metadata::clone(metadata)
+        });
+        self.inner.coordinators.lock().clear();
+        self.inner.slots.lock().clear();
     }
 
     /// The brokers of the cluster, asked for when none is known.

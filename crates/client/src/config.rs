@@ -5,6 +5,7 @@ use std::time::Duration;
 use security::SecurityProtocol;
 use wire::records::Codec;
 
+pub use crate::offset_reset::OffsetReset;
 use crate::secured::SecuritySettings;
 use crate::setting::{FromText, SettingError, settings};
 
@@ -17,7 +18,7 @@ settings! {
         bootstrap_controllers: Vec<String> = Vec::new(), "bootstrap.controllers";
         /// The name this client shows to brokers.
         client_id: String = "gracchus".to_owned(), "client.id";
-        /// The rack this client is in, as `broker.rack` names it.
+        /// Where this client runs, as `broker.rack` names it: a consumer reads from a replica there, where brokers allow it.
         client_rack: Option<String> = None, "client.rack";
         /// How long one request may take.
         request_timeout: Duration = Duration::from_secs(30), "request.timeout.ms";
@@ -223,15 +224,6 @@ choices! {
         Leader = "1";
         /// None: the broker does not even answer.
         None = "0";
-    }
-    /// Where to begin when there is no offset to go on from.
-    OffsetReset, "`earliest`, `latest` or `none`" {
-        /// At the first record.
-        Earliest = "earliest";
-        /// After the last record.
-        Latest = "latest";
-        /// Nowhere: `poll` fails.
-        None = "none";
     }
     /// Which records of transactions are returned.
     IsolationLevel, "`read_uncommitted` or `read_committed`" {

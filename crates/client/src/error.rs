@@ -209,6 +209,19 @@ pub enum ClientError {
         /// Why.
         cause: Arc<SerdeError>,
     },
+    /// Records that a consumer has read are no longer in the log, as after an unclean election. Told only where
+    /// `auto.offset.reset` is `none`; any other consumer goes back by itself.
+    #[error(
+        "{partition} was read up to offset {position}, but its leader has lost the records from {diverges_at} on; seek to {diverges_at} to read what it has there now"
+    )]
+    LogTruncated {
+        /// The partition.
+        partition: TopicPartition,
+        /// Where the consumer is.
+        position: i64,
+        /// The first offset at which the log is known to differ from what was read.
+        diverges_at: i64,
+    },
     /// A setting that cannot be taken.
     #[error(transparent)]
     Setting(#[from] SettingError),

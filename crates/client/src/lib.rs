@@ -16,6 +16,7 @@ mod consumer;
 mod error;
 pub mod member;
 mod metadata;
+mod offset_reset;
 mod patience;
 mod producer;
 mod secured;

@@ -1,6 +1,7 @@
-//! Where to begin in partitions that have no offset yet: where the group was, or else at an end.
+//! Where to begin in partitions that have no offset yet: where the group was, or else at an end or a time.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use model::TopicPartition;
 
@@ -37,7 +38,7 @@ pub(crate) async fn find(
         Some(group) if !of_group.is_empty() => client.fetch_offsets(group, Some(&of_group)).await?,
         _ => BTreeMap::new(),
     };
-    let mut at_ends = BTreeMap::new();
+    let (mut at_ends, mut at_times) = (BTreeMap::new(), BTreeMap::new());
     for (partition, position) in &unknown {
         let end = match (position.place, committed.get(partition)) {
             (Place::Committed, Some(committed)) => {
@@ -49,11 +50,19 @@ pub(crate) async fn find(
                 continue;
             }
             (Place::End(end), _) => end,
+            (Place::Time(timestamp), _) => {
+                at_times.insert(partition.clone(), OffsetSpec::Timestamp(timestamp));
+                OffsetReset::Latest
+            }
             _ => config.auto_offset_reset,
         };
         match end {
             OffsetReset::Earliest => at_ends.insert(partition.clone(), OffsetSpec::Earliest),
             OffsetReset::Latest => at_ends.insert(partition.clone(), OffsetSpec::Latest),
+            OffsetReset::ByDuration(age) => {
+                at_times.insert(partition.clone(), OffsetSpec::Timestamp(timestamp_before(age)));
+                at_ends.insert(partition.clone(), OffsetSpec::Latest)
+            }
             OffsetReset::None => {
                 found.failure = Some(ClientError::refused(format!(
                     "there is no offset to read {partition} from, and auto.offset.reset is `none`"
@@ -62,36 +71,62 @@ pub(crate) async fn find(
             }
         };
     }
-    if at_ends.is_empty() {
-        return Ok(found);
+    let mut ends = found.list(&client, &config, &at_ends).await;
+    // The end is asked for first: a record that comes between the two questions is not passed over.
+    at_times.retain(|partition, _| ends.contains_key(partition));
+    let times = found.list(&client, &config, &at_times).await;
+    ends.retain(|partition, _| !at_times.contains_key(partition) || times.contains_key(partition));
+    for (partition, end) in ends {
+        let place = Place::At {
+            offset: times.get(&partition).copied().flatten().or(end).unwrap_or(0),
+            leader_epoch: -1,
+        };
+        if let Some(position) = unknown.get(&partition) {
+            found.places.insert(partition, (position.serial, place));
+        }
     }
-    // One that has no leader does not hold up the others: who asked looks again for it.
-    match client.list_offsets_once(&at_ends, config.isolation_level).await {
-        Ok(ends) => {
-            for (partition, end) in ends {
-                let Some(position) = unknown.get(&partition) else {
-                    continue;
-                };
-                match end {
-                    Ok(end) => {
-                        let place = Place::At {
-                            offset: end.offset.unwrap_or(0),
-                            leader_epoch: -1,
-                        };
-                        found.places.insert(partition, (position.serial, place));
-                    }
-                    Err(error) => {
-                        let error = ClientError::broker(format!("finding an end of {partition}"), error);
-                        if error.is_retriable() {
-                            found.unreadable.insert(partition, error);
-                        } else {
-                            found.failure.get_or_insert(error);
-                        }
-                    }
+    Ok(found)
+}
+
+impl Beginnings {
+    /// The offsets that can be had now; of the others it notes why not. One partition that has no leader does not hold up
+    /// the others: who asked looks again for it.
+    async fn list(
+        &mut self,
+        client: &Client,
+        config: &ConsumerConfig,
+        wanted: &BTreeMap<TopicPartition, OffsetSpec>,
+    ) -> BTreeMap<TopicPartition, Option<i64>> {
+        let mut offsets = BTreeMap::new();
+        if wanted.is_empty() {
+            return offsets;
+        }
+        let listed = client.list_offsets_once(wanted, config.isolation_level).await;
+        let listed = listed.unwrap_or_else(|error| {
+            self.failure.get_or_insert(error);
+            BTreeMap::new()
+        });
+        for (partition, outcome) in listed {
+            match outcome
+                .map_err(|error| ClientError::broker(format!("finding an end of {partition}"), error))
+            {
+                Ok(found) => {
+                    offsets.insert(partition, found.offset);
+                }
+                Err(error) if error.is_retriable() => {
+                    self.unreadable.insert(partition, error);
+                }
+                Err(error) => {
+                    self.failure.get_or_insert(error);
                 }
             }
         }
-        Err(error) => found.failure = found.failure.or(Some(error)),
+        offsets
     }
-    Ok(found)
+}
+
+/// The timestamp of a record that is so old now.
+fn timestamp_before(age: Duration) -> i64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(now.saturating_sub(age).as_millis()).unwrap_or(i64::MAX)
 }

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use model::TopicPartition;
 use wire::messages::fetch::AbortedTransaction;
 use wire::records::{
-    Batch, BatchError, ControlRecordType, DecompressionLimit, Entries, Entry, EntryRecords, TimestampType,
-    entries,
+    Batch, BatchError, ControlRecordType, DecompressionLimit, Entries, Entry, EntryRecords, entries,
 };
 
 use crate::config::ConsumerConfig;
+use crate::consumer::batch::ConsumerBatch;
 use crate::consumer::record::ConsumerRecord;
 use crate::error::ClientError;
 
@@ -21,16 +21,18 @@ pub(crate) struct Fetched {
     pub(crate) partition: TopicPartition,
     /// The position the fetch was for, by its serial number: records of an older one are worthless.
     pub(crate) serial: u64,
-    /// Behind the last batch that is whole: where the next fetch goes on.
+    /// Its bytes, as they came.
+    pub(crate) size: usize,
+    /// Behind the last batch that is whole: where the next fetch goes on. And the epoch of that batch.
     end: i64,
+    end_epoch: i32,
     entries: Entries,
-    /// The records of the entry that is being given out.
+    /// The entry that is being given out, and its records where they go one by one.
+    entry: Option<Entry>,
     records: Option<EntryRecords>,
-    timestamp_type: Option<TimestampType>,
-    leader_epoch: i32,
     next_offset: i64,
-    /// Behind the batch that is being given out.
-    batch_end: i64,
+    /// The epoch of the batch that has the offset before `next_offset`, given out or not: brokers compare it.
+    leader_epoch: i32,
     checks_crc: bool,
     /// Aborted transactions not yet begun, the last to begin first; `None` for `read_uncommitted`.
     to_begin: Option<Vec<AbortedTransaction>>,
@@ -48,21 +50,19 @@ impl Fetched {
         bytes: &Bytes,
         config: &ConsumerConfig,
     ) -> Fetched {
+        let last = entries(bytes).map_while(Result::ok).last();
+        let end = last.as_ref().map(|last| last.last_offset().0.saturating_add(1));
         Fetched {
             partition,
             serial,
-            end: entries(bytes)
-                .map_while(Result::ok)
-                .last()
-                .map_or(position, |last| {
-                    position.max(last.last_offset().0.saturating_add(1))
-                }),
+            size: bytes.len(),
+            end: end.unwrap_or(position).max(position),
+            end_epoch: last.as_ref().map_or(-1, epoch_of),
             entries: entries(bytes),
+            entry: None,
             records: None,
-            timestamp_type: None,
-            leader_epoch: -1,
             next_offset: position,
-            batch_end: position,
+            leader_epoch: -1,
             checks_crc: config.check_crcs,
             to_begin: None,
             aborting: BTreeSet::new(),
@@ -87,85 +87,137 @@ impl Fetched {
         self.end
     }
 
-    /// The epoch of the batch the last record was in; -1 when unknown.
+    /// The epoch of the last of them.
+    pub(crate) fn end_epoch(&self) -> i32 {
+        self.end_epoch
+    }
+
+    /// Whether nothing is left to give out, nor to complain of.
+    pub(crate) fn is_used_up(&self) -> bool {
+        let next = self.entries.clone().next();
+        self.entry.is_none() && matches!(next, None | Some(Err(BatchError::Truncated { .. })))
+    }
+
+    /// The epoch of the last record given out or left out; -1 when unknown.
     pub(crate) fn leader_epoch(&self) -> i32 {
         self.leader_epoch
     }
 
-    /// Moves records until there are `limit`, or it has no more, which is true then. An error comes again at every call.
-    pub(crate) fn read_into(
+    /// Gives out `count` records, or fewer when it has no more, which is true then. An error comes again at every call.
+    pub(crate) fn read(
         &mut self,
-        records: &mut Vec<ConsumerRecord>,
-        limit: usize,
+        count: usize,
+        give: impl FnMut(ConsumerRecord),
     ) -> Result<bool, ClientError> {
+        self.unless_failed(|fetched| fetched.try_read(count, give))
+    }
+
+    /// Gives out the next batch, or the rest of the one that was begun. An error comes again at every call.
+    pub(crate) fn next_batch(&mut self) -> Result<Option<ConsumerBatch>, ClientError> {
+        self.unless_failed(|fetched| {
+            while let Some(entry) = fetched.open()? {
+                let batch = ConsumerBatch::of(&fetched.partition, entry.clone(), fetched.next_offset)
+                    .map_err(|error| fetched.corrupt(&error.to_string()))?;
+                fetched.pass(&entry);
+                if batch.is_some() {
+                    return Ok(batch);
+                }
+            }
+            Ok(None)
+        })
+    }
+
+    fn unless_failed<T>(
+        &mut self,
+        read: impl FnOnce(&mut Fetched) -> Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let read = self.try_read_into(records, limit);
-        if let Err(failure) = &read {
-            self.failure = Some(failure.clone());
-        }
-        read
+        read(self).inspect_err(|failure| self.failure = Some(failure.clone()))
     }
 
-    fn try_read_into(
+    fn try_read(
         &mut self,
-        records: &mut Vec<ConsumerRecord>,
-        limit: usize,
+        mut count: usize,
+        mut give: impl FnMut(ConsumerRecord),
     ) -> Result<bool, ClientError> {
-        while records.len() < limit {
-            if let Some(record) = self.records.as_mut().and_then(Iterator::next) {
-                let record = record.map_err(|error| self.corrupt(&error.to_string()))?;
-                let offset = record.offset.0;
-                if offset >= self.next_offset {
-                    self.next_offset = offset.saturating_add(1);
-                    records.push(ConsumerRecord {
-                        partition: self.partition.clone(),
-                        offset,
-                        timestamp: record.timestamp,
-                        timestamp_type: self.timestamp_type,
-                        leader_epoch: self.leader_epoch,
-                        key: record.key,
-                        value: record.value,
-                        headers: record.headers,
-                    });
-                }
+        while count > 0 {
+            let (Some(entry), Some(records)) = (&self.entry, &mut self.records) else {
+                let Some(entry) = self.open()? else {
+                    return Ok(true);
+                };
+                let records = entry.records(DecompressionLimit::FORMAT);
+                self.records = Some(records.map_err(|error| self.corrupt(&error.to_string()))?);
+                self.entry = Some(entry);
                 continue;
+            };
+            let (timestamp_type, leader_epoch) = (entry.timestamp_type(), epoch_of(entry));
+            while count > 0
+                && let Some(record) = records.next()
+            {
+                let record = match record {
+                    Ok(record) if record.offset.0 < self.next_offset => continue,
+                    Ok(record) => record,
+                    Err(error) => return Err(self.corrupt(&error.to_string())),
+                };
+                (self.next_offset, self.leader_epoch) = (record.offset.0.saturating_add(1), leader_epoch);
+                count -= 1;
+                give(ConsumerRecord {
+                    partition: self.partition.clone(),
+                    offset: record.offset.0,
+                    timestamp: record.timestamp,
+                    timestamp_type,
+                    leader_epoch,
+                    key: record.key,
+                    value: record.value,
+                    headers: record.headers,
+                });
             }
-            // Compaction may have removed the last records of the batch just finished.
-            self.next_offset = self.next_offset.max(self.batch_end);
-            match self.entries.next() {
-                Some(Ok(entry)) => self.open(&entry)?,
-                // The broker cuts the last batch where the answer is full.
-                None | Some(Err(BatchError::Truncated { .. })) => return Ok(true),
-                Some(Err(error)) => return Err(self.corrupt(&error.to_string())),
+            if count > 0
+                && let Some(entry) = self.entry.take()
+            {
+                self.pass(&entry);
             }
         }
         Ok(false)
     }
 
-    fn open(&mut self, entry: &Entry) -> Result<(), ClientError> {
-        if self.checks_crc {
-            entry
-                .verify_crc()
-                .map_err(|error| self.corrupt(&error.to_string()))?;
+    /// Takes the entry that was begun, or else the next one that the consumer may see.
+    fn open(&mut self) -> Result<Option<Entry>, ClientError> {
+        if let Some(begun) = self.entry.take() {
+            return Ok(Some(begun));
         }
-        self.batch_end = entry.last_offset().0.saturating_add(1);
-        let is_hidden = match entry {
-            Entry::Batch(batch) => self.is_hidden(batch)?,
-            Entry::Message(_) => false,
-        };
-        if is_hidden || self.batch_end <= self.next_offset {
-            return Ok(());
+        loop {
+            let entry = match self.entries.next() {
+                Some(Ok(entry)) => entry,
+                // The broker cuts the last batch where the answer is full.
+                None | Some(Err(BatchError::Truncated { .. })) => return Ok(None),
+                Some(Err(error)) => return Err(self.corrupt(&error.to_string())),
+            };
+            if self.checks_crc {
+                entry
+                    .verify_crc()
+                    .map_err(|error| self.corrupt(&error.to_string()))?;
+            }
+            let is_hidden = match &entry {
+                Entry::Batch(batch) => self.is_hidden(batch)?,
+                Entry::Message(_) => false,
+            };
+            if !is_hidden && entry.last_offset().0 >= self.next_offset {
+                return Ok(Some(entry));
+            }
+            self.pass(&entry);
         }
-        self.timestamp_type = entry.timestamp_type();
-        self.leader_epoch = match entry {
-            Entry::Batch(batch) => batch.header().leader_epoch.0,
-            Entry::Message(_) => -1,
-        };
-        let records = entry.records(DecompressionLimit::FORMAT);
-        self.records = Some(records.map_err(|error| self.corrupt(&error.to_string()))?);
-        Ok(())
+    }
+
+    /// Moves behind an entry, whose last records compaction may have removed.
+    fn pass(&mut self, entry: &Entry) {
+        self.records = None;
+        let end = entry.last_offset().0.saturating_add(1);
+        if end > self.next_offset {
+            (self.next_offset, self.leader_epoch) = (end, epoch_of(entry));
+        }
     }
 
     /// Whether the consumer must not see a batch; keeps track of the transactions that begin and end.
@@ -202,6 +254,13 @@ impl Fetched {
             "{} cannot be read at offset {}: {reason}; seek past it to go on",
             self.partition, self.next_offset
         ))
+    }
+}
+
+fn epoch_of(entry: &Entry) -> i32 {
+    match entry {
+        Entry::Batch(batch) => batch.header().leader_epoch.0,
+        Entry::Message(_) => -1,
     }
 }
 

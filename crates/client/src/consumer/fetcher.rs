@@ -1,45 +1,31 @@
 //! Fetches ahead: one request at a time to each broker. While the records of one answer are given out, the next is on its
-//! way; a partition with two answers waiting is not asked for.
+//! way; a partition with two answers waiting is not asked for. [`requests`] asks, [`answers`] takes in.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::acl::{Operation, Resource};
-use model::{ErrorCode, TopicPartition, Uuid};
+use model::TopicPartition;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use wire::Str;
-use wire::messages::fetch::{
-    FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, PartitionData,
-};
 
-use crate::client::{Client, Use, WhenMissing};
-use crate::config::{ConsumerConfig, IsolationLevel};
+mod answers;
+mod requests;
+
+use crate::client::{Client, WhenMissing};
+use crate::config::ConsumerConfig;
 use crate::consumer::fetched::Fetched;
-use crate::consumer::metrics::ConsumerMetrics;
-use crate::consumer::positions::{Place, Positions};
+use crate::consumer::gathering::Gathering;
+use crate::consumer::metrics::{ConsumerMetrics, Instruments};
+use crate::consumer::positions::Positions;
 use crate::consumer::record::ConsumerRecord;
-use crate::consumer::session::{FetchSession, SessionRequest, Wanted};
-use crate::error::{BrokerError, ClientError, without_leader};
+use crate::consumer::session::FetchSession;
+use crate::error::ClientError;
 use crate::patience::FailingPartition;
+use answers::Answer;
 
-/// Answers of one partition that wait to be given out, at most.
-const AHEAD: usize = 2;
-/// Records of one poll that have room from the start.
-const RESERVED: usize = 500;
-/// The first version that names topics by nothing but their ids.
-const NAMED_BY_ID_FROM: i16 = 13;
-
-/// The positions a request is made for: offset and serial number.
-type Asked = BTreeMap<TopicPartition, (i64, u64)>;
-
-/// What is wanted of one broker.
-#[derive(Debug, Default)]
-struct Plan {
-    wants: BTreeMap<TopicPartition, Wanted>,
-    asked: Asked,
-}
+/// For so long after a poll, single records are given out without a look at the group and the brokers.
+const UNDISTURBED: Duration = Duration::from_millis(1);
 
 /// What the tasks of this fetcher bring back.
 enum Incoming {
@@ -48,26 +34,10 @@ enum Incoming {
     Refreshed(Vec<Arc<str>>, Option<ClientError>),
 }
 
-/// What a broker answered, or why not.
-struct Answer {
-    broker: i32,
-    asked: Asked,
-    ids: BTreeMap<Uuid, Arc<str>>,
-    took: Duration,
-    response: Result<FetchResponse, ClientError>,
-}
-
 #[derive(Debug, Default)]
 struct Node {
     session: FetchSession,
     is_busy: bool,
-    not_before: Option<Instant>,
-}
-
-impl Node {
-    fn takes_requests(&self, now: Instant) -> bool {
-        !self.is_busy && self.not_before.is_none_or(|at| at <= now)
-    }
 }
 
 #[derive(Debug)]
@@ -82,7 +52,12 @@ pub(crate) struct Fetcher {
     stale: BTreeSet<Arc<str>>,
     refreshed: Option<Instant>,
     is_refreshing: bool,
+    /// The last look at the partitions left one out for a pause after a failure.
+    is_backing_off: bool,
+    /// Until when [`Fetcher::next_at_hand`] gives out records.
+    undisturbed_until: Option<Instant>,
     failing: FailingPartition,
+    instruments: Instruments,
     pub(crate) metrics: ConsumerMetrics,
 }
 
@@ -90,6 +65,7 @@ impl Fetcher {
     pub(crate) fn new(client: Client, config: ConsumerConfig) -> Fetcher {
         let (outbox, inbox) = mpsc::channel(64);
         Fetcher {
+            instruments: Instruments::new(&client.config().client_id),
             client,
             config,
             nodes: HashMap::new(),
@@ -99,102 +75,11 @@ impl Fetcher {
             stale: BTreeSet::new(),
             refreshed: None,
             is_refreshing: false,
+            is_backing_off: false,
+            undisturbed_until: None,
             failing: FailingPartition::default(),
             metrics: ConsumerMetrics::default(),
         }
-    }
-
-    /// Asks every broker that is not busy for what is wanted of it. Waits for nothing: it comes between the moment records
-    /// leave the buffer and the moment the caller has them.
-    pub(crate) fn send_fetches(&mut self, positions: &Positions) {
-        self.refresh_stale();
-        self.buffered.retain(|fetched| {
-            let position = positions.get(&fetched.partition);
-            position.is_some_and(|position| position.serial == fetched.serial)
-        });
-        let metadata = self.client.metadata();
-        let now = Instant::now();
-        let mut by_leader: BTreeMap<i32, Plan> = BTreeMap::new();
-        let mut leaderless = Vec::new();
-        let mut waiting: BTreeMap<&TopicPartition, (usize, i64)> = BTreeMap::new();
-        for fetched in &self.buffered {
-            let (count, end) = waiting.entry(&fetched.partition).or_default();
-            *count += 1;
-            *end = fetched.end();
-        }
-        for (partition, position) in positions.iter() {
-            let Place::At { offset, .. } = position.place else {
-                continue;
-            };
-            let offset = match waiting.get(partition) {
-                _ if position.is_paused => continue,
-                Some((count, _)) if *count >= AHEAD => continue,
-                Some((_, end)) => *end,
-                None => offset,
-            };
-            let topic = metadata.topic(&partition.topic);
-            let known = topic.and_then(|topic| Some((topic.id, topic.partition(partition.partition)?)));
-            let Some((topic_id, leader, leader_epoch)) =
-                known.and_then(|(id, partition)| Some((id, partition.leader?, partition.leader_epoch)))
-            else {
-                leaderless.push(partition);
-                continue;
-            };
-            if self
-                .nodes
-                .get(&leader)
-                .is_some_and(|node| !node.takes_requests(now))
-            {
-                continue;
-            }
-            // It was assigned anew between two requests: only a new session tells its end again.
-            if position.end.is_none()
-                && let Some(node) = self.nodes.get_mut(&leader)
-                && node.session.knows(partition)
-            {
-                node.session.failed();
-            }
-            let wanted = Wanted {
-                topic_id,
-                offset,
-                leader_epoch,
-            };
-            let plan = by_leader.entry(leader).or_default();
-            plan.wants.insert(partition.clone(), wanted);
-            plan.asked.insert(partition.clone(), (offset, position.serial));
-        }
-        for partition in leaderless {
-            self.unreadable(partition, &without_leader());
-        }
-        for (broker, plan) in by_leader {
-            self.send_fetch(broker, plan);
-        }
-    }
-
-    fn send_fetch(&mut self, broker: i32, plan: Plan) {
-        let node = self.nodes.entry(broker).or_default();
-        node.is_busy = true;
-        let Plan { wants, asked } = plan;
-        let ids: BTreeMap<Uuid, Arc<str>> = wants
-            .iter()
-            .map(|(partition, wanted)| (wanted.topic_id, partition.topic.clone()))
-            .collect();
-        let named_by_id = ids.keys().all(|id| !id.is_zero());
-        let request = fetch_request(&self.config, node.session.request(wants));
-        let (client, outbox) = (self.client.clone(), self.outbox.clone());
-        let timeout = client.config().request_timeout + self.config.fetch_max_wait;
-        tokio::spawn(async move {
-            let began = Instant::now();
-            let response = fetch(&client, broker, &request, named_by_id, timeout).await;
-            let answer = Answer {
-                broker,
-                asked,
-                ids,
-                took: began.elapsed(),
-                response,
-            };
-            let _ = outbox.send(Incoming::Fetched(answer)).await;
-        });
     }
 
     /// Waits for an answer and takes it in.
@@ -225,109 +110,6 @@ impl Fetcher {
         }
     }
 
-    fn take(&mut self, answer: Answer, positions: &mut Positions) -> Result<(), ClientError> {
-        let backoff = self.client.config().retry_backoff;
-        let node = self.nodes.entry(answer.broker).or_default();
-        node.is_busy = false;
-        self.metrics.fetched(answer.took);
-        let response =
-            answer.response.and_then(
-                |response| match BrokerError::from_code(response.error_code, None) {
-                    Some(error) => Err(ClientError::broker("fetching", error)),
-                    None => Ok(response),
-                },
-            );
-        let response = match response {
-            Ok(response) => response,
-            Err(error) => {
-                match error.code() {
-                    Some(ErrorCode::FetchSessionIdNotFound) => node.session.unknown(),
-                    _ => node.session.failed(),
-                }
-                node.not_before = Some(Instant::now() + backoff);
-                tracing::debug!(broker = answer.broker, %error, "fetching again");
-                if !matches!(
-                    error.code(),
-                    Some(ErrorCode::FetchSessionIdNotFound | ErrorCode::InvalidFetchSessionEpoch)
-                ) {
-                    self.stale
-                        .extend(answer.asked.keys().map(|partition| partition.topic.clone()));
-                }
-                return if error.is_retriable() { Ok(()) } else { Err(error) };
-            }
-        };
-        node.session.succeeded(response.session_id);
-        for topic in response.responses {
-            let name = match answer.ids.get(&topic.topic_id) {
-                Some(name) if !topic.topic_id.is_zero() => name.clone(),
-                _ => Arc::from(&*topic.topic),
-            };
-            for data in topic.partitions {
-                let partition = TopicPartition::new(name.clone(), data.partition_index);
-                let end = match self.config.isolation_level {
-                    IsolationLevel::ReadUncommitted => data.high_watermark,
-                    IsolationLevel::ReadCommitted => data.last_stable_offset,
-                };
-                if data.error_code == 0 && end >= 0 {
-                    positions.change(&partition, |it| it.end = Some(end));
-                }
-                let Some(&(offset, serial)) = answer.asked.get(&partition) else {
-                    continue;
-                };
-                // What was asked for before a seek, or before the partition went away, is of no use.
-                if positions
-                    .get(&partition)
-                    .is_some_and(|position| position.serial == serial)
-                {
-                    self.take_partition(partition, offset, serial, data, positions)?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn take_partition(
-        &mut self,
-        partition: TopicPartition,
-        offset: i64,
-        serial: u64,
-        data: PartitionData,
-        positions: &mut Positions,
-    ) -> Result<(), ClientError> {
-        let Some(error) = BrokerError::from_code(data.error_code, None) else {
-            self.failing.succeeded(&partition);
-            let bytes = match data.records.map(|records| records.to_bytes()) {
-                Some(Ok(bytes)) if !bytes.is_empty() => bytes,
-                _ => return Ok(()),
-            };
-            self.metrics.bytes += bytes.len() as u64;
-            let mut fetched = Fetched::new(partition, serial, offset, &bytes, &self.config);
-            if self.config.isolation_level == IsolationLevel::ReadCommitted {
-                fetched = fetched.without(data.aborted_transactions.unwrap_or_default());
-            }
-            self.buffered.push_back(fetched);
-            return Ok(());
-        };
-        match error.code {
-            // What was fetched ahead may fail before its time.
-            ErrorCode::OffsetOutOfRange if !positions.is_at(&partition, offset) => Ok(()),
-            ErrorCode::OffsetOutOfRange => {
-                tracing::info!(%partition, offset, "the offset is out of range");
-                positions.move_to(&partition, Place::End(self.config.auto_offset_reset));
-                Ok(())
-            }
-            ErrorCode::CorruptMessage | ErrorCode::TopicAuthorizationFailed => {
-                let error = error.needing(Operation::Read, Resource::topic(&partition.topic));
-                Err(ClientError::broker(format!("fetching {partition}"), error))
-            }
-            _ => {
-                tracing::debug!(%partition, %error, "fetching again");
-                self.unreadable(&partition, &ClientError::broker("fetching", error));
-                Ok(())
-            }
-        }
-    }
-
     /// A partition cannot be read for now: its leader may have moved.
     pub(crate) fn unreadable(&mut self, partition: &TopicPartition, error: &ClientError) {
         self.failing
@@ -338,8 +120,10 @@ impl Fetcher {
     /// Looks for the leaders of topics that seem to have moved, no more often than the backoff allows.
     fn refresh_stale(&mut self) {
         let pause = self.client.config().retry_backoff;
-        let is_early = self.refreshed.is_some_and(|at| at.elapsed() < pause);
-        if self.stale.is_empty() || self.is_refreshing || is_early {
+        if self.stale.is_empty()
+            || self.is_refreshing
+            || self.refreshed.is_some_and(|at| at.elapsed() < pause)
+        {
             return;
         }
         self.refreshed = Some(Instant::now());
@@ -361,121 +145,79 @@ impl Fetcher {
 
     /// Whether something is to be tried again after a pause although no answer is awaited.
     pub(crate) fn has_to_retry(&self) -> bool {
-        let now = Instant::now();
-        let mut waiting = self.nodes.values().filter_map(|node| node.not_before);
-        !self.stale.is_empty() || waiting.any(|at| at > now)
+        !self.stale.is_empty() || self.is_backing_off
     }
 
-    /// Gives out up to `limit` records, and moves the positions behind them.
+    /// A poll begins, and may be dropped half way through a rebalance: no record is given out before one has come through.
+    pub(crate) fn disturb(&mut self) {
+        self.undisturbed_until = None;
+    }
+
+    /// The next record, where a poll has just seen to everything else. Errors are left for the next poll.
+    pub(crate) fn next_at_hand(&mut self, positions: &mut Positions) -> Option<ConsumerRecord> {
+        self.undisturbed_until.filter(|until| Instant::now() < *until)?;
+        let mut record = None;
+        let _ = self.give_out(&mut record, positions);
+        record
+    }
+
+    /// Gives out as much as is wanted, and moves the positions behind it. True when something was in the buffer that was
+    /// given out or passed over, such as the marker of a transaction.
     pub(crate) fn drain(
         &mut self,
-        limit: usize,
+        gathering: &mut impl Gathering,
         positions: &mut Positions,
-    ) -> Result<Vec<ConsumerRecord>, ClientError> {
-        let mut records = Vec::new();
-        let mut next = 0;
-        while records.len() < limit {
-            let Some(fetched) = self.buffered.get_mut(next) else {
-                break;
+    ) -> Result<bool, ClientError> {
+        self.undisturbed_until = Some(Instant::now() + UNDISTURBED);
+        let before = self.metrics.records;
+        match self.give_out(gathering, positions) {
+            // What came before the damage is given out first.
+            Err(_) if self.metrics.records > before => Ok(true),
+            Err((partition, error)) => {
+                positions.start_over(&partition);
+                Err(error)
+            }
+            Ok(has_moved) => Ok(has_moved),
+        }
+    }
+
+    fn give_out(
+        &mut self,
+        gathering: &mut impl Gathering,
+        positions: &mut Positions,
+    ) -> Result<bool, (TopicPartition, ClientError)> {
+        let (mut next, mut has_moved) = (0, false);
+        while !gathering.is_full()
+            && let Some(fetched) = self.buffered.get_mut(next)
+        {
+            let Some(position) = positions.current(&fetched.partition, fetched.serial) else {
+                self.buffered.remove(next);
+                continue;
             };
-            let position = positions.get(&fetched.partition);
-            if position.is_some_and(|position| position.is_paused) {
+            if position.is_paused {
                 next += 1;
                 continue;
             }
-            let is_current = position.is_some_and(|position| {
-                position.serial == fetched.serial && position.place.is_at(fetched.next_offset())
-            });
-            if !is_current {
+            let (offset, count) = (fetched.next_offset(), gathering.count());
+            let read = gathering.gather(fetched);
+            self.metrics.records += (gathering.count() - count) as u64;
+            if fetched.next_offset() != offset {
+                position.advance(fetched.next_offset(), fetched.leader_epoch());
+                has_moved = true;
+            }
+            if read.map_err(|error| (fetched.partition.clone(), error))? {
+                position.ahead.answers = position.ahead.answers.saturating_sub(1);
                 self.buffered.remove(next);
-                continue;
-            }
-            if records.is_empty() {
-                records.reserve(limit.min(RESERVED));
-            }
-            let read = fetched.read_into(&mut records, limit);
-            positions.advance(
-                &fetched.partition,
-                fetched.serial,
-                fetched.next_offset(),
-                fetched.leader_epoch(),
-            );
-            match read {
-                Ok(true) => {
-                    self.buffered.remove(next);
-                }
-                Ok(false) => {}
-                // What came before the damage is given out first.
-                Err(_) if !records.is_empty() => break,
-                Err(error) => {
-                    self.buffered.remove(next);
-                    return Err(error);
-                }
+                // There is room for another answer.
+                self.undisturbed_until = None;
             }
         }
-        self.metrics.records += records.len() as u64;
-        Ok(records)
+        Ok(has_moved)
     }
 }
 
-async fn fetch(
-    client: &Client,
-    broker: i32,
-    request: &FetchRequest,
-    named_by_id: bool,
-    timeout: Duration,
-) -> Result<FetchResponse, ClientError> {
-    let connection = client.to_broker(broker, Use::Fetches).await?;
-    let mut version = connection.version::<FetchRequest>()?;
-    if !named_by_id {
-        version = version.min(NAMED_BY_ID_FROM - 1);
-    }
-    connection.call_at(request, version, timeout).await
-}
-
-fn fetch_request(config: &ConsumerConfig, session: SessionRequest) -> FetchRequest {
-    let mut topics: BTreeMap<(Arc<str>, Uuid), Vec<FetchPartition>> = BTreeMap::new();
-    for (partition, wanted) in session.fetch {
-        let entry = FetchPartition {
-            partition: partition.partition,
-            current_leader_epoch: wanted.leader_epoch,
-            fetch_offset: wanted.offset,
-            partition_max_bytes: config.max_partition_fetch_bytes,
-            ..FetchPartition::default()
-        };
-        topics
-            .entry((partition.topic, wanted.topic_id))
-            .or_default()
-            .push(entry);
-    }
-    let mut forgotten: BTreeMap<(Arc<str>, Uuid), Vec<i32>> = BTreeMap::new();
-    for (partition, topic_id) in session.forget {
-        let indexes = forgotten.entry((partition.topic, topic_id)).or_default();
-        indexes.push(partition.partition);
-    }
-    FetchRequest {
-        max_wait_ms: i32::try_from(config.fetch_max_wait.as_millis()).unwrap_or(i32::MAX),
-        min_bytes: config.fetch_min_bytes,
-        max_bytes: config.fetch_max_bytes,
-        isolation_level: config.isolation_level.code(),
-        session_id: session.id,
-        session_epoch: session.epoch,
-        topics: topics
-            .into_iter()
-            .map(|((name, topic_id), partitions)| FetchTopic {
-                topic_id,
-                topic: Str::from(&*name),
-                partitions,
-            })
-            .collect(),
-        forgotten_topics_data: forgotten
-            .into_iter()
-            .map(|((name, topic_id), partitions)| ForgottenTopic {
-                topic_id,
-                topic: Str::from(&*name),
-                partitions,
-            })
-            .collect(),
-        ..FetchRequest::default()
+impl Drop for Fetcher {
+    fn drop(&mut self) {
+        self.instruments.report(&self.metrics, &Positions::default());
     }
 }

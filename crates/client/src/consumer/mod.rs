@@ -14,22 +14,28 @@ use regex::Regex;
 use tokio::time::{Instant, timeout_at};
 
 mod assignor;
+mod batch;
 mod beginnings;
 mod commits;
 mod fetched;
 mod fetcher;
 mod flow;
+mod gathering;
 mod group;
 mod metrics;
+mod offsets;
 mod positions;
 mod protocol;
+mod receiving;
 mod record;
 mod session;
 mod subscribed;
 
 pub use assignor::{Assignment, Assignor, Member};
+pub use batch::{BorrowedRecord, BorrowedRecords, ConsumerBatch};
 pub use commits::{GroupMetadata, Offsets};
 pub use metrics::ConsumerMetrics;
+pub use receiving::RecordStream;
 pub use record::ConsumerRecord;
 
 use crate::aside::Aside;
@@ -41,6 +47,7 @@ use crate::patience::Patience;
 use beginnings::Beginnings;
 use commits::Commits;
 use fetcher::Fetcher;
+use gathering::{Gathering, UpTo};
 use group::Membership;
 use positions::{Place, Positions};
 
@@ -154,7 +161,7 @@ impl Consumer {
     pub fn position(&self, partition: &TopicPartition) -> Option<i64> {
         match self.positions.get(partition)?.place {
             Place::At { offset, .. } => Some(offset),
-            Place::Committed | Place::End(_) => None,
+            Place::Committed | Place::End(_) | Place::Time(_) => None,
         }
     }
 
@@ -167,7 +174,7 @@ impl Consumer {
         self.move_to(partition, place)
     }
 
-    /// Reads on from the first or from the end.
+    /// Reads on from the first record, from the end, or from some time ago.
     pub fn seek_to(&mut self, partition: &TopicPartition, end: OffsetReset) -> Result<(), ClientError> {
         self.move_to(partition, Place::End(end))
     }
@@ -182,20 +189,33 @@ impl Consumer {
         Ok(())
     }
 
-    /// Waits for records, at most `timeout`. An empty answer means that there were none, or that the group rebalances.
+    /// Waits for records, at most `timeout`. An empty answer means that there were none, that the group rebalances, or
+    /// that a position moved past what nobody is shown, such as the marker of a transaction.
     /// Dropping it loses nothing: the next poll goes on where this one was.
     pub async fn poll(&mut self, timeout: Duration) -> Result<Vec<ConsumerRecord>, ClientError> {
+        let mut records = UpTo::new(self.config.max_poll_records);
+        self.poll_into(&mut records, timeout).await?;
+        Ok(records.items)
+    }
+
+    /// Every way to read. When it fails or is dropped, nothing was gathered.
+    async fn poll_into(
+        &mut self,
+        gathering: &mut impl Gathering,
+        timeout: Duration,
+    ) -> Result<(), ClientError> {
         const FAR: Duration = Duration::from_secs(365 * 86_400);
         let deadline = Instant::now() + timeout.min(FAR);
         // Who polls without end must let the tasks have their turn on the same thread.
         tokio::task::coop::consume_budget().await;
         loop {
+            self.fetcher.disturb();
             if let Some(membership) = &self.membership {
                 membership.note_poll();
             }
             match timeout_at(deadline, self.follow_group()).await {
                 Ok(followed) => followed?,
-                Err(_) => return Ok(Vec::new()),
+                Err(_) => return Ok(()),
             }
             if let Some(patience) = &mut self.without_partitions {
                 patience.failed(&ClientError::refused(
@@ -210,19 +230,24 @@ impl Consumer {
             self.look_for_beginnings();
             self.commit_by_the_way();
             self.fetcher.receive_ready(&mut self.positions)?;
-            let records = self
-                .fetcher
-                .drain(self.config.max_poll_records, &mut self.positions)?;
-            // While the caller deals with these, the next ones come. The positions have moved behind them: an await here
-            // would lose them with the future.
-            self.fetcher.send_fetches(&self.positions);
-            if !records.is_empty() {
-                return Ok(records);
+            // While the caller deals with these records, the next ones come.
+            if self.fetcher.send_fetches(&mut self.positions) {
+                tokio::task::yield_now().await;
+            }
+            // The positions move behind the records: an await after this would lose them with the future.
+            let has_moved = self.fetcher.drain(gathering, &mut self.positions)?;
+            if gathering.count() > 0 {
+                return Ok(());
+            }
+            // Answers without a record to show have made room.
+            self.fetcher.send_fetches(&mut self.positions);
+            if has_moved {
+                return Ok(());
             }
             self.check_denials()?;
             if Instant::now() >= deadline {
                 tokio::task::yield_now().await;
-                return Ok(records);
+                return Ok(());
             }
             self.wait(deadline).await?;
         }
@@ -242,7 +267,7 @@ impl Consumer {
     async fn wait(&mut self, deadline: Instant) -> Result<(), ClientError> {
         let pause = self.client.config().retry_backoff;
         let is_settled =
-            !self.fetcher.has_to_retry() && self.positions.known().count() == self.positions.keys().len();
+            !self.fetcher.has_to_retry() && self.positions.iter().all(|(_, it)| it.next_fetch().is_some());
         let until = match &self.interest {
             Interest::Pattern { .. } => deadline.min(Instant::now() + self.client.config().retry_backoff_max),
             _ if is_settled => deadline,

@@ -1,8 +1,9 @@
 //! Where a consumer is in each of its partitions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use model::TopicPartition;
+use model::{TopicPartition, Uuid};
+use tokio::time::Instant;
 
 use crate::config::OffsetReset;
 
@@ -13,19 +14,14 @@ pub(crate) enum Place {
     Committed,
     /// From one end.
     End(OffsetReset),
+    /// From the first record with at least this timestamp, or else from the end.
+    Time(i64),
     /// From this offset.
     At {
         offset: i64,
         /// The epoch of the record before it; -1 when unknown.
         leader_epoch: i32,
     },
-}
-
-impl Place {
-    /// Whether it is this offset.
-    pub(crate) fn is_at(self, wanted: i64) -> bool {
-        matches!(self, Place::At { offset, .. } if offset == wanted)
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,9 +32,47 @@ pub(crate) struct Position {
     pub(crate) is_paused: bool,
     /// Behind the last record that may be read, as the last fetch saw it.
     pub(crate) end: Option<i64>,
+    pub(crate) ahead: Ahead,
+    pub(crate) route: Route,
+}
+
+/// How far fetching is ahead of a position.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Ahead {
+    /// The answers that wait in the buffer.
+    pub(crate) answers: usize,
+    /// The offset behind the last answer, and the epoch of its last batch.
+    pub(crate) next: Option<(i64, i32)>,
+    /// Whether a request is under way.
+    pub(crate) is_asked: bool,
+}
+
+/// What brokers said about whom to ask for a partition, and when.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Route {
+    /// The topic that answered for this position; zero before one did.
+    pub(crate) topic_id: Uuid,
+    /// The leader and its epoch, as a former one named them.
+    pub(crate) hint: Option<(i32, i32)>,
+    /// The replica that the leader named, and until when that holds.
+    pub(crate) nearby: Option<(i32, Instant)>,
+    pub(crate) not_before: Option<Instant>,
 }
 
 impl Position {
+    /// The offset to fetch next, and the epoch of the record before it.
+    pub(crate) fn next_fetch(&self) -> Option<(i64, i32)> {
+        let Place::At { offset, leader_epoch } = self.place else {
+            return None;
+        };
+        Some(self.ahead.next.unwrap_or((offset, leader_epoch)))
+    }
+
+    /// Moves on behind a record of this epoch.
+    pub(crate) fn advance(&mut self, offset: i64, leader_epoch: i32) {
+        self.place = Place::At { offset, leader_epoch };
+    }
+
     /// How far it is from the end.
     pub(crate) fn lag(&self) -> Option<i64> {
         let Place::At { offset, .. } = self.place else {
@@ -58,8 +92,8 @@ pub(crate) struct Positions {
 impl Positions {
     /// Keeps the positions of partitions that stay, drops the others; new ones begin where the group was.
     pub(crate) fn assign(&mut self, partitions: &[TopicPartition]) {
-        self.partitions
-            .retain(|partition, _| partitions.contains(partition));
+        let staying: BTreeSet<&TopicPartition> = partitions.iter().collect();
+        self.partitions.retain(|partition, _| staying.contains(partition));
         for partition in partitions {
             if !self.partitions.contains_key(partition) {
                 self.move_to(partition, Place::Committed);
@@ -76,6 +110,8 @@ impl Positions {
             serial: self.last_serial,
             is_paused: before.is_some_and(|it| it.is_paused),
             end: before.and_then(|it| it.end),
+            ahead: Ahead::default(),
+            route: Route::default(),
         };
         self.partitions.insert(partition.clone(), position);
     }
@@ -87,18 +123,18 @@ impl Positions {
         }
     }
 
-    /// Moves on behind a record, unless the partition was put somewhere else meanwhile.
-    pub(crate) fn advance(
-        &mut self,
-        partition: &TopicPartition,
-        serial: u64,
-        offset: i64,
-        leader_epoch: i32,
-    ) {
-        if let Some(position) = self.partitions.get_mut(partition)
-            && position.serial == serial
-        {
-            position.place = Place::At { offset, leader_epoch };
+    /// The position of a serial number, unless the partition was put somewhere else meanwhile.
+    pub(crate) fn current(&mut self, partition: &TopicPartition, serial: u64) -> Option<&mut Position> {
+        self.partitions
+            .get_mut(partition)
+            .filter(|it| it.serial == serial)
+    }
+
+    /// Drops what was fetched of a partition; it stays where it is.
+    pub(crate) fn start_over(&mut self, partition: &TopicPartition) {
+        if let Some(before) = self.get(partition) {
+            self.move_to(partition, before.place);
+            self.change(partition, |it| it.route = before.route);
         }
     }
 
@@ -129,12 +165,6 @@ impl Positions {
         self.partitions.is_empty()
     }
 
-    /// Whether the next record of a partition is the one at this offset.
-    pub(crate) fn is_at(&self, partition: &TopicPartition, offset: i64) -> bool {
-        self.get(partition)
-            .is_some_and(|position| position.place.is_at(offset))
-    }
-
     pub(crate) fn contains(&self, partition: &TopicPartition) -> bool {
         self.partitions.contains_key(partition)
     }
@@ -154,7 +184,7 @@ impl Positions {
             .iter()
             .filter_map(|(partition, position)| match position.place {
                 Place::At { offset, leader_epoch } => Some((partition, offset, leader_epoch)),
-                Place::Committed | Place::End(_) => None,
+                Place::Committed | Place::End(_) | Place::Time(_) => None,
             })
     }
 }
@@ -176,7 +206,7 @@ mod tests {
             },
         );
         let serial = positions.get(&partition).unwrap().serial;
-        positions.advance(&partition, serial, 6, 0);
+        positions.current(&partition, serial).unwrap().advance(6, 0);
         assert_eq!(positions.known().next(), Some((&partition, 6, 0)));
         positions.move_to(
             &partition,
@@ -185,7 +215,7 @@ mod tests {
                 leader_epoch: -1,
             },
         );
-        positions.advance(&partition, serial, 7, 0);
+        assert_eq!(positions.current(&partition, serial), None);
         assert_eq!(positions.known().next(), Some((&partition, 0, -1)));
     }
 

@@ -10,6 +10,8 @@ pub(crate) struct Wanted {
     pub(crate) topic_id: Uuid,
     pub(crate) offset: i64,
     pub(crate) leader_epoch: i32,
+    /// The epoch of the record before the offset; -1 when unknown.
+    pub(crate) last_epoch: i32,
 }
 
 /// What a request must say.
@@ -106,6 +108,7 @@ mod tests {
                 topic_id: Uuid([1; 16]),
                 offset: *offset,
                 leader_epoch: 0,
+                last_epoch: -1,
             };
             (TopicPartition::new("t", *partition), wanted)
         };

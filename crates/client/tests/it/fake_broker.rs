@@ -51,6 +51,7 @@ use wire::{ApiKey, Message, Reader, Records, Request, Writer};
 const TOPIC_ID: Uuid = Uuid([3; 16]);
 const NODE: i32 = 5;
 const DEAD_NODE: i32 = 6;
+pub(crate) const OTHER_NODE: i32 = 7;
 
 /// What to do wrong.
 #[derive(Clone, Copy, Debug)]
@@ -81,6 +82,11 @@ pub(crate) struct State {
     generation: i32,
     /// The highest version of ApiVersions that is served.
     pub(crate) api_versions_max: i16,
+    /// Where the broker [`OTHER_NODE`] listens.
+    pub(crate) other_broker: Option<SocketAddr>,
+    /// What a fetch is told of every partition, in place of its records.
+    pub(crate) fetch_answer: Option<PartitionData>,
+    pub(crate) rack_of_last_fetch: String,
     /// Where the logs begin.
     pub(crate) log_start: i64,
     /// So many answers to Metadata more name a second broker, also as the controller, at whose port nobody listens.
@@ -343,6 +349,9 @@ fn metadata(
         topics: names.iter().map(|name| topic(name)).collect(),
         ..MetadataResponse::default()
     };
+    if let Some(other) = state.other_broker {
+        response.brokers.push(broker(OTHER_NODE, i32::from(other.port())));
+    }
     if state.answers_with_a_dead_broker > 0 {
         state.answers_with_a_dead_broker -= 1;
         response.brokers.push(broker(DEAD_NODE, 1));
@@ -419,8 +428,12 @@ fn append(state: &mut State, partition: i32, bytes: Bytes) -> Result<i64, i16> {
 }
 
 fn fetch(state: &mut State, request: FetchRequest, error: i16) -> FetchResponse {
+    state.rack_of_last_fetch = request.rack_id.to_string();
     let read = |topic: &FetchTopic| {
         let partitions = topic.partitions.iter().map(|wanted| {
+            if let Some(answer) = &state.fetch_answer {
+                return answer.clone();
+            }
             let log = state.log.get(&wanted.partition).map_or(&[][..], Vec::as_slice);
             let batches = log.iter().filter(|(base, bytes)| {
                 let count = Batch::parse(bytes).unwrap().header().record_count;

@@ -6,5 +6,7 @@ mod connections;
 mod consuming;
 mod dropping;
 mod fake_broker;
+mod fetching;
 mod producing;
+mod redirected;
 mod typed;

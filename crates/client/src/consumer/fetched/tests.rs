@@ -53,9 +53,9 @@ fn fetched(position: i64, batches: &[Bytes]) -> Fetched {
 
 /// The next record alone.
 fn next_record(fetched: &mut Fetched) -> Result<Option<ConsumerRecord>, ClientError> {
-    let mut records = Vec::new();
-    fetched.read_into(&mut records, 1)?;
-    Ok(records.pop())
+    let mut next = None;
+    fetched.read(1, |record| next = Some(record))?;
+    Ok(next)
 }
 
 /// The offsets of the records, then the position.
@@ -151,4 +151,51 @@ fn the_next_fetch_goes_on_behind_the_last_whole_batch() {
     let batches = [batch(&[1, 2, 3], None), last.slice(..last.len() - 1)];
     assert_eq!(fetched(2, &batches).end(), 4);
     assert_eq!(fetched(2, &[]).end(), 2);
+}
+
+#[test]
+fn batches_go_on_where_records_stopped_and_hide_the_same() {
+    let aborted = vec![AbortedTransaction {
+        producer_id: ABORTED,
+        first_offset: 0,
+    }];
+    let mut fetched = fetched(0, &transactions()).without(aborted);
+    assert_eq!(next_record(&mut fetched).unwrap().unwrap().offset, 2);
+    for offset in [3, 6] {
+        let batch = fetched.next_batch().unwrap().unwrap();
+        let records: Vec<_> = batch
+            .records()
+            .map(|it| (it.offset, it.timestamp, it.value))
+            .collect();
+        assert_eq!(
+            records,
+            [(offset, 1000 + offset, Some(offset.to_string().as_bytes()))]
+        );
+        assert_eq!((batch.record_count(), fetched.next_offset()), (1, offset + 1));
+    }
+    assert!(fetched.is_used_up() && fetched.next_batch().unwrap().is_none());
+}
+
+#[test]
+fn a_batch_with_a_malformed_record_does_not_move_the_position() {
+    let mut bytes = batch(&[0, 1], None).to_vec();
+    // It says that it has three records.
+    bytes[60] = 3;
+    let crc = crc32c_of(&bytes[21..]);
+    bytes[17..21].copy_from_slice(&crc.to_be_bytes());
+    let mut fetched = fetched(0, &[bytes.into(), batch(&[2], None)]);
+    assert!(fetched.next_batch().is_err() && fetched.next_batch().is_err());
+    assert_eq!(fetched.next_offset(), 0);
+}
+
+#[test]
+fn the_epoch_of_a_position_behind_a_marker_is_the_markers() {
+    let mut bytes = marker(1, COMMITTED, ControlRecordType::Commit).to_vec();
+    bytes[12..16].copy_from_slice(&4i32.to_be_bytes());
+    let mut fetched = fetched(0, &[batch(&[0], Some(COMMITTED)), bytes.into()]);
+    assert!(fetched.read(9, drop).unwrap());
+    assert_eq!(
+        (fetched.next_offset(), fetched.leader_epoch(), fetched.end_epoch()),
+        (2, 4, 4)
+    );
 }
