@@ -46,6 +46,15 @@ pub struct ReplicaOnDisk {
     pub is_future: bool,
 }
 
+/// Where a broker has its replica of a partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReplicaLogDirs {
+    /// The path of its log directory, and how many offsets it is behind the high watermark; `None` where there is none.
+    pub current: Option<(String, i64)>,
+    /// The same of the copy that is being moved to another directory, which is so far behind the current one.
+    pub future: Option<(String, i64)>,
+}
+
 impl From<DescribeLogDirsResult> for LogDirDescription {
     fn from(dir: DescribeLogDirsResult) -> LogDirDescription {
         let mut replicas = Vec::new();
@@ -113,6 +122,30 @@ impl Client {
             .collect();
         let connection = self.to_broker(broker, Use::Calls).await?;
         self.log_dirs(connection, Some(topics)).await
+    }
+
+    /// Where one broker has each of these partitions, and where it is moving them.
+    pub async fn describe_replica_log_dirs(
+        &self,
+        broker: i32,
+        partitions: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, ReplicaLogDirs>, ClientError> {
+        let mut found: BTreeMap<_, _> = partitions
+            .iter()
+            .map(|it| (it.clone(), ReplicaLogDirs::default()))
+            .collect();
+        let ask = || self.describe_log_dirs_of(broker, partitions);
+        for dir in self.retry("describing log directories", ask).await? {
+            for replica in dir.replicas {
+                let place = Some((dir.path.clone(), replica.offset_lag));
+                match found.get_mut(&replica.partition) {
+                    Some(dirs) if replica.is_future => dirs.future = place,
+                    Some(dirs) => dirs.current = place,
+                    None => {}
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Has one broker move its replicas to the log directories of these paths. Of a replica that it does not have yet it

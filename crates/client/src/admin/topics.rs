@@ -33,6 +33,17 @@ pub struct NewTopic {
     pub configs: Vec<(String, String)>,
 }
 
+/// More partitions for a topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NewPartitions {
+    /// Its name.
+    pub topic: String,
+    /// How many it shall have in all.
+    pub count: i32,
+    /// The brokers of each new one; the controller chooses when this is empty.
+    pub assignments: Vec<Vec<i32>>,
+}
+
 /// A topic and the state of its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicDescription {
@@ -120,17 +131,34 @@ impl Client {
         count: i32,
         assignments: &[Vec<i32>],
     ) -> Result<Outcomes<()>, ClientError> {
-        let assigned = assignments.iter().map(|brokers| CreatePartitionsAssignment {
-            broker_ids: brokers.clone(),
-        });
+        let more = NewPartitions {
+            topic: topic.to_owned(),
+            count,
+            assignments: assignments.to_vec(),
+        };
+        self.create_partitions_of(&[more], CreateMode::Create).await
+    }
+
+    /// The same for many topics in one request, or only to see whether it would succeed.
+    pub async fn create_partitions_of(
+        &self,
+        topics: &[NewPartitions],
+        mode: CreateMode,
+    ) -> Result<Outcomes<()>, ClientError> {
+        let wanted = |more: &NewPartitions| {
+            let assigned = more.assignments.iter().map(|brokers| CreatePartitionsAssignment {
+                broker_ids: brokers.clone(),
+            });
+            CreatePartitionsTopic {
+                name: more.topic.as_str().into(),
+                count: more.count,
+                assignments: (!more.assignments.is_empty()).then(|| assigned.collect()),
+            }
+        };
         let request = CreatePartitionsRequest {
-            topics: vec![CreatePartitionsTopic {
-                name: topic.into(),
-                count,
-                assignments: (!assignments.is_empty()).then(|| assigned.collect()),
-            }],
+            topics: topics.iter().map(wanted).collect(),
             timeout_ms: self.timeout_ms(),
-            validate_only: false,
+            validate_only: mode == CreateMode::ValidateOnly,
         };
         self.administer("creating partitions", &request, |response| {
             let outcomes = response.results.into_iter().map(|topic| {

@@ -45,6 +45,15 @@ pub struct TransactionFilter {
     pub producer_ids: Vec<i64>,
 }
 
+/// What a transactional id has after it was taken over: whoever writes with less is fenced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FencingEpoch {
+    /// The producer id.
+    pub producer_id: i64,
+    /// Its epoch.
+    pub epoch: i16,
+}
+
 impl Client {
     /// All transactional ids of the cluster, by id.
     pub async fn transactions(&self) -> Result<Vec<TransactionDescription>, ClientError> {
@@ -142,17 +151,30 @@ impl Client {
     /// Ends whatever a transactional id has open: it is aborted, and its producer can write no more.
     pub async fn abort_transaction(&self, id: &str) -> Result<(), ClientError> {
         let what = format!("aborting the transaction of `{id}`");
+        // An id that nobody knows fails here, and is not made.
+        let timeout_ms = self.describe_transaction(id).await?.timeout_ms;
+        self.take_over_id(&what, id, timeout_ms).await.map(drop)
+    }
+
+    pub(super) async fn take_over_id(
+        &self,
+        what: &str,
+        id: &str,
+        timeout_ms: i32,
+    ) -> Result<FencingEpoch, ClientError> {
         let request = InitProducerIdRequest {
             transactional_id: Some(id.into()),
-            // An id that nobody knows fails here, and is not made.
-            transaction_timeout_ms: self.describe_transaction(id).await?.timeout_ms,
+            transaction_timeout_ms: timeout_ms,
             ..InitProducerIdRequest::default()
         };
         // Taking the id over is what aborts; the coordinator says CONCURRENT_TRANSACTIONS until that is done.
-        self.retry(&what, || async {
+        self.retry(what, || async {
             let (_, connection) = self.to_transaction_coordinator(id).await?;
             let taken = connection.call(&request, self.config().request_timeout).await?;
-            checked(&what, taken.error_code)
+            checked(what, taken.error_code).map(|()| FencingEpoch {
+                producer_id: taken.producer_id,
+                epoch: taken.producer_epoch,
+            })
         })
         .await
     }
