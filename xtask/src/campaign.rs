@@ -48,6 +48,18 @@ pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
 pub(crate) fn bench(arguments: &[String]) -> Result<()> {
     let brings = |flag: &str| arguments.iter().any(|word| word.split('=').next() == Some(flag));
     let mut command = cargo("run --quiet --release --locked --package gracchus-conformance -- bench");
+    command.args(arguments);
+    let example = match arguments.first().map(String::as_str) {
+        Some("client") => Some(("gracchus-client", "load")),
+        Some("streams") => Some(("gracchus-streams", "bench")),
+        _ => None,
+    };
+    if let Some((package, example)) = example.filter(|_| !brings("--ours")) {
+        run(cargo("build --release --locked").args(["--package", package, "--example", example]))?;
+        command
+            .arg("--ours")
+            .arg(target_dir().join("release/examples").join(example));
+    }
     if !brings("--report") && !brings("--binary") {
         run(&mut cargo("build --release --locked --package gracchus-cli"))?;
         command.arg("--binary").arg(target_dir().join("release/gracchus"));
@@ -58,7 +70,7 @@ pub(crate) fn bench(arguments: &[String]) -> Result<()> {
             std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("bench/target"), Into::into);
         command.arg("--tools").arg(tools.join("release"));
     }
-    run(command.args(arguments))
+    run(&mut command)
 }
 
 /// The curves of the dashboard, drawn by a Prometheus from a broker at work.

@@ -51,6 +51,9 @@ const HELP: &str = "cargo xtask CHORE
   bench [ARGS..]          every broker under the same workloads, and docs/performance.md; ARGS go to its `bench`:
                           [--only REGEX] [--brokers LIST] [--repetitions N] [--minutes N] [--quick] [--publish] [--report]
                           [--excerpt FILE]
+  bench client [ARGS..]   our client beside librdkafka, rdkafka, franz-go and Java's:
+                          [--only REGEX] [--brokers LIST] [--clients LIST] [--repetitions N] [--quick] [--page FILE]
+  bench streams [ARGS..]  our streams beside Kafka Streams: the same, and [--threads N] [--guarantee NAME] for --clients
   counts [--write]        instructions, system calls and allocations a request beside the committed counts; needs valgrind
   sim [--seeds N] [--jobs N] [ARGS..]
                           the deterministic node by seeds, or a cluster with --cluster NODES, up to N seeds of this commit;

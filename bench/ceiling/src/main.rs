@@ -8,7 +8,8 @@
 //!
 //! What it leaves out, and a real broker may not: groups, transactions, idempotence, retention, segments, indexes on
 //! disk, recovery (each start is empty), leader epochs, fetch sessions, quotas, flexible versions, validation beyond
-//! the CRC, metrics, back pressure, and any protection from clients that mean harm. It speaks to librdkafka, not to Java.
+//! the CRC, metrics, back pressure, and any protection from clients that mean harm. It speaks to producers, and to
+//! consumers outside groups; not to Java's tools.
 
 mod connection;
 mod fetch;

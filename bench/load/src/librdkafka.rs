@@ -171,6 +171,7 @@ unsafe extern "C" fn delivery_report<D: Deliveries>(
 
 /// A consumer of all partitions of one topic from the beginning, outside any group.
 pub(crate) struct Consumer {
+    handle: *mut native::rd_kafka_t,
     queue: *mut native::rd_kafka_queue_t,
     batch: Vec<*mut native::rd_kafka_message_t>,
 }
@@ -184,7 +185,7 @@ impl Consumer {
         let conf = configuration(target, defaults)?;
         let topic = CString::new(target.topic.as_str())?;
         // SAFETY: every handle is fresh and used as librdkafka's manual says; the list is freed after it was copied.
-        let (error, queue) = unsafe {
+        let (error, handle, queue) = unsafe {
             let handle = new_handle(native::rd_kafka_type_t::RD_KAFKA_CONSUMER, conf)?;
             native::rd_kafka_poll_set_consumer(handle);
             let list = native::rd_kafka_topic_partition_list_new(target.partitions as c_int);
@@ -194,12 +195,13 @@ impl Consumer {
             }
             let error = native::rd_kafka_assign(handle, list);
             native::rd_kafka_topic_partition_list_destroy(list);
-            (error, native::rd_kafka_queue_get_consumer(handle))
+            (error, handle, native::rd_kafka_queue_get_consumer(handle))
         };
         if error != native::rd_kafka_resp_err_t::RD_KAFKA_RESP_ERR_NO_ERROR {
             bail!("cannot assign: {}", text(error));
         }
         Ok(Consumer {
+            handle,
             queue,
             batch: vec![std::ptr::null_mut(); batch],
         })
@@ -207,6 +209,24 @@ impl Consumer {
 
     /// Takes records until the batch is full or the time is up, and shows each one.
     pub(crate) fn take(&mut self, milliseconds: c_int, mut each: impl FnMut(Place, &[u8])) -> Result<()> {
+        self.take_keyed(milliseconds, |place, _, value| each(place, value))
+    }
+
+    /// Ends its threads and frees what it holds; one that is dropped leaves that to the end of the process.
+    pub(crate) fn close(self) {
+        // SAFETY: both are valid and not used again; no message is held, and the queue goes before its client.
+        unsafe {
+            native::rd_kafka_queue_destroy(self.queue);
+            native::rd_kafka_destroy(self.handle);
+        }
+    }
+
+    /// [`Consumer::take`], with the key before the value.
+    pub(crate) fn take_keyed(
+        &mut self,
+        milliseconds: c_int,
+        mut each: impl FnMut(Place, &[u8], &[u8]),
+    ) -> Result<()> {
         // SAFETY: the queue is valid, and the array has the length that is given.
         let count = unsafe {
             native::rd_kafka_consume_batch_queue(
@@ -226,7 +246,7 @@ impl Consumer {
                         partition: record.partition,
                         offset: record.offset,
                     };
-                    each(place, payload(record));
+                    each(place, key(record), payload(record));
                 } else {
                     failure = Some(text(record.err));
                 }
@@ -247,6 +267,15 @@ fn payload(message: &native::rd_kafka_message_t) -> &[u8] {
     }
     // SAFETY: a payload that is there has the length that the message says, and lives as long as the message.
     unsafe { std::slice::from_raw_parts(message.payload.cast(), message.len) }
+}
+
+/// The key of a record.
+fn key(message: &native::rd_kafka_message_t) -> &[u8] {
+    if message.key.is_null() {
+        return &[];
+    }
+    // SAFETY: as for the payload.
+    unsafe { std::slice::from_raw_parts(message.key.cast(), message.key_len) }
 }
 
 /// The settings: ours, then those of the command line.

@@ -8,8 +8,10 @@ mod latency;
 mod librdkafka;
 mod payload;
 mod produce;
+mod rival;
 mod sockets;
 mod stats;
+mod streams;
 mod topic;
 mod window;
 
@@ -17,6 +19,10 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
 use clap::{Args, Parser, Subcommand};
+use rdkafka::consumer::BaseConsumer;
+
+use librdkafka::{Consumer, Producer};
+use rival::{Counted, CrateProducer};
 
 /// Drives a broker through librdkafka and prints figures as one line of JSON.
 #[derive(Parser)]
@@ -39,6 +45,14 @@ enum Command {
     Idle(sockets::IdleOptions),
     /// Opens connections that ask for records and never read one, and holds them until standard input ends.
     Slow(sockets::SlowOptions),
+    /// The rounds of `bench client` by librdkafka's C functions.
+    Librdkafka(rival::Options),
+    /// The same by the crate `rdkafka`.
+    Rdkafka(rival::Options),
+    /// Writes the input of `bench streams`.
+    Input(streams::Options),
+    /// Reads its output.
+    Output(streams::Options),
 }
 
 /// What every client needs.
@@ -70,6 +84,10 @@ fn main() -> ExitCode {
         Command::Latency(options) => latency::run(&options),
         Command::Idle(options) => sockets::idle(&options),
         Command::Slow(options) => sockets::slow(&options),
+        Command::Librdkafka(options) => rival::run::<Producer<Counted>, Consumer>(&options),
+        Command::Rdkafka(options) => rival::run::<CrateProducer, BaseConsumer>(&options),
+        Command::Input(options) => streams::input(&options),
+        Command::Output(options) => streams::output(&options),
     };
     match figures {
         Ok(figures) => {

@@ -65,10 +65,10 @@ impl Payloads {
 }
 
 /// A linear congruential generator: every run sends the same text.
-struct Random(u64);
+pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
-    fn within(&mut self, range: Range<usize>) -> usize {
+    pub(crate) fn within(&mut self, range: Range<usize>) -> usize {
         self.0 = self
             .0
             .wrapping_mul(6_364_136_223_846_793_005)

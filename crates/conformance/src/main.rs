@@ -85,7 +85,7 @@ enum Command {
     /// Pass a data directory between us and Apache Kafka, let its tools judge ours, and run one cluster with it.
     Interop(interop::Options),
     /// Measure brokers under the same workloads in one run, and render what came of it.
-    Bench(bench::Options),
+    Bench(Box<bench::Options>),
     /// Count what requests cost under callgrind, and compare with the committed counts.
     Counts(counts::Options),
 }

@@ -17,7 +17,15 @@ const ROOMS: &[(&str, &[&str])] = &[
     ("balancer", &["core/balancer/"]),
     ("broker", &["crates/broker/", "crates/transport/"]),
     ("identity", &["crates/identity/"]),
-    ("client", &["crates/client/", "crates/schemas/", "crates/test-cluster/", "python/"]),
+    (
+        "client",
+        &[
+            "crates/client/",
+            "crates/schemas/",
+            "crates/test-cluster/",
+            "python/",
+        ],
+    ),
     ("streams", &["crates/streams/"]),
     ("tools", &["crates/cli/"]),
     ("proof", &["core/sim/", "crates/conformance/", "xtask/"]),

@@ -41,7 +41,7 @@ public final class Load {
         Runtime.getRuntime().halt(0);
     }
 
-    private static void fail(Throwable error) {
+    static void fail(Throwable error) {
         error.printStackTrace();
         System.err.println("load: " + error);
         Runtime.getRuntime().halt(1);

@@ -10,6 +10,7 @@ mod goals;
 mod java;
 mod large;
 mod ledger;
+mod libraries;
 mod mixed;
 mod plot;
 pub(crate) mod process;
@@ -42,7 +43,11 @@ const TOUCHED_BYTES: usize = 2 << 30;
 
 /// What is measured, and what is written.
 #[derive(Args)]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Options {
+    /// Measure a library of ours, not brokers.
+    #[command(subcommand)]
+    library: Option<libraries::Library>,
     /// Only rows whose name matches.
     #[arg(long, default_value = ".", value_name = "REGEX")]
     only: Regex,
@@ -98,6 +103,9 @@ struct Bench {
 
 /// Measures, publishes or reports.
 pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
+    if let Some(library) = &options.library {
+        return libraries::run(binary, work, library);
+    }
     if options.report {
         return report::write(&options.page).map(|()| true);
     }
@@ -175,7 +183,7 @@ fn measure(bench: &Bench, options: &Options, ledger: &mut Ledger) -> Result<bool
 }
 
 /// Who comes after whom in a repetition: another one begins each time, so that nobody always finds the machine rested.
-fn in_order(subjects: &[Subject], repetition: u32) -> Vec<Subject> {
+fn in_order<T: Clone>(subjects: &[T], repetition: u32) -> Vec<T> {
     let mut order = subjects.to_vec();
     order.rotate_left((repetition as usize).saturating_sub(1) % subjects.len().max(1));
     order
@@ -271,6 +279,6 @@ mod tests {
             in_order(&all, 2),
             [Subject::Ceiling, Subject::Kafka, Subject::GracchusDurable]
         );
-        assert!(in_order(&[], 2).is_empty());
+        assert!(in_order::<Subject>(&[], 2).is_empty());
     }
 }

@@ -115,7 +115,7 @@ pub(super) fn excerpt(results: &Results, file: &Path, only: &str) -> String {
     page + "\n"
 }
 
-fn machine(page: &mut String, results: &Results) {
+pub(super) fn machine(page: &mut String, results: &Results) {
     page.push_str("\n## What was measured on\n\n| | |\n| --- | --- |\n");
     for (name, value) in &results.machine {
         // Writing to a string cannot fail, here and elsewhere in this file.
