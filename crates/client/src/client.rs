@@ -46,6 +46,8 @@ pub(crate) enum Use {
     Calls,
     /// Fetch requests.
     Fetches,
+    /// The fetch requests of one consumer, by its number.
+    FetchesOf(u64),
     /// The coordinators of groups.
     Groups,
     /// What a transaction asks of coordinators.
@@ -394,6 +396,11 @@ impl Client {
             Err(_) => {}
         }
         opened
+    }
+
+    /// Lets go of the connections of a use that has ended.
+    pub(crate) fn forget_connections(&self, ended: Use) {
+        self.inner.slots.lock().retain(|(usage, _), _| *usage != ended);
     }
 
     /// Whether it was given controllers and no brokers.

@@ -23,6 +23,7 @@ use crate::consumer::session::FetchSession;
 use crate::error::ClientError;
 use crate::patience::FailingPartition;
 use answers::Answer;
+use requests::Connections;
 
 /// For so long after a poll, single records are given out without a look at the group and the brokers.
 const UNDISTURBED: Duration = Duration::from_millis(1);
@@ -44,6 +45,7 @@ struct Node {
 pub(crate) struct Fetcher {
     client: Client,
     config: ConsumerConfig,
+    connections: Arc<Connections>,
     nodes: HashMap<i32, Node>,
     buffered: VecDeque<Fetched>,
     outbox: mpsc::Sender<Incoming>,
@@ -65,6 +67,7 @@ impl Fetcher {
     pub(crate) fn new(client: Client, config: ConsumerConfig) -> Fetcher {
         let (outbox, inbox) = mpsc::channel(64);
         Fetcher {
+            connections: Arc::new(Connections::new(client.clone())),
             instruments: Instruments::new(&client.config().client_id),
             client,
             config,

@@ -411,3 +411,13 @@ async fn a_recorder_hears_of_records_and_lag() {
         (1, 0)
     );
 }
+
+#[tokio::test]
+async fn a_consumer_that_waits_for_records_holds_up_no_other_of_its_client() {
+    let (_cluster, client) = started(2).await;
+    write(&client, 1, 0..3).await;
+    let mut idle = reader(&client, config().fetch_max_wait(LONG * 2), &[t(0)]);
+    until(async || idle.poll(MOMENT).await.unwrap().is_empty() && idle.position(&t(0)).is_some()).await;
+    assert_eq!(read(&mut reader(&client, config(), &[t(1)]), 3).await, [0, 1, 2]);
+    assert_eq!(idle.metrics().fetches, 0);
+}

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use model::{TopicPartition, Uuid};
@@ -24,6 +25,28 @@ const AHEAD: usize = 2;
 const NAMED_BY_ID_FROM: i16 = 13;
 /// From so many bytes on, the caller is busy with an answer for longer than sending a request takes.
 const LARGE: usize = 32 << 10;
+
+/// The connections of one consumer, closed when it and its requests are gone. A broker answers in order: on a shared one,
+/// a consumer that waits for records would hold up all others of its client.
+#[derive(Debug)]
+pub(super) struct Connections {
+    client: Client,
+    usage: Use,
+}
+
+impl Connections {
+    pub(super) fn new(client: Client) -> Connections {
+        static CONSUMERS: AtomicU64 = AtomicU64::new(0);
+        let usage = Use::FetchesOf(CONSUMERS.fetch_add(1, Ordering::Relaxed));
+        Connections { client, usage }
+    }
+}
+
+impl Drop for Connections {
+    fn drop(&mut self) {
+        self.client.forget_connections(self.usage);
+    }
+}
 
 /// What a look at all partitions found.
 #[derive(Default)]
@@ -131,11 +154,11 @@ impl Fetcher {
             rack_id: rack.unwrap_or_default().into(),
             ..fetch_request(&self.config, node.session.request(wants.collect()))
         };
-        let (client, outbox) = (self.client.clone(), self.outbox.clone());
-        let timeout = client.config().request_timeout + wait;
+        let (connections, outbox) = (self.connections.clone(), self.outbox.clone());
+        let timeout = self.client.config().request_timeout + wait;
         tokio::spawn(async move {
             let began = Instant::now();
-            let response = fetch(&client, broker, &request, named_by_id, timeout).await;
+            let response = fetch(&connections, broker, &request, named_by_id, timeout).await;
             let answer = Answer {
                 broker,
                 asked,
@@ -185,13 +208,13 @@ fn source(
 }
 
 async fn fetch(
-    client: &Client,
+    connections: &Connections,
     broker: i32,
     request: &FetchRequest,
     named_by_id: bool,
     timeout: Duration,
 ) -> Result<FetchResponse, ClientError> {
-    let connection = client.to_broker(broker, Use::Fetches).await?;
+    let connection = connections.client.to_broker(broker, connections.usage).await?;
     let mut version = connection.version::<FetchRequest>()?;
     if !named_by_id {
         version = version.min(NAMED_BY_ID_FROM - 1);
