@@ -10,7 +10,7 @@ use model::counted;
 use serde_json::{Value, json};
 
 use crate::bar::{Bar, Unit};
-use crate::commands::produce::{producer_config, topic_to_write};
+use crate::commands::produce::{producer_config, topic_to_write, without_transactions};
 use crate::commands::topic::ClusterArgs;
 use crate::failure::Usage;
 use crate::output;
@@ -230,6 +230,7 @@ impl ProduceArgs {
     async fn run(&self) -> anyhow::Result<()> {
         let mut config = producer_config(self.acks.as_deref(), self.compression.as_deref())?;
         let client = self.cluster.connect.client_with(Some(&mut config)).await?;
+        without_transactions(&config)?;
         // Making the topic is not part of what is measured.
         topic_to_write(&client, &self.topic).await?;
         let mut load = Load {
@@ -379,6 +380,7 @@ impl LatencyArgs {
         }
         let rate = checked_rate(self.rate)?;
         let client = self.cluster.connect.client_with(Some(&mut config)).await?;
+        without_transactions(&config)?;
         topic_to_write(&client, &self.topic).await?;
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default())?;
         latency::stand_at_end(&mut consumer, &self.topic).await?;

@@ -26,6 +26,7 @@ use crate::commands::progress::{Origin, OtherInput, Progress, ProgressFile, Way,
 use crate::commands::record_input::{Line, LineFormat};
 use crate::commands::topic::{self, ClusterArgs};
 use crate::failure::Exit;
+use crate::failure::Usage;
 use crate::signals::{GRACE, StopSignals};
 
 /// Lines read ahead, and records on their way of which the answer is awaited.
@@ -95,6 +96,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let is_typed = input.is_terminal();
     let mut config = producer_config(args.acks.as_deref(), args.compression.as_deref())?;
     let client = args.cluster.connect.client_with(Some(&mut config)).await?;
+    without_transactions(&config)?;
     let topic = topic_to_write(&client, &args.topic).await?;
     let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     if let Some(wanted) = args.partition.filter(|wanted| *wanted >= partitions) {
@@ -245,6 +247,16 @@ pub(crate) fn producer_config(
         }
     }
     Ok(config)
+}
+
+/// Refuses a `transactional.id`, with which the producer would take no record.
+pub(crate) fn without_transactions(config: &ProducerConfig) -> Result<(), Usage> {
+    match config.transactional_id {
+        Some(_) => Err(Usage(
+            "this command has no transactions; leave out transactional.id".to_owned(),
+        )),
+        None => Ok(()),
+    }
 }
 
 /// The topic, which the broker may have to make first; where it does not, why not.

@@ -256,7 +256,7 @@ fn our_own_commands_tell_people_and_programs() {
     let refused = dev.run(&["perf", "produce", "t", "-n", "1", "-X", "transactional.id=x"]);
     assert_eq!(refused.code, 2, "{refused:?}");
     assert!(
-        refused.err.contains("this client has no transactions yet"),
+        refused.err.contains("this command has no transactions"),
         "{refused:?}"
     );
     let latency = json(&["perf", "latency", "t", "-n", "50", "--rate", "1000"]);

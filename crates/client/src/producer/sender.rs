@@ -79,9 +79,14 @@ impl Hints {
     }
 
     /// Takes what a refusal by the broker `refuser` says; whether there is another broker to go to at once.
-    fn follow(&mut self, answered: &Answered, refuser: i32, metadata: &Metadata) -> bool {
-        let partition = &answered.partition;
-        if let (Some(hint), Some((leader, epoch))) = (&answered.hint, self.leader(partition, metadata))
+    fn follow(
+        &mut self,
+        partition: &TopicPartition,
+        hint: Option<&LeaderIdAndEpoch>,
+        refuser: i32,
+        metadata: &Metadata,
+    ) -> bool {
+        if let (Some(hint), Some((leader, epoch))) = (hint, self.leader(partition, metadata))
             && hint.leader_id != refuser
             && (hint.leader_epoch > epoch || (hint.leader_epoch == epoch && leader == Some(hint.leader_id)))
         {
@@ -297,10 +302,12 @@ impl Sender {
             return pause_for_markers(batch.tries());
         }
         self.stale.insert(partition.topic.clone());
-        if self
-            .hints
-            .follow(answered, leader, &self.client.current_metadata())
-        {
+        if self.hints.follow(
+            partition,
+            answered.hint.as_ref(),
+            leader,
+            &self.client.current_metadata(),
+        ) {
             return Duration::ZERO;
         }
         let mut backoff = Backoff::new(self.client.config());
@@ -463,5 +470,36 @@ fn failed(error: ClientError) -> Outcome {
         ClientError::UnsupportedApi { .. } | ClientError::Unencodable { .. } => Outcome::Refused(error),
         _ if error.is_retriable() => Outcome::Retry(error),
         _ => Outcome::Lost(error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::producer::topics::tests::three_racks;
+
+    #[test]
+    fn a_hint_is_followed_at_once_unless_it_is_older_than_what_is_known() {
+        let (metadata, partition) = (three_racks(), TopicPartition::new("t", 0));
+        let mut hints = Hints::default();
+        let mut refused = |by, leader_id, leader_epoch| {
+            let hint = LeaderIdAndEpoch {
+                leader_id,
+                leader_epoch,
+            };
+            let is_at_once = hints.follow(&partition, Some(&hint), by, &metadata);
+            (
+                is_at_once,
+                hints.leader(&partition, &metadata).unwrap().0.unwrap(),
+            )
+        };
+        assert_eq!(refused(0, 1, 6), (true, 1));
+        assert_eq!(refused(0, 1, 6), (true, 1), "the next batch that was in flight");
+        assert_eq!(
+            refused(1, 0, 5),
+            (false, 0),
+            "the new leader does not know it yet"
+        );
+        assert_eq!(refused(0, 2, 5), (false, 0), "one epoch has one leader");
     }
 }

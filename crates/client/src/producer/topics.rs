@@ -207,3 +207,52 @@ impl KnownTopic {
         }
     }
 }
+
+#[cfg(test)]
+pub(super) mod tests {
+    use std::collections::BTreeSet;
+
+    use wire::messages::metadata::{
+        MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
+    };
+
+    use super::*;
+
+    /// Brokers 0 to 2 in racks of those names, which lead the six partitions of `t` in turn at epoch 5.
+    pub(in crate::producer) fn three_racks() -> Arc<Metadata> {
+        let broker = |node_id: i32| MetadataResponseBroker {
+            node_id,
+            rack: Some(node_id.to_string().into()),
+            ..MetadataResponseBroker::default()
+        };
+        let partition = |index| MetadataResponsePartition {
+            partition_index: index,
+            leader_id: index % 3,
+            leader_epoch: 5,
+            ..MetadataResponsePartition::default()
+        };
+        let response = MetadataResponse {
+            brokers: (0..3).map(broker).collect(),
+            topics: vec![MetadataResponseTopic {
+                name: Some("t".into()),
+                partitions: (0..6).map(partition).collect(),
+                ..MetadataResponseTopic::default()
+            }],
+            ..MetadataResponse::default()
+        };
+        Arc::new(Metadata::default().updated(&response, Instant::now()))
+    }
+
+    #[test]
+    fn records_without_a_key_stay_in_the_rack_if_it_has_a_leader() {
+        let config = ProducerConfig::default()
+            .batch_size(0)
+            .partitioner_rack_aware(true);
+        for (rack, expected) in [("1", &[1, 4][..]), ("elsewhere", &[0, 1, 2, 3, 4, 5])] {
+            let mut topics = Topics::new(&config, &ClientConfig::default().client_rack(rack));
+            let topic = topics.find("t", &three_racks()).unwrap();
+            let chosen = (0..500).map(|_| topic.choose(&RecordView::default(), 1, |_| 0).unwrap());
+            assert!(chosen.collect::<BTreeSet<_>>().iter().eq(expected), "{rack}");
+        }
+    }
+}

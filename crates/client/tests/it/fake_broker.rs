@@ -12,11 +12,16 @@ use model::{ErrorCode, Uuid};
 use tokio::net::{TcpListener, TcpStream};
 use transport::FramedConnection;
 use wire::header::{RequestHeader, ResponseHeader};
+use wire::messages::add_partitions_to_txn::{
+    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
+    AddPartitionsToTxnTopicResult,
+};
 use wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
 use wire::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use wire::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, TransactionState,
 };
+use wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 use wire::messages::fetch::{FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse, PartitionData};
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
@@ -87,6 +92,8 @@ pub(crate) struct State {
     /// What a fetch is told of every partition, in place of its records.
     pub(crate) fetch_answer: Option<PartitionData>,
     pub(crate) rack_of_last_fetch: String,
+    /// The highest versions of other APIs, where they are not the latest.
+    pub(crate) versions_max: BTreeMap<ApiKey, i16>,
     /// Where the logs begin.
     pub(crate) log_start: i64,
     /// So many answers to Metadata more name a second broker, also as the controller, at whose port nobody listens.
@@ -213,6 +220,8 @@ fn answer(
             encode::<MetadataRequest>(header, version, &metadata(state, &request, address, error))
         }
         ApiKey::InitProducerId => reply!(InitProducerIdRequest, init_producer_id),
+        ApiKey::AddPartitionsToTxn => reply!(AddPartitionsToTxnRequest, add_partitions),
+        ApiKey::EndTxn => reply!(EndTxnRequest, end_transaction),
         ApiKey::Produce => {
             let request = ProduceRequest::decode(&mut reader, version).unwrap();
             let is_answered = request.acks != 0;
@@ -296,7 +305,7 @@ fn api_versions(state: &State) -> ApiVersionsResponse {
             max_version: if *api == ApiKey::ApiVersions {
                 state.api_versions_max
             } else {
-                max_version
+                state.versions_max.get(api).copied().unwrap_or(max_version)
             },
         }
     });
@@ -367,6 +376,27 @@ fn init_producer_id(state: &mut State, _: InitProducerIdRequest, error_code: i16
         producer_id: state.next_producer,
         producer_epoch: 0,
         ..InitProducerIdResponse::default()
+    }
+}
+
+fn add_partitions(_: &mut State, _: AddPartitionsToTxnRequest, error: i16) -> AddPartitionsToTxnResponse {
+    let result = AddPartitionsToTxnPartitionResult {
+        partition_index: 0,
+        partition_error_code: error,
+    };
+    AddPartitionsToTxnResponse {
+        results_by_topic_v3_and_below: vec![AddPartitionsToTxnTopicResult {
+            name: "t".into(),
+            results_by_partition: vec![result],
+        }],
+        ..AddPartitionsToTxnResponse::default()
+    }
+}
+
+fn end_transaction(_: &mut State, _: EndTxnRequest, error_code: i16) -> EndTxnResponse {
+    EndTxnResponse {
+        error_code,
+        ..EndTxnResponse::default()
     }
 }
 

@@ -11,3 +11,4 @@ mod fetching;
 mod producing;
 mod redirected;
 mod typed;
+mod transacting;

@@ -1,8 +1,9 @@
 //! Producing while things break: every record once, in order, or an error.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use gracchus_client::{Acks, ClientError, Producer, ProducerConfig, ProducerRecord, Sent};
+use gracchus_client::{Acks, ClientError, Producer, ProducerConfig, ProducerRecord, RecordView, Sent, Topic};
 use model::ErrorCode;
 use wire::ApiKey;
 
@@ -170,4 +171,78 @@ async fn a_producer_waits_for_memory_and_goes_on() {
     send_all(&producer, 300, 1).await;
     producer.close().await;
     assert_complete(&broker, 300, 1);
+}
+
+#[tokio::test]
+async fn a_flush_tells_a_failure_once_and_comes_after_the_callbacks() {
+    let broker = FakeBroker::start(1).await;
+    broker.fail(ApiKey::Produce, [Some(Fault::Error(ErrorCode::InvalidRecord))]);
+    let producer = Arc::new(Producer::new(broker.client(), small_batches()));
+    send_all(&producer, 1, 1).await;
+    let error = producer.try_flush().await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::InvalidRecord));
+    let (called, calls) = std::sync::mpsc::channel();
+    for sent in send_all(&producer, 200, 1).await {
+        let (called, producer) = (called.clone(), producer.clone());
+        sent.on_delivery(move |delivery| {
+            let delivery = delivery.unwrap();
+            // This takes the producer's lock.
+            assert!(producer.written_up_to(&delivery.partition) > delivery.offset);
+            called.send(delivery.offset.unwrap()).unwrap();
+        });
+    }
+    producer.try_flush().await.unwrap();
+    assert!(calls.try_iter().eq(0..200));
+}
+
+#[tokio::test]
+async fn keys_go_where_librdkafka_or_the_application_puts_them() {
+    let broker = FakeBroker::start(7).await;
+    let config = small_batches().with("partitioner", "consistent_random").unwrap();
+    let own = |record: &RecordView<'_>, topic: &Topic| {
+        (record.key == Some(b"own")).then_some(topic.partitions.len() as i32 - 1)
+    };
+    let producer = Producer::new(broker.client(), config).with_partitioner(own);
+    for (key, partition) in [("123456789", 0xcbf4_3926_u32 % 7), ("own", 6)] {
+        let record = ProducerRecord {
+            key: Some(key.into()),
+            ..ProducerRecord::new("t", "v")
+        };
+        let delivery = producer.send(record).await.unwrap().await.unwrap();
+        assert_eq!(delivery.partition.partition, partition as i32);
+    }
+}
+
+#[tokio::test]
+async fn records_without_a_key_or_whose_key_is_ignored_fill_their_batches() {
+    let broker = FakeBroker::start(5).await;
+    let config = small_batches().linger(Duration::from_secs(100));
+    let producer = Producer::new(broker.client(), config.partitioner_ignore_keys(true));
+    for n in 0..300 {
+        let record = ProducerRecord {
+            key: (n % 2 == 0).then(|| "k".into()),
+            ..ProducerRecord::new("t", vec![b'v'; 110])
+        };
+        producer.send(record).await.unwrap();
+    }
+    producer.try_flush().await.unwrap();
+    assert_eq!(producer.metrics().batches_sent, 100);
+    assert_eq!(broker.state().log.len(), 5);
+}
+
+#[tokio::test]
+async fn records_arrive_once_at_the_versions_of_kafka_3_0() {
+    let broker = FakeBroker::start(2).await;
+    broker.state().api_versions_max = 3;
+    let versions = [
+        (ApiKey::Produce, 9),
+        (ApiKey::InitProducerId, 4),
+        (ApiKey::Metadata, 11),
+    ];
+    broker.state().versions_max.extend(versions);
+    broker.fail(ApiKey::Produce, [None, Some(Fault::CloseAfter)]);
+    let producer = Producer::new(broker.client(), small_batches());
+    send_all(&producer, 500, 2).await;
+    producer.try_flush().await.unwrap();
+    assert_complete(&broker, 500, 2);
 }
