@@ -152,7 +152,12 @@ impl Coordinator {
         let check = |code| {
             BrokerError::check(code, None).map_err(|it| it.needing(Operation::Read, Resource::group(group)))
         };
-        let attempt = || self.call(WHAT, &request, i16::MAX, |it| check(it.error_code));
+        let attempt = || async {
+            // It is needed next anyway, and the first look for one makes the topic of offsets.
+            self.client.coordinator(group).await?;
+            self.call(WHAT, &request, i16::MAX, |it| check(it.error_code))
+                .await
+        };
         self.retry(WHAT, attempt).await.map(drop)
     }
 

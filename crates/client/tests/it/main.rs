@@ -10,5 +10,5 @@ mod fake_broker;
 mod fetching;
 mod producing;
 mod redirected;
-mod typed;
 mod transacting;
+mod typed;
