@@ -417,3 +417,6 @@ impl Walk {
         ]
     }
 }
+
+#[cfg(test)]
+mod tests;

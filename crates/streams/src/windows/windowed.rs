@@ -115,43 +115,39 @@ impl<K: fmt::Display, W: Window> fmt::Display for Windowed<K, W> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WindowSize(pub Duration);
 
-impl<K: Encode> Encode for Windowed<K, TimeWindow> {
+impl<K: Encode, W: Window> Encode for Windowed<K, W> {
     fn encode(&self, context: &SerdeContext<'_>, out: &mut Vec<u8>) -> Result<Encoded, SerdeError> {
         let encoded = self.key.encode(context, out)?;
-        out.extend_from_slice(&self.window.start.to_be_bytes());
+        if W::BYTES == SessionWindow::BYTES {
+            out.extend_from_slice(&self.window.end().to_be_bytes());
+        }
+        out.extend_from_slice(&self.window.start().to_be_bytes());
         Ok(encoded)
     }
 }
 
-impl<K: Decode> Decode for Windowed<K, TimeWindow> {
+impl<K: Decode, W: Window> Decode for Windowed<K, W> {
     fn decode(context: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<Self, SerdeError> {
-        let (key, times) = split::<8>(bytes)?;
-        let size = context
-            .resources
-            .get()
-            .map_or(i64::MAX, |WindowSize(size)| millis(*size));
-        let window = TimeWindow::of(number(times, 0), size);
+        let bytes = bytes.ok_or(SerdeError::Null)?;
+        let Some(key_bytes) = bytes.len().checked_sub(W::BYTES) else {
+            let words = format!(
+                "it has {} bytes, and its window alone takes {}",
+                bytes.len(),
+                W::BYTES
+            );
+            return Err(SerdeError::Invalid(words));
+        };
+        let (key, times) = bytes.split_at(key_bytes);
+        let window = if W::BYTES == SessionWindow::BYTES {
+            W::between(number(times, 1), number(times, 0))
+        } else {
+            let (start, size) = (number(times, 0), context.resources.get::<WindowSize>());
+            W::between(
+                start,
+                size.map_or(i64::MAX, |size| start.saturating_add(millis(size.0))),
+            )
+        };
         Ok(Windowed::new(K::decode(context, Some(key))?, window))
-    }
-}
-
-impl<K: Encode> Encode for Windowed<K, SessionWindow> {
-    fn encode(&self, context: &SerdeContext<'_>, out: &mut Vec<u8>) -> Result<Encoded, SerdeError> {
-        let encoded = self.key.encode(context, out)?;
-        out.extend_from_slice(&self.window.end.to_be_bytes());
-        out.extend_from_slice(&self.window.start.to_be_bytes());
-        Ok(encoded)
-    }
-}
-
-impl<K: Decode> Decode for Windowed<K, SessionWindow> {
-    fn decode(context: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<Self, SerdeError> {
-        let (key, times) = split::<16>(bytes)?;
-        let (end, start) = (number(times, 0), number(times, 1));
-        Ok(Windowed::new(
-            K::decode(context, Some(key))?,
-            SessionWindow { start, end },
-        ))
     }
 }
 
@@ -172,17 +168,6 @@ impl<K: 'static, W: Window, V: 'static> Sink<Windowed<K, W>, V> {
         let choose = partition_without_window(W::BYTES, None);
         Sink::topic(topic).with_partitioner(move |_, _, key, partitions| Some(choose(key?, partitions)))
     }
-}
-
-fn split<const N: usize>(bytes: Option<&[u8]>) -> Result<(&[u8], &[u8; N]), SerdeError> {
-    let bytes = bytes.ok_or(SerdeError::Null)?;
-    let short = || {
-        SerdeError::Invalid(format!(
-            "it has {} bytes, and its window alone takes {N}",
-            bytes.len()
-        ))
-    };
-    bytes.split_last_chunk().ok_or_else(short)
 }
 
 #[cfg(test)]

@@ -3,3 +3,6 @@
 
 mod dsl;
 mod processors;
+mod stream_joins;
+mod suppress;
+mod windows;
