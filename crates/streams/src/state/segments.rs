@@ -243,6 +243,9 @@ const NO_MARKS: Marks = Marks {
 };
 
 /// The time of a store, as all its views see it.
+///
+/// A query reads several partitions, each with its own time, through one more store. That one is shown no marks, so it
+/// bounds and hides nothing: each partition does so for itself.
 #[derive(Debug)]
 pub(crate) struct Timeline {
     pub(super) segments: Segments,
@@ -318,7 +321,26 @@ impl Timeline {
     /// The part of a range of times in which there can be something to show.
     #[inline]
     pub(super) fn live(&self, times: RangeInclusive<i64>) -> RangeInclusive<i64> {
-        self.oldest().max(*times.start())..=self.marks.top.min(*times.end())
+        let top = if self.marks.top < 0 {
+            i64::MAX
+        } else {
+            self.marks.top
+        };
+        self.oldest().max(*times.start())..=top.min(*times.end())
+    }
+
+    /// Whether a stored key is of the index, or an entry that has not expired.
+    #[inline]
+    pub(super) fn shows(&self, stored: &[u8]) -> bool {
+        match stored.get(HEAD_BYTES - 1) {
+            Some(&ENTRY) => Slot::of(stored).time >= self.oldest(),
+            kind => kind == Some(&INDEX),
+        }
+    }
+
+    /// The key below which all has expired.
+    pub(super) fn floor(&self) -> [u8; 8] {
+        self.segments.segment_of(self.oldest()).to_be_bytes()
     }
 
     /// The least time that has not expired.

@@ -135,9 +135,26 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    /// What `read` makes of the value of a key.
+    /// What `read` makes of the value of a key that has not expired.
     #[inline]
     pub(crate) fn get<T>(
+        &self,
+        key: &[u8],
+        read: impl FnOnce(Stamped<&[u8]>) -> Result<T>,
+    ) -> Result<Option<T>> {
+        match self.shows(key) {
+            true => self.get_expired_too(key, read),
+            false => Ok(None),
+        }
+    }
+
+    #[inline]
+    fn shows(&self, key: &[u8]) -> bool {
+        self.timeline.as_ref().is_none_or(|timeline| timeline.shows(key))
+    }
+
+    #[inline]
+    pub(super) fn get_expired_too<T>(
         &self,
         key: &[u8],
         read: impl FnOnce(Stamped<&[u8]>) -> Result<T>,
@@ -405,7 +422,7 @@ fn is_empty(bounds: Bounds<'_>) -> bool {
     }
 }
 
-/// The entries of a range, read a page at a time: the store is not locked between them, and may be written to.
+/// The entries of a range that have not expired, read a page at a time: the store is not locked between them, and may be written to.
 pub(crate) struct Pages {
     pub(crate) store: SharedStore,
     /// What is still to be read; `None` behind the last page.
@@ -434,7 +451,19 @@ impl Pages {
             return Ok(());
         };
         let [first, last] = rest.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice));
-        self.store.read().scan((first, last), self.order, |key, found| {
+        let store = self.store.read();
+        // What has expired may lie in the engine for long.
+        let floor = store.timeline.as_ref().map(Timeline::floor);
+        let first = match (first, &floor) {
+            (Bound::Included(key) | Bound::Excluded(key), Some(floor)) if key < &floor[..] => {
+                Bound::Included(&floor[..])
+            }
+            _ => first,
+        };
+        store.scan((first, last), self.order, |key, found| {
+            if !store.shows(key) {
+                return ControlFlow::Continue(());
+            }
             let (value, timestamp) = (found.value.to_vec(), found.timestamp);
             self.page.push_back((key.to_vec(), Stamped { value, timestamp }));
             match self.page.len() {

@@ -91,7 +91,9 @@ impl Timed {
 
     /// The value of a stored key, though it has expired since the last commit.
     pub(crate) fn get_stored<V: Storable>(&self, stored: &[u8]) -> Result<Option<Stamped<V>>> {
-        self.store.read().get(stored, |found| self.decode_stamped(found))
+        self.store
+            .read()
+            .get_expired_too(stored, |found| self.decode_stamped(found))
     }
 
     #[inline]

@@ -7,6 +7,7 @@ use client::Resources;
 use proptest::prelude::*;
 
 use super::*;
+use crate::state::engine::{Bounds, Visit, Writes};
 use crate::state::{BySession, ByWindow, Engine, MemoryEngine, StateDir, Stored, WindowStore};
 use crate::windows::SessionWindow;
 
@@ -214,4 +215,69 @@ fn changelogs_are_kept_a_day_longer_than_their_stores() {
         said(windows(1).with_duplicates()),
         ["cleanup.policy=delete", "retention.ms=86460000"]
     );
+}
+
+/// Reads through to the partitions of a store, as a query does.
+struct Partitions([SharedStore; 2]);
+
+impl Engine for Partitions {
+    fn get(&self, key: &[u8], visit: &mut dyn FnMut(&[u8])) -> Result {
+        for part in &self.0 {
+            let found = part
+                .read()
+                .get(key, |it| Ok([&it.timestamp.to_be_bytes(), it.value].concat()))?;
+            found.iter().for_each(|bytes| visit(bytes));
+        }
+        Ok(())
+    }
+
+    fn scan(&self, (first, last): Bounds<'_>, order: Order, visit: Visit<'_>) -> Result {
+        let pages = |part: &SharedStore| {
+            Pages::new(
+                part.clone(),
+                first.map(<[u8]>::to_vec),
+                last.map(<[u8]>::to_vec),
+                order,
+            )
+        };
+        let mut all = self
+            .0
+            .iter()
+            .flat_map(pages)
+            .collect::<Result<BTreeMap<_, _>>>()?
+            .into_iter();
+        while let Some((key, it)) = order.next(&mut all)
+            && visit(&key, &[&it.timestamp.to_be_bytes(), &it.value[..]].concat()).is_continue()
+        {}
+        Ok(())
+    }
+
+    fn apply(&mut self, _: Writes<'_>, _: &[u8]) -> Result {
+        unreachable!("it is only read")
+    }
+
+    fn checkpoint(&self) -> Result<Vec<u8>> {
+        Ok(Vec::new())
+    }
+
+    fn expire(&mut self, _: &[u8]) {}
+
+    fn clear(&mut self) -> Result {
+        unreachable!("it is only read")
+    }
+}
+
+#[test]
+fn a_view_of_several_partitions_goes_by_the_present_time_of_each() {
+    let kind = windows::<u8, i64>(1);
+    let [(one, mut fast), (other, mut slow)] = [(); 2].map(|()| open(&kind, Box::<MemoryEngine>::default()));
+    fast.put(&1, 5, &1, 5).unwrap();
+    slow.put(&2, 5, &2, 5).unwrap();
+    one.write().commit(&[]).unwrap();
+    let (_, mut view) = open(&kind, Box::new(Partitions([one, other])));
+    assert_eq!(values(&view), [1, 2]);
+    fast.put(&1, MINUTE + 5, &3, 5).unwrap();
+    assert_eq!(values(&view), [2, 3]);
+    let found = [(1, 5), (2, 5), (1, MINUTE + 5)].map(|(key, start)| view.get(&key, start).unwrap());
+    assert_eq!(found, [None, Some(2), Some(3)]);
 }
