@@ -1,5 +1,7 @@
 //! Why a topology cannot be built, or does not go on.
 
+use std::sync::Arc;
+
 use client::{ClientError, SerdeError};
 
 use crate::record::Origin;
@@ -36,6 +38,15 @@ pub enum StreamsError {
     /// Local state cannot be read or written. The changelogs have all of it.
     #[error("{0}")]
     State(String),
+    /// State cannot be queried here or now: ask again, or ask another instance.
+    #[error("{0}")]
+    Unavailable(String),
+    /// A thread has panicked, or cannot be started.
+    #[error("{0}")]
+    Thread(String),
+    /// The instance has ended with this error, which others were told too.
+    #[error(transparent)]
+    Ended(Arc<StreamsError>),
     /// The cluster refuses, or does not answer.
     #[error(transparent)]
     Client(Box<ClientError>),

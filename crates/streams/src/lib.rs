@@ -1,11 +1,12 @@
 //! Stream processing on Kafka topics.
 
-#![expect(dead_code, reason = "until the threads that run tasks are there")]
-
+mod assignment;
+mod config;
 mod dsl;
 mod error;
 mod processor;
 mod record;
+mod runtime;
 mod state;
 mod task;
 mod test_driver;
@@ -16,6 +17,7 @@ pub use client::{
     Bytes, Decode, Encode, Encoded, Json, RecordHeader, RecordHeaders, Resources, Serde, SerdeContext,
     SerdeError,
 };
+pub use config::{Guarantee, Rebalancing, StreamsConfig};
 pub use dsl::{
     Branches, Cogrouped, GlobalTable, GroupedStream, GroupedTable, Materialized, Stream, StreamsBuilder,
     Table,
@@ -23,6 +25,7 @@ pub use dsl::{
 pub use error::{Result, StreamsError};
 pub use processor::{Clock, Context, Processor, Punctuation, Schedule, Setup, from_fn};
 pub use record::{Data, Origin, Record, Stamped, Storable};
+pub use runtime::{KeyLocation, Role, Scope, State, Streams};
 pub use state::{BySession, ByWindow, SessionEntries, SessionStore, WindowEntries, WindowStore};
 pub use state::{Entries, KeyValue, KeyValueStore, Order, StoreHandle, Stored, Touched};
 pub use task::{Reaction, TaskId};

@@ -119,6 +119,19 @@ impl Client {
         self.fetch_offsets(group, None).await
     }
 
+    /// The offsets from which a new owner of these partitions goes on: waits for transactions that have offsets of them,
+    /// for `default.api.timeout.ms` at most (KIP-447). Partitions without one are left out.
+    pub async fn stable_offsets(
+        &self,
+        group: &str,
+        partitions: &[TopicPartition],
+    ) -> Result<Offsets, ClientError> {
+        if partitions.is_empty() {
+            return Ok(Offsets::new());
+        }
+        self.fetch_offsets(group, Some(partitions)).await
+    }
+
     /// The offsets that each of many groups committed, a hundred groups a request. A group whose coordinator does not
     /// answer for it is left out.
     pub async fn committed_offsets_of(

@@ -31,6 +31,11 @@ pub(crate) trait Engine: Send + Sync {
     /// Shows the entries of a range that is not empty.
     fn scan(&self, bounds: Bounds<'_>, order: Order, visit: Visit<'_>) -> Result;
 
+    /// Fails where it is only to be read.
+    fn check_writable(&self) -> Result {
+        Ok(())
+    }
+
     /// Writes all or nothing. The keys ascend.
     fn apply(&mut self, writes: Writes<'_>, checkpoint: &[u8]) -> Result;
 

@@ -21,9 +21,9 @@ use std::sync::Arc;
 
 pub(crate) use disk::StateDir;
 pub use engine::Order;
-pub(crate) use engine::{Bounds, Engine, MemoryEngine};
+pub(crate) use engine::{Bounds, Engine, MemoryEngine, Visit, Writes};
 pub use key_value::{Entries, KeyValue, KeyValueStore};
-pub(crate) use segments::{Segments, Shape, Slot, number};
+pub(crate) use segments::{Segments, Shape, Slot, is_before, number};
 pub use session::{BySession, SessionEntries, SessionStore};
 pub(crate) use store::{Pages, Store};
 pub use store::{SharedStore, Touched};

@@ -50,10 +50,32 @@ impl SharedStore {
         layout: Arc<dyn Layout>,
         mut engine: Box<dyn Engine>,
     ) -> SharedStore {
+        let timeline = layout
+            .segments()
+            .map(|segments| Timeline::load(segments, &mut *engine));
+        SharedStore::with(topic, resources, layout, engine, timeline)
+    }
+
+    /// A store whose engine reads through to others, and leaves out what has expired in them.
+    pub(crate) fn view(
+        topic: Arc<str>,
+        resources: Resources,
+        layout: Arc<dyn Layout>,
+        engine: Box<dyn Engine>,
+    ) -> SharedStore {
+        let timeline = layout.segments().map(Timeline::boundless);
+        SharedStore::with(topic, resources, layout, engine, timeline)
+    }
+
+    fn with(
+        topic: Arc<str>,
+        resources: Resources,
+        layout: Arc<dyn Layout>,
+        engine: Box<dyn Engine>,
+        timeline: Option<Timeline>,
+    ) -> SharedStore {
         let store = RwLock::new(Store {
-            timeline: layout
-                .segments()
-                .map(|segments| Timeline::load(segments, &mut *engine)),
+            timeline,
             layout,
             engine,
             changes: BTreeMap::new(),
@@ -178,6 +200,7 @@ impl Store {
             self.bytes += change.bytes.capacity() - before;
             return Ok(if touched { Touched::First } else { Touched::Again });
         }
+        self.engine.check_writable()?;
         if key.len() > KEY_BYTES_MAX {
             let words = format!(
                 "a store takes keys of up to {KEY_BYTES_MAX} bytes, and one has {}",
@@ -324,6 +347,16 @@ impl Store {
             let _ = merge(None);
         }
         Ok(())
+    }
+
+    /// The least time that has not expired, where it goes by time.
+    pub(crate) fn oldest(&self) -> Option<i64> {
+        self.timeline.as_ref().map(Timeline::oldest)
+    }
+
+    /// What it has without the changes.
+    pub(crate) fn committed(&self) -> &dyn Engine {
+        &*self.engine
     }
 
     /// About the memory of what is not committed.

@@ -76,6 +76,11 @@ impl Output {
         self.records.len()
     }
 
+    /// About the memory of the records.
+    pub(crate) fn size(&self) -> usize {
+        self.bytes.len() + size_of_val(&self.records[..])
+    }
+
     /// The record at a place; `headers` is room for its headers.
     #[inline]
     pub(crate) fn get<'a: 'b, 'b>(

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use client::{Decode, Encode};
 pub(crate) use ends::{Destination, Partitioner, Timestamps};
 pub use ends::{Sink, Source, Topic};
-pub(crate) use plan::{InternalTopic, Plan, Subtopology};
+pub(crate) use plan::{Plan, Subtopology};
 
 use crate::error::Result;
 use crate::processor::{Processor, Setup};

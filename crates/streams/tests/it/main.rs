@@ -1,6 +1,7 @@
 //! Topologies as applications write them.
 #![expect(clippy::unwrap_used, reason = "a test that is wrong panics")]
 
+mod cluster;
 mod dsl;
 mod processors;
 mod stream_joins;

@@ -1,0 +1,194 @@
+//! What runs a topology against a cluster.
+//!
+//! An instance has one thread that starts and ends the others and carries their heartbeats ([`control`]), one for the
+//! global stores, and its stream threads ([`worker`]). Each has a runtime and connections of its own, so none needs a
+//! runtime of the application's, and a slow processor holds up nothing but its own thread.
+
+mod classic;
+mod commit;
+mod control;
+mod group;
+mod local;
+mod marks;
+mod query;
+mod restorer;
+mod running;
+mod status;
+mod streams_group;
+mod tasks;
+mod topics;
+mod worker;
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use client::Client;
+use local::Local;
+pub use local::Role;
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+pub use query::{KeyLocation, Scope};
+pub use status::State;
+use status::{Command, Status};
+
+use crate::assignment::partitions::Counts;
+use crate::assignment::protocol::Host;
+use crate::config::StreamsConfig;
+use crate::error::{Result, StreamsError};
+use crate::task::TaskId;
+use crate::topology::{Plan, Topology};
+
+/// A running instance of an application. All methods take `&self`, and need no runtime: share it in an `Arc`.
+///
+/// ```no_run
+/// # use gracchus_streams::{Streams, StreamsConfig, Topology};
+/// # let topology = Topology::new();
+/// let config = StreamsConfig::new("wordcount", "localhost:9092").with("processing.guarantee", "exactly_once_v2")?;
+/// Streams::run(&topology, config)?;
+/// # Ok::<(), gracchus_streams::StreamsError>(())
+/// ```
+///
+/// Each commit goes to the recorder of the crate `metrics`, by `application` and `thread`, under names that begin with
+/// `gracchus_streams_`: `processed_records_total`, `dropped_records_total`, `commit_seconds`, `running_tasks` and
+/// `lag_records`. Beside them are `rollbacks_total` and `restored_records_total`.
+///
+/// When it is dropped without [`Streams::close`], it ends as in a crash: nothing more is committed, and the others may
+/// notice only after `session.timeout.ms`.
+pub struct Streams {
+    shared: Arc<Shared>,
+    control: Option<JoinHandle<()>>,
+}
+
+/// What the threads of an instance and its queries have in common.
+struct Shared {
+    plan: Arc<Plan>,
+    config: StreamsConfig,
+    process_id: String,
+    status: Status,
+    /// Gone when the instance has ended, so that another can have the folder.
+    local: Mutex<Option<Local>>,
+    counts: Mutex<Counts>,
+    hosts: Mutex<Vec<Host>>,
+    /// How often the partitions of the source topics were seen to change.
+    topic_changes: AtomicU64,
+}
+
+impl Shared {
+    fn local(&self) -> Result<MappedMutexGuard<'_, Local>> {
+        let ended = |_| StreamsError::Unavailable("the instance has ended".to_owned());
+        MutexGuard::try_map(self.local.lock(), Option::as_mut).map_err(ended)
+    }
+
+    /// For one runtime: a connection is served by the one that made it.
+    fn client(&self) -> Result<Client> {
+        Ok(Client::new(self.config.client.clone())?)
+    }
+}
+
+fn has_ended(state: State) -> bool {
+    matches!(state, State::Closed | State::Failed)
+}
+
+fn runs_or_has_ended(state: State) -> bool {
+    state == State::Running || has_ended(state)
+}
+
+impl Streams {
+    /// Checks the topology and the settings, opens `state.dir`, and starts the threads; does not wait for the cluster.
+    ///
+    /// Brokers that are away are waited for without end. Any other error, or a panic, in any thread ends the instance.
+    pub fn start(topology: &Topology, config: StreamsConfig) -> Result<Streams> {
+        config.check()?;
+        let plan = Arc::new(Plan::new(topology, &config.application_id)?);
+        let client = Client::new(config.client.clone())?;
+        let local = Local::open(&plan, &config)?;
+        let shared = Arc::new(Shared {
+            plan,
+            config,
+            process_id: local.process_id.to_string(),
+            status: Status::new(),
+            local: Mutex::new(Some(local)),
+            counts: Mutex::default(),
+            hosts: Mutex::default(),
+            topic_changes: AtomicU64::new(0),
+        });
+        let control = Some(control::start(&shared, client)?);
+        Ok(Streams { shared, control })
+    }
+
+    /// Runs an application until Ctrl-C or SIGTERM, and closes it; or until it fails. Blocks the calling thread.
+    /// A second signal ends it without waiting for the commit.
+    pub fn run(topology: &Topology, config: StreamsConfig) -> Result {
+        let streams = Streams::start(topology, config)?;
+        let listener = control::close_on_signals(&streams.shared)?;
+        streams.shared.status.block(has_ended, Duration::MAX);
+        let _ = listener.join();
+        streams.close()
+    }
+
+    /// What it is doing.
+    pub fn state(&self) -> State {
+        self.shared.status.state()
+    }
+
+    /// The tasks that it has at present.
+    pub fn tasks(&self) -> Vec<(TaskId, Role)> {
+        let of =
+            |local: MappedMutexGuard<'_, Local>| local.in_use().map(|(id, role, _)| (id, role)).collect();
+        self.shared.local().map(of).unwrap_or_default()
+    }
+
+    /// Blocks until it is [`State::Running`]. Fails with what has ended it, or as unavailable when the time is up.
+    pub fn wait_until_running(&self, timeout: Duration) -> Result {
+        let status = &self.shared.status;
+        status.unless_running(status.block(runs_or_has_ended, timeout))
+    }
+
+    /// The same as a future, without a limit.
+    pub async fn running(&self) -> Result {
+        let status = &self.shared.status;
+        status.unless_running(status.reached(runs_or_has_ended).await)
+    }
+
+    /// Ready when it has ended, by a failure or because somebody has closed it.
+    pub async fn ended(&self) {
+        self.shared.status.reached(has_ended).await;
+    }
+
+    /// Commits, leaves the group and lets go of `state.dir`. Blocks for that, and gives up on the cluster after
+    /// `default.api.timeout.ms`. The first call yields the error that has ended the instance, if one has.
+    pub fn close(&self) -> Result {
+        self.shared.status.command(Command::Close);
+        self.shared.status.block(has_ended, Duration::MAX);
+        self.shared.status.take_outcome()
+    }
+
+    /// The same as a future. When this is dropped, the closing goes on.
+    pub async fn close_async(&self) -> Result {
+        self.shared.status.command(Command::Close);
+        self.ended().await;
+        self.shared.status.take_outcome()
+    }
+}
+
+impl Drop for Streams {
+    fn drop(&mut self) {
+        self.shared.status.command(Command::Halt);
+        if let Some(control) = self.control.take() {
+            let _ = control.join();
+        }
+    }
+}
+
+impl fmt::Debug for Streams {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "Streams({}, {:?})",
+            self.shared.config.application_id,
+            self.state()
+        )
+    }
+}

@@ -1,0 +1,246 @@
+//! Brings stores up to their topics and keeps them there: for tasks that are to run, standbys and global stores.
+//!
+//! What one poll brings goes to the engines with its checkpoint at once, so no more than that is ever in memory.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::Duration;
+
+use client::{
+    Client, Consumer, ConsumerConfig, ConsumerRecord, ErrorCode, IsolationLevel, OffsetReset, TopicPartition,
+    Uuid,
+};
+
+use super::marks::Checkpoint;
+use crate::config::StreamsConfig;
+use crate::error::Result;
+use crate::state::SharedStore;
+
+/// Each poll is one write to an engine.
+const RECORDS_A_POLL: usize = 4000;
+
+/// Follows stores, each for an owner `O`.
+pub(super) struct Restorer<O> {
+    consumer: Consumer,
+    followed: Vec<Followed<O>>,
+    /// More records than one commit writes to a changelog; 0 where none is there without its offsets.
+    unsure_records: usize,
+}
+
+struct Followed<O> {
+    owner: O,
+    store: SharedStore,
+    checkpoint: Checkpoint,
+    /// Its partitions, each with the offset at which it is restored.
+    ends: Vec<(TopicPartition, i64)>,
+    times: Times,
+}
+
+/// What entries expire by. Without transactions the end of a changelog may be of records that will be processed again,
+/// and need their windows then: so it is a time from well before the end.
+#[derive(Default)]
+struct Times {
+    newest: i64,
+    /// What that was so many records ago.
+    earlier: i64,
+    records_since: usize,
+}
+
+impl Times {
+    /// A time that is committed, where there is a new one.
+    fn sure(&mut self, unsure_records: usize) -> Option<i64> {
+        if self.records_since < unsure_records {
+            return None;
+        }
+        self.records_since = 0;
+        let earlier = std::mem::replace(&mut self.earlier, self.newest);
+        Some(if unsure_records == 0 { self.newest } else { earlier })
+    }
+}
+
+impl<O: Copy + PartialEq> Restorer<O> {
+    pub(super) fn new(client: Client, config: &StreamsConfig) -> Result<Restorer<O>> {
+        let reading = ConsumerConfig {
+            isolation_level: IsolationLevel::ReadCommitted,
+            auto_offset_reset: OffsetReset::None,
+            max_poll_records: RECORDS_A_POLL,
+            ..config.reading()
+        };
+        Ok(Restorer {
+            consumer: Consumer::new(client, reading)?,
+            followed: Vec::new(),
+            unsure_records: if config.is_exactly_once() {
+                0
+            } else {
+                config.uncommitted_bytes_max() / 32
+            },
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.followed.is_empty()
+    }
+
+    /// Goes on from the store's checkpoint; where that does not fit the topic, from an empty store.
+    pub(super) fn follow(
+        &mut self,
+        owner: O,
+        store: &SharedStore,
+        topic_id: Uuid,
+        extents: &[(TopicPartition, Range<i64>)],
+    ) -> Result {
+        let mut checkpoint = Checkpoint::of(store)?;
+        let fits = |(index, offset): (&i32, &i64)| {
+            let mut all = extents.iter();
+            all.any(|(it, extent)| it.partition == *index && (extent.start..=extent.end).contains(offset))
+        };
+        if checkpoint.topic_id != topic_id || !checkpoint.offsets.iter().all(fits) {
+            if !checkpoint.offsets.is_empty() {
+                tracing::warn!(
+                    topic = &**store.topic(),
+                    "the local state does not fit its topic, and is restored anew"
+                );
+            }
+            let mut store = store.write();
+            if !store.checkpoint()?.is_empty() {
+                store.clear()?;
+            }
+            checkpoint = Checkpoint {
+                topic_id,
+                ..Checkpoint::default()
+            };
+        }
+        let mut assigned = self.consumer.assignment();
+        assigned.extend(extents.iter().map(|(partition, _)| partition.clone()));
+        self.consumer.assign(&assigned);
+        for (partition, extent) in extents {
+            let offset = checkpoint
+                .offsets
+                .entry(partition.partition)
+                .or_insert(extent.start);
+            self.consumer.seek(partition, *offset)?;
+        }
+        store.write().commit(&checkpoint.encode())?;
+        self.followed.push(Followed {
+            owner,
+            store: store.clone(),
+            checkpoint,
+            ends: extents
+                .iter()
+                .map(|(it, extent)| (it.clone(), extent.end))
+                .collect(),
+            times: Times::default(),
+        });
+        Ok(())
+    }
+
+    pub(super) fn forget(&mut self, owner: O) {
+        self.followed.retain(|it| it.owner != owner);
+        let ends = self.followed.iter().flat_map(|it| &it.ends);
+        let assigned: Vec<TopicPartition> = ends.map(|(partition, _)| partition.clone()).collect();
+        self.consumer.assign(&assigned);
+    }
+
+    /// Whether the stores of an owner have all that their topics had when they were first followed.
+    pub(super) fn has_restored(&self, owner: O) -> bool {
+        self.places(owner).all(|(_, offset, end)| offset >= end)
+    }
+
+    /// How many offsets they lack, as far as is known.
+    pub(super) fn lag(&self, owner: O) -> u64 {
+        let lag = |(partition, offset, end)| self.consumer.lag(partition).unwrap_or(end - offset);
+        self.places(owner)
+            .map(|place| lag(place).max(0).cast_unsigned())
+            .sum()
+    }
+
+    fn places(&self, owner: O) -> impl Iterator<Item = (&TopicPartition, i64, i64)> {
+        let own = self.followed.iter().filter(move |it| it.owner == owner);
+        own.flat_map(|it| {
+            let offset = |index| it.checkpoint.offsets.get(&index).copied().unwrap_or(0);
+            it.ends
+                .iter()
+                .map(move |(partition, end)| (partition, offset(partition.partition), *end))
+        })
+    }
+
+    /// Takes in what comes within `wait`. May be dropped.
+    pub(super) async fn advance(&mut self, wait: Duration) -> Result<Advance<O>> {
+        let records = match self.consumer.poll(wait).await {
+            Ok(records) => records,
+            Err(error) if error.is_retriable() || error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                Vec::new()
+            }
+            Err(error) if self.astray().is_empty() => return Err(error.into()),
+            Err(_) => Vec::new(),
+        };
+        for run in records.chunk_by(|one, next| one.partition == next.partition) {
+            let reads = |it: &&mut Followed<O>| {
+                it.ends
+                    .iter()
+                    .any(|(partition, _)| *partition == run[0].partition)
+            };
+            if let Some(followed) = self.followed.iter_mut().find(reads) {
+                followed.take(run)?;
+            }
+        }
+        let astray = self.astray();
+        for it in &mut self.followed {
+            let positions = it
+                .ends
+                .iter()
+                .map(|(it, _)| Some((it.partition, self.consumer.position(it)?)));
+            match positions.collect::<Option<BTreeMap<i32, i64>>>() {
+                Some(offsets) if offsets == it.checkpoint.offsets => {}
+                Some(offsets) => {
+                    it.checkpoint.offsets = offsets;
+                    let mut store = it.store.write();
+                    store.commit(&it.checkpoint.encode())?;
+                    if let Some(time) = it.times.sure(self.unsure_records) {
+                        store.expire(time);
+                    }
+                }
+                None => it.store.write().abort(),
+            }
+        }
+        astray.iter().for_each(|owner| self.forget(*owner));
+        if !records.is_empty() {
+            metrics::counter!("gracchus_streams_restored_records_total").increment(records.len() as u64);
+        }
+        Ok(Advance {
+            records: records.len(),
+            astray,
+        })
+    }
+
+    fn astray(&self) -> Vec<O> {
+        let is_astray =
+            |it: &&Followed<O>| it.ends.iter().any(|(it, _)| self.consumer.position(it).is_none());
+        self.followed
+            .iter()
+            .filter(is_astray)
+            .map(|it| it.owner)
+            .collect()
+    }
+}
+
+/// What came of a poll.
+pub(super) struct Advance<O> {
+    pub(super) records: usize,
+    /// Owners whose place is no longer in a topic. They are forgotten, and have to be followed anew.
+    pub(super) astray: Vec<O>,
+}
+
+impl<O> Followed<O> {
+    fn take(&mut self, run: &[ConsumerRecord]) -> Result {
+        let mut store = self.store.write();
+        for record in run {
+            if let Some(key) = &record.key {
+                store.restore(key, record.value.as_deref(), record.timestamp)?;
+                self.times.newest = self.times.newest.max(record.timestamp);
+            }
+        }
+        self.times.records_since += run.len();
+        Ok(())
+    }
+}

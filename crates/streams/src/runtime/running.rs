@@ -1,0 +1,181 @@
+//! A task that runs: its queues between the consumer and its processors, and how far it has committed.
+
+use std::time::{Duration, Instant};
+
+use client::{CommittedOffset, Consumer, Offsets, Producer, TopicPartition};
+
+use super::marks::{Checkpoint, time_to_metadata};
+use crate::config::StreamsConfig;
+use crate::error::Result;
+use crate::task::Task;
+use crate::topology::Plan;
+
+/// A partition is paused while so many of its records wait.
+const QUEUE_RECORDS: usize = 1000;
+/// How long one task may keep the others, the commit and the group waiting.
+const SLICE: Duration = Duration::from_millis(20);
+/// The clock is read after at most so many records.
+const STEP_MAX: usize = 256;
+/// A task makes way for the producer when it has so much output.
+const OUTPUT_BYTES: usize = 256 << 10;
+
+/// What is noted of an input beside its queue.
+#[derive(Clone, Default)]
+struct Feed {
+    is_paused: bool,
+    /// Since when neither the queue nor the broker has a record.
+    dry_since: Option<Instant>,
+    /// Where it began, or was committed last; `None` until the consumer knows.
+    place: Option<i64>,
+    is_committed: bool,
+}
+
+pub(super) struct Running {
+    pub(super) task: Task,
+    feeds: Vec<Feed>,
+    /// How many records it takes between two looks at the clock: few, where they are slow.
+    step: usize,
+    /// It has sent records since its last commit.
+    pub(super) has_sent: bool,
+    /// How many of the records that it left out are counted.
+    dropped: u64,
+}
+
+impl Running {
+    pub(super) fn new(task: Task, committed: &Offsets) -> Running {
+        let feeds = task.inputs.iter().map(|input| Feed {
+            is_committed: committed.contains_key(&input.partition),
+            ..Feed::default()
+        });
+        Running {
+            feeds: feeds.collect(),
+            task,
+            step: 1,
+            has_sent: false,
+            dropped: 0,
+        }
+    }
+
+    /// Until it knows where its inputs begin it does nothing: a commit without offsets would not be fenced.
+    pub(super) fn is_placed(&self) -> bool {
+        self.feeds.iter().all(|feed| feed.place.is_some())
+    }
+
+    pub(super) fn has_records(&self) -> bool {
+        self.task.inputs.iter().any(|input| !input.queue.is_empty())
+    }
+
+    pub(super) fn newly_dropped(&mut self) -> u64 {
+        let all = self.task.environment.dropped;
+        all - std::mem::replace(&mut self.dropped, all)
+    }
+
+    /// Says which inputs are not to be waited for.
+    pub(super) fn look_at_inputs(&mut self, consumer: &Consumer, config: &StreamsConfig, now: Instant) {
+        let is_alone = self.feeds.len() == 1;
+        for (input, feed) in self.task.inputs.iter_mut().zip(&mut self.feeds) {
+            if feed.place.is_none() {
+                let first = input.queue.front().map(|record| record.offset);
+                feed.place = first.or_else(|| consumer.position(&input.partition));
+            }
+            input.is_idle = match config.max_task_idle.filter(|_| !is_alone) {
+                None => true,
+                Some(patience) => {
+                    let has_all = consumer.lag(&input.partition) == Some(0);
+                    feed.dry_since =
+                        (has_all && input.queue.is_empty()).then(|| feed.dry_since.unwrap_or(now));
+                    has_all && feed.dry_since.map_or(Duration::ZERO, |since| now - since) >= patience
+                }
+            };
+        }
+    }
+
+    /// Processes for one slice of time at most. Yields how many records.
+    pub(super) fn process(&mut self, wall_clock: i64) -> Result<usize> {
+        let began = Instant::now();
+        let (mut all, mut last) = (0, began);
+        loop {
+            let done = self.task.process(self.step, wall_clock)?;
+            let (now, has_more) = (Instant::now(), done == self.step);
+            if now - last > SLICE / 4 {
+                self.step = self.step.div_ceil(4);
+            } else if has_more {
+                self.step = STEP_MAX.min(self.step * 2);
+            }
+            (all, last) = (all + done, now);
+            let environment = &self.task.environment;
+            if !has_more
+                || now - began > SLICE
+                || environment.wants_commit
+                || environment.output.size() > OUTPUT_BYTES
+            {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// Keeps the queues bounded.
+    pub(super) fn throttle(&mut self, consumer: &mut Consumer) {
+        for (input, feed) in self.task.inputs.iter().zip(&mut self.feeds) {
+            let is_full = input.queue.len() >= QUEUE_RECORDS;
+            match (std::mem::replace(&mut feed.is_paused, is_full), is_full) {
+                (false, true) => consumer.pause(std::slice::from_ref(&input.partition)),
+                (true, false) => consumer.resume(std::slice::from_ref(&input.partition)),
+                _ => {}
+            }
+        }
+    }
+
+    /// Adds what a commit has to say: of a task that has written, all offsets, so that the group judges its owner.
+    pub(super) fn add_offsets(&self, consumer: &Consumer, offsets: &mut Offsets) {
+        let has_written =
+            self.has_sent || self.task.environment.output.len() > 0 || self.task.uncommitted_bytes() > 0;
+        for (input, feed) in self.task.inputs.iter().zip(&self.feeds) {
+            let Some(place) = feed.place else { continue };
+            // The consumer is also behind the markers of transactions, which would look like lag for ever.
+            let next = input
+                .queue
+                .front()
+                .map(|it| it.offset)
+                .or_else(|| consumer.position(&input.partition));
+            let offset = next.or(input.position.map(|(offset, _)| offset)).unwrap_or(place);
+            if has_written || offset != place || !feed.is_committed {
+                let epoch = input.position.filter(|(behind, _)| *behind == offset);
+                let committed = CommittedOffset {
+                    offset,
+                    leader_epoch: epoch.map_or(-1, |(_, epoch)| epoch),
+                    metadata: time_to_metadata(input.time),
+                };
+                offsets.insert(input.partition.clone(), committed);
+            }
+        }
+    }
+
+    /// The cluster has taken the commit: only now do the changes go to the engines.
+    pub(super) fn committed(&mut self, plan: &Plan, offsets: &Offsets, producer: &Producer) -> Result {
+        for (input, feed) in self.task.inputs.iter().zip(&mut self.feeds) {
+            if let Some(committed) = offsets.get(&input.partition) {
+                (feed.place, feed.is_committed) = (Some(committed.offset), true);
+            }
+        }
+        let (index, time) = (
+            self.task.environment.id.partition,
+            self.task.environment.stream_time,
+        );
+        for (id, store) in self.task.stores() {
+            if store.read().uncommitted_bytes() > 0 {
+                let mut checkpoint = Checkpoint::default();
+                if plan.stores[id.0].changelog.is_some() {
+                    checkpoint = Checkpoint::of(store)?;
+                    let written = producer.written_up_to(&TopicPartition::new(store.topic().clone(), index));
+                    let offset = checkpoint.offsets.entry(index).or_default();
+                    *offset = written.unwrap_or_default().max(*offset);
+                }
+                store.write().commit(&checkpoint.encode())?;
+            }
+            store.write().expire(time);
+        }
+        self.has_sent = false;
+        Ok(())
+    }
+}
