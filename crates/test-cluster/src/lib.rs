@@ -76,7 +76,17 @@ impl TestCluster {
         }
         let port = Port::reserve()?;
         let quorum = port.address.to_string();
-        let node = |id: u8, port: Port| Node::start(id, port, &quorum, settings);
+        // Without the topics of the coordinators there are no groups and no transactions.
+        let (copies, in_sync) = (brokers.min(3).to_string(), if brokers < 3 { "1" } else { "2" });
+        let fitting = [
+            ("offsets.topic.replication.factor", copies.as_str()),
+            ("transaction.state.log.replication.factor", &copies),
+            ("transaction.state.log.min.isr", in_sync),
+            ("share.coordinator.state.topic.replication.factor", &copies),
+            ("share.coordinator.state.topic.min.isr", in_sync),
+        ];
+        let settings = [&fitting[..], settings].concat();
+        let node = |id: u8, port: Port| Node::start(id, port, &quorum, &settings);
         let controller = node(0, port)?;
         let brokers = (1..=brokers).map(|id| node(id, Port::reserve()?));
         Ok(TestCluster {
