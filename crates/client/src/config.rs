@@ -91,15 +91,18 @@ settings! {
         group_id: Option<String> = None, "group.id";
         /// The name of a static member, which keeps its partitions over a restart.
         group_instance_id: Option<String> = None, "group.instance.id";
-        /// The group protocol; only the classic one is spoken so far.
+        /// The group protocol. With `consumer` the broker sets the session timeout and the pause between heartbeats, and
+        /// assigns: those three settings have no effect then.
         group_protocol: GroupProtocol = GroupProtocol::Classic, "group.protocol";
+        /// With `group.protocol=consumer`: the broker's assignor, such as `uniform` or `range`; its first when absent.
+        group_remote_assignor: Option<String> = None, "group.remote.assignor";
         /// A member that is silent for this long is out of the group.
         session_timeout: Duration = Duration::from_secs(45), "session.timeout.ms";
         /// The pause between heartbeats.
         heartbeat_interval: Duration = Duration::from_secs(3), "heartbeat.interval.ms";
         /// A member that does not poll for this long leaves the group.
         max_poll_interval: Duration = Duration::from_secs(300), "max.poll.interval.ms";
-        /// How partitions are divided, best first: `range`, `roundrobin`, `cooperative-sticky`, or Java's class names.
+        /// How partitions are divided, best first: `range`, `roundrobin`, `sticky`, `cooperative-sticky`, or Java's classes.
         assignors: Vec<String> = vec!["range".to_owned(), "cooperative-sticky".to_owned()], "partition.assignment.strategy";
         /// Where to begin when the group has no offset.
         auto_offset_reset: OffsetReset = OffsetReset::Latest, "auto.offset.reset";
@@ -132,6 +135,8 @@ settings! {
     pub struct ShareConsumerConfig {
         /// The share group.
         group_id: Option<String> = None, "group.id";
+        /// A member that does not poll for this long leaves the group, until it does.
+        max_poll_interval: Duration = Duration::from_secs(300), "max.poll.interval.ms";
         /// Whether a poll accepts the records of the one before.
         acknowledgement_mode: AcknowledgementMode = AcknowledgementMode::Implicit, "share.acknowledgement.mode";
         /// How `max_poll_records` is meant.
@@ -247,9 +252,11 @@ choices! {
         RecordLimit = "record_limit";
     }
     /// How members of a group and its coordinator agree.
-    GroupProtocol, "`classic` (this client does not speak the protocol of KIP-848 yet)" {
+    GroupProtocol, "`classic` or `consumer`" {
         /// JoinGroup, SyncGroup, Heartbeat; the leader assigns.
         Classic = "classic";
+        /// KIP-848: the broker assigns, and no member waits for all. From Apache Kafka 4.0 on.
+        Consumer = "consumer";
     }
     /// How a key chooses its partition. Records without one stay with a partition for a batch either way.
     KeyHash, "`murmur2_random` or `consistent_random`" {

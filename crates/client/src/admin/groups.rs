@@ -50,10 +50,10 @@ pub struct CommittedOffset {
 
 /// Who commits.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Committer {
-    pub(crate) generation: i32,
-    pub(crate) member_id: String,
-    pub(crate) instance_id: Option<String>,
+struct Committer {
+    generation: i32,
+    member_id: String,
+    instance_id: Option<String>,
 }
 
 impl Committer {
@@ -195,12 +195,23 @@ impl Client {
         &self,
         group: &str,
         partitions: Option<&[TopicPartition]>,
-    ) -> Result<BTreeMap<TopicPartition, CommittedOffset>, ClientError> {
+    ) -> Result<Offsets, ClientError> {
+        self.fetch_offsets_as(&GroupMetadata::outsider(group, None), partitions)
+            .await
+    }
+
+    /// The same as a member, whose epoch a group of KIP-848 checks.
+    pub(crate) async fn fetch_offsets_as(
+        &self,
+        member: &GroupMetadata,
+        partitions: Option<&[TopicPartition]>,
+    ) -> Result<Offsets, ClientError> {
+        let group = member.group_id.as_str();
         let by_topic = partitions.map(by_topic);
         let what = format!("fetching the offsets of group `{group}`");
         self.retry(&what, || async {
             let ids = self.topic_ids(by_topic.iter().flat_map(BTreeMap::keys)).await?;
-            let request = offset_fetch_request(group, by_topic.as_ref(), &ids);
+            let request = offset_fetch_request(member, by_topic.as_ref(), &ids);
             let connection = self.to_coordinator(group).await?;
             let mut version = connection.version::<OffsetFetchRequest>()?;
             // Version 10 names topics by id in the answer; ids of deleted topics would say nothing.
@@ -252,7 +263,7 @@ impl Client {
     }
 
     /// Sends one commit. An error of the whole group fails the call; one of a partition is in the answer.
-    pub(crate) async fn commit_once(
+    async fn commit_once(
         &self,
         group: &str,
         committer: &Committer,
@@ -369,7 +380,7 @@ fn name_of(name: &str, id: Uuid, ids: &BTreeMap<Arc<str>, Uuid>) -> Option<Arc<s
 }
 
 fn offset_fetch_request(
-    group: &str,
+    member: &GroupMetadata,
     topics: Option<&BTreeMap<Arc<str>, Vec<i32>>>,
     ids: &BTreeMap<Arc<str>, Uuid>,
 ) -> OffsetFetchRequest {
@@ -382,11 +393,13 @@ fn offset_fetch_request(
         name: Str::from(&**name),
         partition_indexes: indexes.clone(),
     };
+    let group = member.group_id.as_str();
     OffsetFetchRequest {
         groups: vec![OffsetFetchRequestGroup {
             group_id: group.into(),
             topics: topics.map(|topics| topics.iter().map(in_group).collect()),
-            ..OffsetFetchRequestGroup::default()
+            member_id: (!member.member_id.is_empty()).then(|| member.member_id.as_str().into()),
+            member_epoch: member.generation,
         }],
         group_id: group.into(),
         topics: topics.map(|topics| topics.iter().map(alone).collect()),

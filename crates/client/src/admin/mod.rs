@@ -39,7 +39,6 @@ pub use credentials::{CredentialChange, CredentialDescription};
 pub use elections::{ElectionKind, ElectionOutcomes};
 pub use features::{FeatureChange, FeaturesDescription};
 pub use group_description::{GroupDescription, GroupMember, MemberAssignment};
-pub(crate) use groups::Committer;
 pub use groups::{CommittedOffset, ListedGroup};
 pub use log_dirs::{LogDirDescription, ReplicaLogDirs, ReplicaOnDisk};
 pub use members::MembersToRemove;

@@ -8,6 +8,7 @@ use model::TopicPartition;
 use crate::admin::OffsetSpec;
 use crate::client::Client;
 use crate::config::{ConsumerConfig, OffsetReset};
+use crate::consumer::commits::Identity;
 use crate::consumer::positions::{Place, Position};
 use crate::error::ClientError;
 
@@ -26,6 +27,7 @@ pub(crate) struct Beginnings {
 pub(crate) async fn find(
     client: Client,
     config: ConsumerConfig,
+    identity: Option<Identity>,
     unknown: BTreeMap<TopicPartition, Position>,
 ) -> Result<Beginnings, ClientError> {
     let mut found = Beginnings::default();
@@ -34,8 +36,8 @@ pub(crate) async fn find(
         .filter(|(_, position)| position.place == Place::Committed)
         .map(|(partition, _)| partition.clone())
         .collect();
-    let committed = match &config.group_id {
-        Some(group) if !of_group.is_empty() => client.fetch_offsets(group, Some(&of_group)).await?,
+    let committed = match identity {
+        Some(identity) if !of_group.is_empty() => identity.fetch(&client, &of_group).await?,
         _ => BTreeMap::new(),
     };
     let (mut at_ends, mut at_times) = (BTreeMap::new(), BTreeMap::new());

@@ -1,16 +1,20 @@
 //! The commits of one consumer. One at a time, so that an older one never comes after a newer one; and each to its end,
 //! whether or not somebody still waits for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
-use model::TopicPartition;
-use tokio::time::{Instant, timeout};
+use model::{ErrorCode, TopicPartition};
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
 
-use crate::admin::{CommittedOffset, Committer};
-use crate::aside::Aside;
+use crate::admin::CommittedOffset;
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::member::link::Standing;
 
 /// Of each partition the next offset to read.
 pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
@@ -40,174 +44,256 @@ impl GroupMetadata {
     }
 }
 
+/// What of a member changes while it keeps its partitions. A request that has crossed such a change is sent again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Renewal {
+    Never,
+    Generation,
+    Epoch,
+}
+
+/// In whose name offsets are committed and fetched.
+#[derive(Clone, Debug)]
+pub(crate) struct Identity {
+    pub(super) group: GroupMetadata,
+    life: u64,
+    standing: Option<watch::Receiver<Standing>>,
+    renewal: Renewal,
+}
+
+impl Identity {
+    pub(super) fn outsider(group: &str) -> Identity {
+        let group = GroupMetadata::outsider(group, None);
+        Identity {
+            group,
+            life: 0,
+            standing: None,
+            renewal: Renewal::Never,
+        }
+    }
+
+    pub(super) fn of((life, standing): (u64, watch::Receiver<Standing>), renewal: Renewal) -> Identity {
+        let group = standing.borrow().group.clone();
+        Identity {
+            group,
+            life,
+            standing: Some(standing),
+            renewal,
+        }
+    }
+
+    /// Where the error says that the member is further on, waits to hear how far. False when it has lost its partitions.
+    async fn renew(&mut self, error: &ClientError, deadline: Instant) -> bool {
+        let is_behind = matches!(
+            (self.renewal, error.code()),
+            (Renewal::Epoch, Some(ErrorCode::StaleMemberEpoch))
+                | (
+                    Renewal::Generation,
+                    Some(ErrorCode::IllegalGeneration | ErrorCode::RebalanceInProgress)
+                )
+        );
+        let Some(standing) = self.standing.as_mut().filter(|_| is_behind) else {
+            return false;
+        };
+        let changed = standing.wait_for(|now| now.life != self.life || now.group != self.group);
+        let now = timeout_at(deadline, changed).await.ok().and_then(Result::ok);
+        let Some(group) = now
+            .filter(|now| now.life == self.life)
+            .map(|now| now.group.clone())
+        else {
+            return false;
+        };
+        self.group = group;
+        true
+    }
+
+    async fn commit(mut self, client: &Client, offsets: &Offsets) -> Result<(), ClientError> {
+        let deadline = Instant::now() + client.config().default_api_timeout;
+        loop {
+            match client.commit_offsets(&self.group, offsets).await {
+                Err(error) if self.renew(&error, deadline).await => {}
+                committed => return committed,
+            }
+        }
+    }
+
+    /// What the group has committed of these partitions.
+    pub(super) async fn fetch(
+        mut self,
+        client: &Client,
+        partitions: &[TopicPartition],
+    ) -> Result<Offsets, ClientError> {
+        let deadline = Instant::now() + client.config().default_api_timeout;
+        while self.renewal == Renewal::Epoch && self.group.generation > 0 {
+            let error = match client.fetch_offsets_as(&self.group, Some(partitions)).await {
+                Ok(offsets) => return Ok(offsets),
+                Err(error) => error,
+            };
+            if !matches!(
+                error.code(),
+                Some(ErrorCode::StaleMemberEpoch | ErrorCode::UnknownMemberId)
+            ) {
+                return Err(error);
+            }
+            // That it is lost, the heartbeat tells the consumer. Anybody may look.
+            if !self.renew(&error, deadline).await {
+                break;
+            }
+        }
+        client.fetch_offsets(&self.group.group_id, Some(partitions)).await
+    }
+}
+
+type Outcome = Option<Result<(), ClientError>>;
+
+/// A commit that goes on by itself. Await it for its outcome, or drop it: a failure is logged and counted either way.
+#[derive(Clone, Debug)]
+pub struct PendingCommit(watch::Receiver<Outcome>);
+
+impl PendingCommit {
+    /// How it has ended; `None` while it is under way.
+    pub fn outcome(&self) -> Option<Result<(), ClientError>> {
+        self.0.borrow().clone()
+    }
+}
+
+impl IntoFuture for PendingCommit {
+    type Output = Result<(), ClientError>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    fn into_future(mut self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let ended = self.0.wait_for(Option::is_some).await.ok();
+            // A task that did not come to its end went down with its runtime.
+            ended
+                .and_then(|it| it.clone())
+                .unwrap_or(Err(ClientError::Closed))
+        })
+    }
+}
+
 #[derive(Debug)]
-pub(crate) struct Commits {
+struct Commit {
+    identity: Identity,
+    offsets: Offsets,
+    outcome: watch::Sender<Outcome>,
+}
+
+/// Those that wait behind the one under way; `None` when no task is at work.
+type Queue = Arc<Mutex<Option<VecDeque<Commit>>>>;
+
+#[derive(Debug)]
+pub(super) struct Commits {
     client: Client,
-    group: String,
-    committer: Committer,
-    under_way: Aside<()>,
-    /// What was committed last, or is being committed.
-    last: Offsets,
-    /// Whether that was begun by [`Commits::commit_once`], which has to take its outcome.
-    is_last_try: bool,
+    queue: Queue,
+    /// When this one has ended, all have.
+    last: PendingCommit,
     begun: Instant,
 }
 
 impl Commits {
-    pub(crate) fn new(client: Client, group: String, instance_id: Option<String>) -> Commits {
+    pub(super) fn new(client: Client) -> Commits {
         Commits {
             client,
-            group,
-            committer: Committer {
-                generation: -1,
-                member_id: String::new(),
-                instance_id,
-            },
-            under_way: Aside::default(),
-            last: Offsets::new(),
-            is_last_try: false,
+            queue: Queue::default(),
+            last: PendingCommit(watch::channel(Some(Ok(()))).1),
             begun: Instant::now(),
         }
     }
 
-    pub(crate) fn group_metadata(&self) -> GroupMetadata {
-        GroupMetadata {
-            group_id: self.group.clone(),
-            generation: self.committer.generation,
-            member_id: self.committer.member_id.clone(),
-            group_instance_id: self.committer.instance_id.clone(),
-        }
-    }
-
-    /// Commits as another generation of the group from now on. What was committed before may have been changed since.
-    pub(crate) fn now_as(&mut self, committer: Committer) {
-        self.committer = committer;
-        self.last.clear();
-    }
-
-    /// Commits, after what is under way, and waits for it. When this is dropped, the commit goes on once it has begun.
-    pub(crate) async fn commit(&mut self, offsets: &Offsets) -> Result<(), ClientError> {
-        // Whoever began the one before has its outcome, or did not want it.
-        let _ = self.finish().await;
-        self.begin(offsets.clone(), self.client.config().default_api_timeout);
-        self.finish().await
-    }
-
-    /// Commits unless that was done; a call that was dropped on the way is taken up again.
-    pub(crate) async fn commit_once(&mut self, offsets: Offsets) -> Result<(), ClientError> {
-        // Its own failure stands: calls that are always dropped would otherwise never get to an end.
-        if !self.is_last_try || self.last != offsets {
-            let _ = self.finish().await;
-            // One that has failed is forgotten by now.
-            if self.last != offsets {
-                self.begin(offsets, self.client.config().request_timeout);
-                self.is_last_try = true;
-            }
-        }
-        self.finish().await
-    }
-
-    /// Commits in the background, when the last one began `interval` ago.
-    pub(crate) fn commit_by_the_way(&mut self, interval: Duration, offsets: impl FnOnce() -> Offsets) {
-        if self.begun.elapsed() >= interval && !self.under_way.is_running() {
-            self.begin(offsets(), self.client.config().request_timeout);
-        }
-    }
-
-    fn begin(&mut self, offsets: Offsets, limit: Duration) {
+    /// Commits after what is under way. Those that wait in one name become one, so that they are never many.
+    pub(super) fn begin(&mut self, identity: Identity, mut offsets: Offsets) -> PendingCommit {
         self.begun = Instant::now();
-        self.last.clone_from(&offsets);
-        self.is_last_try = false;
-        if offsets.is_empty() {
-            return;
-        }
-        let (client, group, committer) = (self.client.clone(), self.group.clone(), self.committer.clone());
-        self.under_way.begin(async move {
-            let what = format!("committing the offsets of group `{group}`");
-            let committing = client.retry(&what, || client.commit_once(&group, &committer, &offsets));
-            let outcomes = timeout(limit, committing).await;
-            let outcomes = outcomes.unwrap_or_else(|_| {
-                Err(ClientError::TimedOut {
-                    what: what.as_str().into(),
-                    after: limit,
-                })
-            });
-            let committed = outcomes.and_then(|outcomes| {
-                let failed = |(partition, outcome): (_, Result<(), _>)| Some((partition, outcome.err()?));
-                match outcomes.into_iter().find_map(failed) {
-                    Some((partition, error)) => {
-                        Err(ClientError::broker(format!("committing {partition}"), error))
-                    }
-                    None => Ok(()),
-                }
-            });
-            if let Err(error) = &committed {
-                tracing::debug!(group, %error, "committing");
+        let mut queue = self.queue.lock();
+        let is_idle = queue.is_none();
+        let waiting = queue.get_or_insert_default();
+        match waiting.back_mut() {
+            Some(it) if it.identity.group == identity.group && it.identity.life == identity.life => {
+                it.offsets.append(&mut offsets);
             }
-            committed
-        });
+            _ => {
+                let (outcome, pending) = watch::channel(None);
+                waiting.push_back(Commit {
+                    identity,
+                    offsets,
+                    outcome,
+                });
+                self.last = PendingCommit(pending);
+            }
+        }
+        drop(queue);
+        if is_idle {
+            tokio::spawn(work_off(self.client.clone(), self.queue.clone()));
+        }
+        self.last.clone()
     }
 
-    /// Waits for the one under way.
-    async fn finish(&mut self) -> Result<(), ClientError> {
-        if self.under_way.is_idle() {
-            return Ok(());
+    /// Whether the last one began `interval` ago, and has ended.
+    pub(super) fn is_due(&self, interval: Duration) -> bool {
+        self.begun.elapsed() >= interval && self.last.outcome().is_some()
+    }
+
+    pub(super) fn last(&self) -> PendingCommit {
+        self.last.clone()
+    }
+}
+
+async fn work_off(client: Client, queue: Queue) {
+    let next = || {
+        let mut queue = queue.lock();
+        let next = queue.as_mut()?.pop_front();
+        if next.is_none() {
+            *queue = None;
         }
-        let committed = self.under_way.finished().await;
-        if committed.is_err() {
-            self.last.clear();
+        next
+    };
+    while let Some(Commit {
+        identity,
+        offsets,
+        outcome,
+    }) = next()
+    {
+        let (began, group) = (Instant::now(), identity.group.group_id.clone());
+        let committed = identity.commit(&client, &offsets).await;
+        let labels = [("client_id", client.config().client_id.clone())];
+        match &committed {
+            Ok(()) if offsets.is_empty() => {}
+            Ok(()) => {
+                metrics::counter!("kafka_consumer_commit_total", &labels).increment(1);
+                metrics::histogram!("kafka_consumer_commit_latency_seconds", &labels).record(began.elapsed());
+            }
+            Err(error) => {
+                tracing::warn!(group, %error, "offsets were not committed");
+                metrics::counter!("kafka_consumer_commit_failed_total", &labels).increment(1);
+            }
         }
-        committed
+        outcome.send_replace(Some(committed));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::ClientConfig;
 
-    fn offsets() -> Offsets {
-        let committed = CommittedOffset {
-            offset: 7,
-            leader_epoch: -1,
-            metadata: String::new(),
+    fn standing(generation: i32, life: u64) -> Standing {
+        let group = GroupMetadata {
+            generation,
+            ..GroupMetadata::outsider("g", None)
         };
-        Offsets::from([(TopicPartition::new("t", 0), committed)])
-    }
-
-    /// Where no broker is: each commit ends with an error that may pass.
-    fn commits() -> Commits {
-        let config = ClientConfig {
-            bootstrap_servers: vec!["127.0.0.1:1".to_owned()],
-            request_timeout: Duration::from_millis(10),
-            ..ClientConfig::default()
-        };
-        Commits::new(Client::new(config).unwrap(), "g".to_owned(), None)
+        Standing { group, life }
     }
 
     #[tokio::test]
-    async fn what_was_committed_by_the_way_is_committed_again_only_if_that_failed() {
-        for outcome in [Ok(()), Err(ClientError::Closed)] {
-            let (mut commits, has_failed) = (commits(), outcome.is_err());
-            commits.commit_by_the_way(Duration::ZERO, offsets);
-            commits.under_way.begin(std::future::ready(outcome));
-            let error = commits.commit_once(offsets()).await.err();
-            assert_eq!(error.map(|it| it.is_retriable()), has_failed.then_some(true));
-        }
-    }
-
-    #[tokio::test]
-    async fn a_call_that_was_dropped_ends_with_the_failure_of_its_own_commit() {
-        let mut commits = commits();
-        tokio::select! {
-            biased;
-            _ = commits.commit_once(offsets()) => panic!("it cannot have ended"),
-            () = std::future::ready(()) => {}
-        }
-        commits
-            .under_way
-            .begin(std::future::ready(Err(ClientError::Closed)));
-        let outcome = commits.commit_once(offsets()).await;
-        assert!(matches!(outcome, Err(ClientError::Closed)));
+    async fn a_stale_epoch_is_renewed_only_within_one_life() {
+        let stale = ClientError::broker("committing", ErrorCode::StaleMemberEpoch.into());
+        let deadline = Instant::now() + Duration::from_secs(60);
+        let (member, seen) = watch::channel(standing(3, 0));
+        let mut identity = Identity::of((0, seen), Renewal::Epoch);
+        member.send_replace(standing(4, 0));
+        assert!(!identity.renew(&ClientError::Closed, deadline).await);
+        assert!(identity.renew(&stale, deadline).await);
+        member.send_replace(standing(9, 1));
+        assert!(!identity.renew(&stale, deadline).await);
+        assert_eq!(identity.group.generation, 4);
     }
 }

@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout_at};
 mod assignor;
 mod batch;
 mod beginnings;
+mod classic;
 mod commits;
 mod fetched;
 mod fetcher;
@@ -27,29 +28,28 @@ mod offsets;
 mod positions;
 mod protocol;
 mod receiving;
+mod reconciled;
 mod record;
 mod session;
 mod subscribed;
 
-pub use assignor::{Assignment, Assignor, Member};
+pub use assignor::{Assignment, Assignor, Layout, Member, PartitionAssignor};
 pub use batch::{BorrowedRecord, BorrowedRecords, ConsumerBatch};
-pub use commits::{GroupMetadata, Offsets};
+pub use commits::{GroupMetadata, Offsets, PendingCommit};
 pub use metrics::ConsumerMetrics;
 pub use receiving::RecordStream;
 pub use record::ConsumerRecord;
+pub use subscribed::ConsumerEvent;
 
 use crate::aside::Aside;
 use crate::client::{Client, WhenMissing};
 use crate::config::{ConsumerConfig, OffsetReset};
 use crate::error::ClientError;
-use crate::metadata::Metadata;
-use crate::patience::Patience;
 use beginnings::Beginnings;
-use commits::Commits;
 use fetcher::Fetcher;
 use gathering::{Gathering, UpTo};
-use group::Membership;
 use positions::{Place, Positions};
+use subscribed::Group;
 
 /// What a consumer reads.
 #[derive(Debug)]
@@ -65,6 +65,8 @@ enum Interest {
         matching: Vec<Arc<str>>,
         looked: Option<Instant>,
     },
+    /// The same, by the broker's matching.
+    Regex(String),
 }
 
 /// Reads records.
@@ -75,24 +77,10 @@ pub struct Consumer {
     interest: Interest,
     positions: Positions,
     fetcher: Fetcher,
-    membership: Option<Membership>,
-    commits: Option<Commits>,
-    is_cooperative: bool,
-    /// What the group gave it, until it has taken that over.
-    assigned: Option<Vec<TopicPartition>>,
-    /// It has to join the group, again or for the first time, once it has committed.
-    has_to_join: bool,
+    group: Group,
     /// The look for where to begin, and when there may be another one.
     beginnings: Aside<Beginnings>,
     look_again: Instant,
-    /// The look for topics that match a pattern.
-    all_topics: Aside<Arc<Metadata>>,
-    /// Since when it has no partitions of its group.
-    idle_since: Instant,
-    /// It is a member, and has nothing to read.
-    without_partitions: Option<Patience>,
-    /// Why the group takes this consumer no more: every later poll says so again.
-    failure: Option<ClientError>,
 }
 
 impl Consumer {
@@ -103,47 +91,24 @@ impl Consumer {
 
     /// A consumer that reads nothing yet; must be made inside a tokio runtime.
     pub fn new(client: Client, config: ConsumerConfig) -> Result<Consumer, ClientError> {
-        let named = config.assignors.iter().map(|name| {
-            Assignor::by_name(name).ok_or_else(|| {
-                ClientError::refused(format!(
-                    "there is no assignor `{name}`; there are range, roundrobin and cooperative-sticky"
-                ))
-            })
-        });
-        let assignors: Vec<Assignor> = named.collect::<Result<_, _>>()?;
-        let is_cooperative =
-            !assignors.is_empty() && assignors.iter().all(|assignor| assignor.is_cooperative());
-        let membership = config
-            .group_id
-            .clone()
-            .map(|group| Membership::start(client.clone(), group, config.clone(), assignors));
         Ok(Consumer {
             fetcher: Fetcher::new(client.clone(), config.clone()),
-            commits: config
-                .group_id
-                .clone()
-                .map(|group| Commits::new(client.clone(), group, config.group_instance_id.clone())),
+            group: Group::new(&client, &config)?,
             client,
             config,
             interest: Interest::Nothing,
             positions: Positions::default(),
-            membership,
-            is_cooperative,
-            assigned: None,
-            has_to_join: false,
             beginnings: Aside::default(),
             look_again: Instant::now(),
-            all_topics: Aside::default(),
-            idle_since: Instant::now(),
-            without_partitions: None,
-            failure: None,
         })
     }
 
-    /// Reads these partitions, whatever other consumers read.
+    /// Reads these partitions, whatever other consumers read. One that had subscribed leaves its group.
     pub fn assign(&mut self, partitions: &[TopicPartition]) {
+        if self.interest.is_subscription() {
+            self.withdraw();
+        }
         self.interest = Interest::Assigned;
-        (self.assigned, self.has_to_join) = (None, false);
         self.positions.assign(partitions);
     }
 
@@ -204,23 +169,47 @@ impl Consumer {
         gathering: &mut impl Gathering,
         timeout: Duration,
     ) -> Result<(), ClientError> {
-        const FAR: Duration = Duration::from_secs(365 * 86_400);
-        let deadline = Instant::now() + timeout.min(FAR);
+        let deadline = deadline_after(timeout);
+        while self.gather(gathering, deadline).await?.is_some() {}
+        Ok(())
+    }
+
+    /// As [`Consumer::poll`], but also tells when partitions come and go, so that the application can act at that moment,
+    /// with calls that wait. The rebalance goes on with the next call, for which there is `max.poll.interval.ms`.
+    /// Dropping it loses neither records nor events; the other ways to read pass over the events.
+    ///
+    /// ```no_run
+    /// # use gracchus_client::{ClientError, Consumer, ConsumerEvent};
+    /// # async fn read(mut consumer: Consumer) -> Result<(), ClientError> {
+    /// loop {
+    ///     match consumer.next_event(std::time::Duration::from_secs(1)).await? {
+    ///         ConsumerEvent::Records(records) => println!("{} records", records.len()),
+    ///         ConsumerEvent::Revoking(_) => consumer.commit().await?,
+    ///         ConsumerEvent::Assigned(_) | ConsumerEvent::Lost(_) => {}
+    ///     }
+    /// }
+    /// # }
+    /// ```
+    pub async fn next_event(&mut self, timeout: Duration) -> Result<ConsumerEvent, ClientError> {
+        let mut records = UpTo::new(self.config.max_poll_records);
+        let change = self.gather(&mut records, deadline_after(timeout)).await?;
+        Ok(change.unwrap_or(ConsumerEvent::Records(records.items)))
+    }
+
+    /// Gathers records, or yields a change of its partitions and gathers none.
+    async fn gather(
+        &mut self,
+        gathering: &mut impl Gathering,
+        deadline: Instant,
+    ) -> Result<Option<ConsumerEvent>, ClientError> {
         // Who polls without end must let the tasks have their turn on the same thread.
         tokio::task::coop::consume_budget().await;
         loop {
             self.fetcher.disturb();
-            if let Some(membership) = &self.membership {
-                membership.note_poll();
-            }
             match timeout_at(deadline, self.follow_group()).await {
-                Ok(followed) => followed?,
-                Err(_) => return Ok(()),
-            }
-            if let Some(patience) = &mut self.without_partitions {
-                patience.failed(&ClientError::refused(
-                    "its other members have them all, or its topics are not there",
-                ));
+                Ok(Ok(None)) => {}
+                Ok(change) => return change,
+                Err(_) => return Ok(None),
             }
             // A poll without time never waits, and must get on all the same.
             if !self.beginnings.is_idle() && !self.beginnings.is_running() {
@@ -237,17 +226,17 @@ impl Consumer {
             // The positions move behind the records: an await after this would lose them with the future.
             let has_moved = self.fetcher.drain(gathering, &mut self.positions)?;
             if gathering.count() > 0 {
-                return Ok(());
+                return Ok(None);
             }
             // Answers without a record to show have made room.
             self.fetcher.send_fetches(&mut self.positions);
             if has_moved {
-                return Ok(());
+                return Ok(None);
             }
             self.check_denials()?;
             if Instant::now() >= deadline {
                 tokio::task::yield_now().await;
-                return Ok(());
+                return Ok(None);
             }
             self.wait(deadline).await?;
         }
@@ -273,16 +262,8 @@ impl Consumer {
             _ if is_settled => deadline,
             _ => deadline.min(Instant::now() + pause),
         };
-        let event = async {
-            match &mut self.membership {
-                Some(membership) => membership.events.recv().await,
-                None => std::future::pending().await,
-            }
-        };
         tokio::select! {
-            event = event => if let Some(event) = event {
-                self.note(event);
-            },
+            event = self.group.next() => self.note(event),
             found = self.beginnings.finished() => self.begin_at(found)?,
             received = self.fetcher.receive(&mut self.positions) => received?,
             () = tokio::time::sleep_until(until) => {}
@@ -298,7 +279,8 @@ impl Consumer {
         let unknown = self.positions.unknown();
         if !unknown.is_empty() {
             let (client, config) = (self.client.clone(), self.config.clone());
-            self.beginnings.begin(beginnings::find(client, config, unknown));
+            self.beginnings
+                .begin(beginnings::find(client, config, self.identity(), unknown));
         }
     }
 
@@ -334,4 +316,9 @@ impl Consumer {
             .map(|partition| TopicPartition::new(topic.name.clone(), partition.index))
             .collect())
     }
+}
+
+fn deadline_after(timeout: Duration) -> Instant {
+    const FAR: Duration = Duration::from_secs(365 * 86_400);
+    Instant::now() + timeout.min(FAR)
 }

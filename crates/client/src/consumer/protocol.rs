@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use model::TopicPartition;
 use wire::internal::consumer_protocol::{
     self as wire_protocol, ConsumerProtocolAssignment, ConsumerProtocolSubscription,
@@ -59,14 +59,15 @@ pub(crate) fn subscription(
     topics: &[Arc<str>],
     owned: &[TopicPartition],
     generation: i32,
+    user_data: Option<Bytes>,
+    rack: Option<&str>,
 ) -> Result<Bytes, EncodeError> {
     encode(&ConsumerProtocolSubscription {
         topics: topics.iter().map(|topic| Str::from(&**topic)).collect(),
-        // Where Java's cooperative assignor looked for the generation before there was a field for it.
-        user_data: Some(Bytes::copy_from_slice(&generation.to_be_bytes())),
+        user_data,
         owned_partitions: grouped(owned),
         generation_id: generation,
-        rack_id: None,
+        rack_id: rack.map(Str::from),
     })
 }
 
@@ -83,6 +84,8 @@ pub(crate) fn member(joined: &JoinGroupResponseMember) -> Result<Member, DecodeE
             .collect(),
         owned: flat(&subscription.owned_partitions),
         generation: subscription.generation_id,
+        rack: subscription.rack_id.as_ref().map(ToString::to_string),
+        user_data: subscription.user_data,
     })
 }
 
@@ -103,9 +106,49 @@ pub(crate) fn assigned(bytes: Bytes) -> Result<Vec<TopicPartition>, DecodeError>
     Ok(flat(&assignment.assigned_partitions))
 }
 
+/// What a member of the eager sticky assignor had, and since when. These bytes have no version before them.
+pub(crate) fn sticky_data(partitions: &[TopicPartition], generation: i32) -> Option<Bytes> {
+    let topics = grouped(partitions);
+    let mut bytes = BytesMut::new();
+    bytes.put_i32(topics.len().try_into().ok()?);
+    for topic in topics {
+        bytes.put_i16(topic.topic.len().try_into().ok()?);
+        bytes.put_slice(topic.topic.as_bytes());
+        bytes.put_i32(topic.partitions.len().try_into().ok()?);
+        topic.partitions.iter().for_each(|index| bytes.put_i32(*index));
+    }
+    bytes.put_i32(generation);
+    Some(bytes.freeze())
+}
+
+/// The reverse; the first members of this kind wrote no generation.
+pub(crate) fn read_sticky_data(mut bytes: &[u8]) -> Option<(Vec<TopicPartition>, i32)> {
+    let mut partitions = Vec::new();
+    for _ in 0..bytes.try_get_i32().ok()? {
+        let length = bytes.try_get_u16().ok()?;
+        let topic: Arc<str> = str::from_utf8(bytes.split_off(..usize::from(length))?)
+            .ok()?
+            .into();
+        for _ in 0..bytes.try_get_i32().ok()? {
+            partitions.push(TopicPartition::new(topic.clone(), bytes.try_get_i32().ok()?));
+        }
+    }
+    Some((partitions, bytes.try_get_i32().unwrap_or(-1)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn what_a_sticky_member_had_is_written_as_java_does() {
+        let had = vec![TopicPartition::new("a", 2)];
+        let bytes = [0, 0, 0, 1, 0, 1, b'a', 0, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0, 7];
+        assert_eq!(sticky_data(&had, 7).unwrap(), &bytes[..]);
+        assert_eq!(read_sticky_data(&bytes), Some((had.clone(), 7)));
+        assert_eq!(read_sticky_data(&bytes[..15]), Some((had, -1)));
+        assert_eq!(read_sticky_data(&bytes[..14]), None);
+    }
 
     #[test]
     fn a_subscription_reaches_the_leader_whole() {
@@ -113,12 +156,13 @@ mod tests {
         let joined = JoinGroupResponseMember {
             member_id: "m".into(),
             group_instance_id: Some("i".into()),
-            metadata: subscription(&["a".into(), "b".into()], &owned, 4).unwrap(),
+            metadata: subscription(&["a".into(), "b".into()], &owned, 4, None, Some("r")).unwrap(),
         };
         let member = member(&joined).unwrap();
         assert_eq!(member.topics.len(), 2);
         assert_eq!((member.owned.as_slice(), member.generation), (&owned[..], 4));
         assert_eq!(member.instance_id.as_deref(), Some("i"));
+        assert_eq!(member.rack.as_deref(), Some("r"));
     }
 
     #[test]

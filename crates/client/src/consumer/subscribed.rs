@@ -1,4 +1,6 @@
 //! The consumer as a member of a group: subscribing, taking partitions over and giving them up, committing.
+//!
+//! Each step of a rebalance is noted as done in the moment it is, so that a poll may be dropped between any two.
 
 use std::sync::Arc;
 
@@ -6,235 +8,537 @@ use model::TopicPartition;
 use regex::Regex;
 use tokio::time::Instant;
 
-use super::group::{GroupEvent, Membership, Wish};
+use super::assignor::{Assignor, Assignors, PartitionAssignor};
+use super::commits::{Commits, Identity};
+use super::group::{GroupEvent, Membership, Partitions, Subscription};
 use super::positions::Positions;
-use super::{Consumer, Interest, Offsets};
+use super::{Consumer, ConsumerRecord, GroupMetadata, Interest, Offsets, PendingCommit};
 use crate::admin::CommittedOffset;
+use crate::aside::Aside;
+use crate::client::Client;
+use crate::config::{ConsumerConfig, GroupProtocol};
 use crate::error::ClientError;
+use crate::metadata::Metadata;
 use crate::patience::Patience;
 
-impl Consumer {
-    /// Reads a share of these topics, together with the other members of the group. The next poll joins it.
-    pub fn subscribe(&mut self, topics: &[String]) -> Result<(), ClientError> {
-        self.membership()?;
-        self.interest = Interest::Topics(topics.iter().map(|topic| Arc::from(topic.as_str())).collect());
-        self.idle_since = Instant::now();
-        self.has_to_join = true;
-        Ok(())
+/// What [`Consumer::next_event`] brings. No list of partitions is empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConsumerEvent {
+    /// Records, as [`Consumer::poll`] gives them; none when the time is over.
+    Records(Vec<ConsumerRecord>),
+    /// These partitions go with the next call, and are this consumer's until then: finish with their records, and commit.
+    Revoking(Vec<TopicPartition>),
+    /// These partitions have come, and nothing of them is fetched yet: the moment to seek or to pause.
+    Assigned(Vec<TopicPartition>),
+    /// These partitions are gone without notice, and others may be reading them: it is too late to commit.
+    Lost(Vec<TopicPartition>),
+}
+
+/// All that a consumer has to do with its group.
+#[derive(Debug)]
+pub(super) struct Group {
+    assignors: Assignors,
+    /// From the first poll after subscribing.
+    membership: Option<Membership>,
+    /// The end of the last membership, which the next one waits for.
+    leaving: Aside<()>,
+    commits: Commits,
+    share: Share,
+    /// The look for topics that match a pattern.
+    all_topics: Aside<Arc<Metadata>>,
+    /// Since when it has no partitions of its group.
+    idle_since: Instant,
+}
+
+/// Where one membership stands.
+#[derive(Debug, Default)]
+struct Share {
+    held: Partitions,
+    /// What the group wants it to have, and whether that has yet to be compared with what it has.
+    target: Partitions,
+    is_unreconciled: bool,
+    /// What the application was told that it has to give up.
+    revoking: Vec<TopicPartition>,
+    /// What it has yet to be told that it has lost.
+    lost: Vec<TopicPartition>,
+    /// The last commit before partitions go.
+    parting: Option<PendingCommit>,
+    /// It has to join the group, again or for the first time.
+    has_to_join: bool,
+    /// When the rebalance began that is under way.
+    began: Option<Instant>,
+    /// It is a member, and has nothing to read.
+    without_partitions: Option<Patience>,
+    /// Why the group takes this consumer no more: every later poll says so again.
+    failure: Option<ClientError>,
+}
+
+impl Group {
+    pub(super) fn new(client: &Client, config: &ConsumerConfig) -> Result<Group, ClientError> {
+        if config.group_remote_assignor.is_some() && config.group_protocol == GroupProtocol::Classic {
+            return Err(ClientError::refused(
+                "group.remote.assignor takes group.protocol=consumer; a classic group has partition.assignment.strategy",
+            ));
+        }
+        let named = config.assignors.iter().map(|name| match Assignor::by_name(name) {
+            Some(assignor) => Ok(Arc::new(assignor) as Arc<dyn PartitionAssignor>),
+            None => Err(ClientError::refused(format!(
+                "there is no assignor `{name}`; there are range, roundrobin, sticky and cooperative-sticky"
+            ))),
+        });
+        Ok(Group {
+            assignors: named.collect::<Result<_, _>>()?,
+            membership: None,
+            leaving: Aside::default(),
+            commits: Commits::new(client.clone()),
+            share: Share::default(),
+            all_topics: Aside::default(),
+            idle_since: Instant::now(),
+        })
     }
 
-    /// Reads a share of all topics whose whole name matches, those made later included. The next poll joins the group.
+    /// Waits for word from the group, which is for [`Consumer::note`].
+    pub(super) async fn next(&mut self) -> GroupEvent {
+        match &mut self.membership {
+            Some(membership) => membership.next().await,
+            None => std::future::pending().await,
+        }
+    }
+}
+
+impl Interest {
+    pub(super) fn is_subscription(&self) -> bool {
+        !matches!(self, Interest::Nothing | Interest::Assigned)
+    }
+
+    fn covers(&self, topic: &Arc<str>) -> bool {
+        match self {
+            Interest::Topics(topics) => topics.contains(topic),
+            Interest::Pattern { pattern, .. } => pattern.is_match(topic),
+            Interest::Regex(_) | Interest::Nothing | Interest::Assigned => true,
+        }
+    }
+
+    fn subscription(&self) -> Subscription {
+        let (topics, regex) = match self {
+            Interest::Topics(topics) | Interest::Pattern { matching: topics, .. } => {
+                (topics.clone(), String::new())
+            }
+            Interest::Regex(regex) => (Vec::new(), regex.clone()),
+            Interest::Nothing | Interest::Assigned => (Vec::new(), String::new()),
+        };
+        Subscription { topics, regex }
+    }
+}
+
+impl Consumer {
+    /// Reads a share of these topics, in place of what it has read so far, together with the other members of the group.
+    /// The next poll joins it. Fails without `group.id`.
+    pub fn subscribe(&mut self, topics: &[String]) -> Result<(), ClientError> {
+        self.take_interest(Interest::Topics(
+            topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
+        ))
+    }
+
+    /// Reads a share of all topics whose whole name matches, but the broker's own. For those made later it lists all
+    /// topics every `metadata.max.age.ms`. The next poll joins the group.
     pub fn subscribe_pattern(&mut self, pattern: &str) -> Result<(), ClientError> {
-        self.membership()?;
         let pattern = Regex::new(&format!("^(?:{pattern})$")).map_err(|error| {
             ClientError::refused(format!("`{pattern}` is no regular expression: {error}"))
         })?;
-        self.interest = Interest::Pattern {
+        self.take_interest(Interest::Pattern {
             pattern,
             matching: Vec::new(),
             looked: None,
-        };
-        self.idle_since = Instant::now();
+        })
+    }
+
+    /// The same, but the broker matches, by the syntax of RE2/J, and so finds new topics sooner. Takes
+    /// `group.protocol=consumer`; of an expression that is none the next polls tell.
+    pub fn subscribe_regex(&mut self, regex: &str) -> Result<(), ClientError> {
+        if self.is_classic() || regex.is_empty() {
+            return Err(ClientError::refused(
+                "a broker matches topics only with group.protocol=consumer and an expression; use subscribe_pattern",
+            ));
+        }
+        self.take_interest(Interest::Regex(regex.to_owned()))
+    }
+
+    fn take_interest(&mut self, interest: Interest) -> Result<(), ClientError> {
+        if self.config.group_id.is_none() {
+            return Err(ClientError::refused("subscribing takes a group; set group.id"));
+        }
+        if !self.interest.is_subscription() {
+            self.positions.assign(&[]);
+            self.group.idle_since = Instant::now();
+        }
+        let share = &mut self.group.share;
+        let is_same = matches!((&self.interest, &interest), (Interest::Topics(old), Interest::Topics(new)) if old == new);
+        if !is_same {
+            share.has_to_join = true;
+            share.is_unreconciled |= !share.target.is_empty();
+        }
+        self.interest = interest;
         Ok(())
     }
 
+    /// Has a classic group divide partitions by these, the best first, in place of `partition.assignment.strategy`.
+    /// Fails once the consumer has subscribed, or with `group.protocol=consumer`.
+    pub fn set_assignors(&mut self, assignors: Vec<Arc<dyn PartitionAssignor>>) -> Result<(), ClientError> {
+        if self.interest.is_subscription() || !self.is_classic() || assignors.is_empty() {
+            return Err(ClientError::refused(
+                "at least one assignor is set before subscribing, with group.protocol=classic",
+            ));
+        }
+        self.group.assignors = assignors.into();
+        Ok(())
+    }
+
+    /// Reads nothing any more: commits where it commits by itself, gives up all partitions without an event, and leaves
+    /// the group. The error is that of the commit. When this is dropped, all of it goes on.
+    pub async fn unsubscribe(&mut self) -> Result<(), ClientError> {
+        let parting = self.withdraw();
+        self.finish_leaving().await;
+        // Whoever began it has its outcome, or did not want it.
+        let _ = self.group.commits.last().await;
+        match parting {
+            Some(commit) => commit.await,
+            None => Ok(()),
+        }
+    }
+
+    /// [`Consumer::unsubscribe`] for good. It waits for the commits that are under way.
+    pub async fn close(mut self) -> Result<(), ClientError> {
+        self.unsubscribe().await
+    }
+
+    /// Has the next poll join a classic group again, as when an assignor's user data has changed. The group rebalances if
+    /// this is its leader or says something new. Where the broker assigns, this does nothing.
+    pub fn enforce_rebalance(&mut self) {
+        self.group.share.has_to_join |= self.is_classic() && self.interest.is_subscription();
+    }
+
     /// Who it is in its group, for a producer that commits offsets in a transaction; `None` without `group.id`.
-    pub fn group_metadata(&self) -> Option<super::GroupMetadata> {
-        self.commits.as_ref().map(super::Commits::group_metadata)
+    pub fn group_metadata(&self) -> Option<GroupMetadata> {
+        self.identity().map(|identity| identity.group)
     }
 
-    fn membership(&self) -> Result<&Membership, ClientError> {
-        self.membership
-            .as_ref()
-            .ok_or_else(|| ClientError::refused("subscribing takes a group; set group.id"))
+    /// Commits the positions of all partitions, and waits until that is done. When this is dropped, the commit goes on.
+    pub async fn commit(&mut self) -> Result<(), ClientError> {
+        self.commit_in_background()?.await
     }
 
-    fn wish(&self, topics: Vec<Arc<str>>) -> Wish {
-        let owned = if self.is_cooperative {
-            self.positions.keys()
-        } else {
-            Vec::new()
-        };
-        Wish { topics, owned }
+    /// Commits these offsets: of each partition the next one to read. When this is dropped, the commit goes on.
+    pub async fn commit_offsets(&mut self, offsets: &Offsets) -> Result<(), ClientError> {
+        self.commit_offsets_in_background(offsets.clone())?.await
+    }
+
+    /// Begins to commit the positions of all partitions. Commits keep their order, those that wait for their turn become
+    /// one request with one outcome, and no partition is given up before they have ended. Fails without `group.id`.
+    pub fn commit_in_background(&mut self) -> Result<PendingCommit, ClientError> {
+        self.commit_offsets_in_background(offsets_of(&self.positions))
+    }
+
+    /// The same with these offsets.
+    pub fn commit_offsets_in_background(&mut self, offsets: Offsets) -> Result<PendingCommit, ClientError> {
+        let identity = self.identity().ok_or_else(without_group)?;
+        Ok(self.group.commits.begin(identity, offsets))
+    }
+
+    /// What the group has committed of these partitions, whoever has them, once this consumer's own commits and any open
+    /// transactions have ended. Those without an offset are left out.
+    pub async fn committed(&self, partitions: &[TopicPartition]) -> Result<Offsets, ClientError> {
+        let identity = self.identity().ok_or_else(without_group)?;
+        let _ = self.group.commits.last().await;
+        identity.fetch(&self.client, partitions).await
+    }
+
+    pub(super) fn identity(&self) -> Option<Identity> {
+        match &self.group.membership {
+            Some(membership) => Some(membership.identity()),
+            None => self.config.group_id.as_deref().map(Identity::outsider),
+        }
+    }
+
+    fn is_classic(&self) -> bool {
+        self.config.group_protocol == GroupProtocol::Classic
+    }
+
+    /// Whether it gives up all that it has before it joins.
+    fn is_eager(&self) -> bool {
+        self.is_classic() && !self.group.assignors.iter().all(|it| it.is_cooperative())
+    }
+
+    /// Commits in the background when it is time to.
+    pub(super) fn commit_by_the_way(&mut self) {
+        if self.config.enable_auto_commit
+            && self.config.group_id.is_some()
+            && self.group.commits.is_due(self.config.auto_commit_interval)
+        {
+            self.commit_by_itself();
+        }
+    }
+
+    fn commit_by_itself(&mut self) -> Option<PendingCommit> {
+        self.config
+            .enable_auto_commit
+            .then(|| self.commit_in_background().ok())?
+    }
+
+    /// Before partitions go to another member, it must know how far this one came.
+    async fn commit_before_giving_up(&mut self) {
+        if self.group.share.parting.is_none() {
+            self.group.share.parting = self.commit_by_itself();
+        }
+        // A failure is in the log, and means that the next owner reads some records again.
+        let _ = self.group.commits.last().await;
+        self.group.share.parting = None;
+    }
+
+    /// Lets go of everything at once, and leaves in a task once all commits have ended. Yields the last automatic one.
+    pub(super) fn withdraw(&mut self) -> Option<PendingCommit> {
+        let parting = self.commit_by_itself();
+        self.interest = Interest::Nothing;
+        self.positions.assign(&[]);
+        self.group.share = Share::default();
+        if let Some(membership) = self.group.membership.take() {
+            self.count_partitions("kafka_consumer_partitions_revoked_total", 0);
+            let commits = self.group.commits.last();
+            self.group.leaving.begin(async move {
+                let _ = commits.await;
+                membership.leave().await;
+                Ok(())
+            });
+        }
+        parting
+    }
+
+    async fn finish_leaving(&mut self) {
+        if !self.group.leaving.is_idle() {
+            // It fails only with its runtime.
+            let _ = self.group.leaving.finished().await;
+        }
     }
 
     /// Notes what the group says; [`Consumer::follow_group`] does it.
     pub(super) fn note(&mut self, event: GroupEvent) {
+        let share = &mut self.group.share;
+        share.began.get_or_insert_with(Instant::now);
         match event {
-            GroupEvent::RebalanceNeeded => self.has_to_join = true,
-            GroupEvent::Assigned {
-                committer,
-                partitions,
-            } => {
-                if let Some(commits) = &mut self.commits {
-                    commits.now_as(committer);
-                }
-                self.assigned = Some(partitions);
-            }
+            GroupEvent::RebalanceNeeded => share.has_to_join = true,
+            GroupEvent::Assigned(target) => (share.target, share.is_unreconciled) = (target, true),
             GroupEvent::Lost => {
-                self.assigned = None;
-                self.give_up_all();
-                self.has_to_join = true;
+                self.lose_all();
+                self.group.share.has_to_join = true;
             }
-            GroupEvent::Failed(error) => self.failure = Some(error),
+            GroupEvent::Failed(error) => {
+                share.failure = Some(error);
+                self.lose_all();
+            }
         }
     }
 
-    /// Does what the group asks for, and looks for new topics. Each step is noted as done in the moment it is.
-    pub(super) async fn follow_group(&mut self) -> Result<(), ClientError> {
-        while let Some(membership) = &mut self.membership
-            && let Ok(event) = membership.events.try_recv()
-        {
+    fn lose_all(&mut self) {
+        let share = &mut self.group.share;
+        let lost = std::mem::take(&mut share.held);
+        let count = lost.len();
+        share.lost.extend(lost.into_keys());
+        (share.target, share.is_unreconciled) = (Partitions::new(), false);
+        (share.revoking, share.parting) = (Vec::new(), None);
+        self.hold();
+        self.count_partitions("kafka_consumer_partitions_lost_total", count);
+    }
+
+    /// Does what the group asks for, and looks for new topics, as far as the next thing that the application is to hear.
+    pub(super) async fn follow_group(&mut self) -> Result<Option<ConsumerEvent>, ClientError> {
+        if !self.interest.is_subscription() {
+            return Ok(None);
+        }
+        while let Some(event) = self.group.membership.as_mut().and_then(Membership::try_next) {
             self.note(event);
         }
-        if let Some(failure) = &self.failure {
+        let share = &mut self.group.share;
+        if !share.lost.is_empty() {
+            return Ok(Some(ConsumerEvent::Lost(std::mem::take(&mut share.lost))));
+        }
+        if let Some(failure) = &share.failure {
             return Err(failure.clone());
         }
-        self.take_over().await;
-        self.match_topics().await?;
-        if self.has_to_join {
-            self.commit_before_giving_up().await;
-            if !self.is_cooperative {
-                self.give_up_all();
-            }
-            self.join().await;
-            self.has_to_join = false;
+        if let Some(patience) = &mut share.without_partitions {
+            patience.failed(&ClientError::refused(
+                "its other members have them all, or its topics are not there",
+            ));
         }
-        Ok(())
+        if !share.revoking.is_empty() {
+            self.commit_before_giving_up().await;
+            self.give_up();
+        }
+        if let Some(event) = self.reconcile() {
+            return Ok(Some(event));
+        }
+        let is_known = self.match_topics().await?;
+        let is_joining = self.group.membership.as_ref().is_some_and(Membership::is_joining);
+        // One join at a time: the next one says what the last one has brought.
+        if !self.group.share.has_to_join || is_joining || !is_known {
+            // Records may follow, which such a commit has not.
+            self.group.share.parting = None;
+            return Ok(None);
+        }
+        Ok(self.join().await)
     }
 
-    /// Takes over the partitions that the group gave it, and gives up the others.
-    async fn take_over(&mut self) {
-        let Some(partitions) = &self.assigned else {
-            return;
-        };
-        let held = self.positions.keys();
-        let gives_up = held.iter().any(|held| !partitions.contains(held));
-        if gives_up {
+    async fn join(&mut self) -> Option<ConsumerEvent> {
+        self.group.share.began.get_or_insert_with(Instant::now);
+        if self.is_eager() {
+            let share = &mut self.group.share;
+            share.target.clear();
+            if !share.held.is_empty() {
+                share.revoking = share.held.keys().cloned().collect();
+                return Some(ConsumerEvent::Revoking(share.revoking.clone()));
+            }
+        } else if self.is_classic() && !self.group.share.held.is_empty() {
+            // It may be lost on the way, and commits are refused for a part of it.
             self.commit_before_giving_up().await;
         }
-        let partitions = self.assigned.take().unwrap_or_default();
-        if self.positions.is_empty() && !partitions.is_empty() {
-            self.fetcher.metrics.joined(self.idle_since.elapsed());
+        self.finish_leaving().await;
+        let (group, wanted) = (&mut self.group, self.interest.subscription());
+        match &mut group.membership {
+            Some(membership) => membership.join(wanted, &group.share.held),
+            none => {
+                *none = Some(Membership::start(
+                    &self.client,
+                    &self.config,
+                    &group.assignors,
+                    wanted,
+                ))
+            }
         }
-        self.positions.assign(&partitions);
-        match self.without_partitions.take() {
-            Some(patience) if !partitions.is_empty() => patience.succeeded(),
-            None if partitions.is_empty() => {
+        group.share.has_to_join = false;
+        None
+    }
+
+    fn give_up(&mut self) {
+        let revoked = std::mem::take(&mut self.group.share.revoking);
+        for partition in &revoked {
+            self.group.share.held.remove(partition);
+        }
+        self.hold();
+        self.count_partitions("kafka_consumer_partitions_revoked_total", revoked.len());
+        // In a classic group it goes to its new owner in the next round.
+        self.group.share.has_to_join |= self.is_classic();
+    }
+
+    /// One step towards the target: first what has to go, then what comes.
+    fn reconcile(&mut self) -> Option<ConsumerEvent> {
+        if !self.group.share.is_unreconciled {
+            return None;
+        }
+        let is_classic = self.is_classic();
+        let share = &mut self.group.share;
+        let mut wanted = share.target.clone();
+        wanted.retain(|partition, _| self.interest.covers(&partition.topic));
+        if is_classic {
+            // What a join does not name as its own may go to anybody.
+            share.target.clone_from(&wanted);
+        }
+        let gone = share
+            .held
+            .iter()
+            .filter(|(partition, id)| wanted.get(partition) != Some(id));
+        share.revoking = gone.map(|(partition, _)| partition.clone()).collect();
+        if !share.revoking.is_empty() {
+            return Some(ConsumerEvent::Revoking(share.revoking.clone()));
+        }
+        let come: Vec<TopicPartition> = wanted
+            .keys()
+            .filter(|it| !share.held.contains_key(it))
+            .cloned()
+            .collect();
+        if share.held.is_empty() && !come.is_empty() {
+            self.fetcher.metrics.joined(self.group.idle_since.elapsed());
+        }
+        match share.without_partitions.take() {
+            Some(patience) if !wanted.is_empty() => patience.succeeded(),
+            None if wanted.is_empty() => {
                 let group = self.config.group_id.as_deref().unwrap_or_default();
-                self.without_partitions = Some(Patience::new(format!("partitions of group `{group}`")));
+                share.without_partitions = Some(Patience::new(format!("partitions of group `{group}`")));
             }
-            still => self.without_partitions = still,
+            still => share.without_partitions = still,
         }
-        // What was given up goes to its new owner in the next round.
-        self.has_to_join |= gives_up && self.is_cooperative;
+        (share.held, share.is_unreconciled) = (wanted, false);
+        if let Some(began) = share.began.take() {
+            let labels = [("client_id", self.client.config().client_id.clone())];
+            metrics::counter!("kafka_consumer_rebalance_total", &labels).increment(1);
+            metrics::histogram!("kafka_consumer_rebalance_latency_seconds", &labels).record(began.elapsed());
+        }
+        self.hold();
+        self.count_partitions("kafka_consumer_partitions_assigned_total", come.len());
+        (!come.is_empty()).then_some(ConsumerEvent::Assigned(come))
     }
 
-    fn give_up_all(&mut self) {
-        if !self.positions.is_empty() {
-            self.idle_since = Instant::now();
+    /// Reads what it holds and nothing else, and tells the group so.
+    fn hold(&mut self) {
+        let group = &mut self.group;
+        let held = &group.share.held;
+        if held.is_empty() && !self.positions.is_empty() {
+            group.idle_since = Instant::now();
         }
-        self.positions.assign(&[]);
-    }
-
-    async fn join(&self) {
-        let topics = match &self.interest {
-            Interest::Topics(topics) => topics.clone(),
-            Interest::Pattern { matching, .. } => matching.clone(),
-            Interest::Nothing | Interest::Assigned => return,
-        };
-        if let Some(membership) = &self.membership {
-            membership.join(self.wish(topics)).await;
+        self.positions.assign(&held.keys().cloned().collect::<Vec<_>>());
+        if let Some(membership) = &group.membership {
+            membership.owns(held);
         }
     }
 
-    /// With a pattern: joins again when other topics match it than before.
-    async fn match_topics(&mut self) -> Result<(), ClientError> {
+    fn count_partitions(&self, counter: &'static str, count: usize) {
+        let labels = [("client_id", self.client.config().client_id.clone())];
+        metrics::counter!(counter, &labels).increment(count as u64);
+        metrics::gauge!("kafka_consumer_assigned_partitions", &labels)
+            .set(self.group.share.held.len() as f64);
+    }
+
+    /// With a pattern: joins again when other topics match it than before. False until it knows any. Records do not wait
+    /// for the later looks.
+    async fn match_topics(&mut self) -> Result<bool, ClientError> {
         let Interest::Pattern {
             pattern,
             matching,
             looked,
         } = &mut self.interest
         else {
-            return Ok(());
+            return Ok(true);
         };
         if looked.is_some_and(|at| at.elapsed() < self.client.config().metadata_max_age) {
-            return Ok(());
+            return Ok(true);
         }
-        if self.all_topics.is_idle() {
+        let all_topics = &mut self.group.all_topics;
+        if all_topics.is_idle() {
             let client = self.client.clone();
-            self.all_topics.begin(async move { client.refresh_all().await });
+            all_topics.begin(async move { client.refresh_all().await });
         }
-        let metadata = match self.all_topics.finished().await {
+        if looked.is_some() && all_topics.is_running() {
+            return Ok(true);
+        }
+        let metadata = match all_topics.finished().await {
             Err(error) if error.is_retriable() => {
                 tracing::debug!(%error, "looking for topics again");
-                return Ok(());
+                return Ok(looked.is_some());
             }
             found => found?,
         };
-        let is_first = looked.replace(Instant::now()).is_none();
+        *looked = Some(Instant::now());
         let now: Vec<Arc<str>> = metadata
             .topics()
             .filter(|topic| !topic.is_internal && pattern.is_match(&topic.name))
             .map(|topic| topic.name.clone())
             .collect();
-        if is_first || now != *matching {
-            *matching = now;
-            self.has_to_join = true;
-        }
-        Ok(())
+        self.group.share.has_to_join |= now != *matching;
+        *matching = now;
+        Ok(true)
     }
+}
 
-    /// Commits the positions of all partitions, and waits until that is done. When this is dropped, the commit goes on.
-    pub async fn commit(&mut self) -> Result<(), ClientError> {
-        self.commit_offsets(&offsets_of(&self.positions)).await
-    }
-
-    /// Commits these offsets: of each partition the next one to read. When this is dropped, the commit goes on once it has
-    /// begun, which it does when an earlier one has ended.
-    pub async fn commit_offsets(&mut self, offsets: &Offsets) -> Result<(), ClientError> {
-        match &mut self.commits {
-            Some(commits) => commits.commit(offsets).await,
-            None => Err(ClientError::refused("committing takes a group; set group.id")),
-        }
-    }
-
-    /// Commits in the background when it is time to.
-    pub(super) fn commit_by_the_way(&mut self) {
-        if let Some(commits) = &mut self.commits
-            && self.config.enable_auto_commit
-        {
-            let interval = self.config.auto_commit_interval;
-            commits.commit_by_the_way(interval, || offsets_of(&self.positions));
-        }
-    }
-
-    /// Before partitions go to another member, it must know how far this one came.
-    async fn commit_before_giving_up(&mut self) {
-        if !self.config.enable_auto_commit {
-            return;
-        }
-        let offsets = offsets_of(&self.positions);
-        if let Some(commits) = &mut self.commits
-            && let Err(error) = commits.commit_once(offsets).await
-        {
-            tracing::warn!(group = self.config.group_id, %error, "offsets were not committed before a rebalance");
-        }
-    }
-
-    /// Commits, where it commits by itself, and leaves the group. When this is dropped, it leaves all the same, and what
-    /// was not committed by then is read again.
-    pub async fn close(mut self) -> Result<(), ClientError> {
-        let offsets = offsets_of(&self.positions);
-        let committed = match &mut self.commits {
-            Some(commits) if self.config.enable_auto_commit => commits.commit(&offsets).await,
-            _ => Ok(()),
-        };
-        if let Some(membership) = self.membership.take() {
-            membership.leave().await;
-        }
-        committed
-    }
+fn without_group() -> ClientError {
+    ClientError::refused("committed offsets are those of a group; set group.id")
 }
 
 /// What is to be committed: the next offset of every partition read so far.

@@ -186,7 +186,9 @@ impl<P: Protocol> Task<P> {
                     if eager_beats > 0 && self.protocol.has_nothing() {
                         pause = pause.min(EAGER_PAUSE);
                     }
-                    self.rest(Instant::now() + pause).await;
+                    if self.rest(Instant::now() + pause).await {
+                        eager_beats = EAGER_BEATS;
+                    }
                 }
                 Err(error) => {
                     let is_fenced = matches!(
@@ -237,18 +239,18 @@ impl<P: Protocol> Task<P> {
         self.client.call_coordinator(group, request, check).await
     }
 
-    /// Until the next heartbeat is due.
-    async fn rest(&mut self, until: Instant) {
+    /// Until the next heartbeat is due; true where that is because there is news.
+    async fn rest(&mut self, until: Instant) -> bool {
         let mut backoff = Backoff::new(self.client.config());
         loop {
             let wish = self.post.wish().await;
             let looked = timeout(LOOK_TIMEOUT, self.protocol.look_up(&wish, &self.post)).await;
             if self.protocol.is_news(&wish) {
-                return;
+                return true;
             }
             tokio::select! {
                 biased;
-                () = sleep_until(until) => return,
+                () = sleep_until(until) => return false,
                 () = self.post.changed() => {}
                 () = sleep(backoff.pause()), if looked != Ok(true) => {}
             }

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::Uuid;
+use model::{TopicPartition, Uuid};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
@@ -20,6 +20,7 @@ use crate::client::Client;
 use crate::config::{AcknowledgementMode, ShareConsumerConfig};
 use crate::consumer::ConsumerRecord;
 use crate::error::ClientError;
+use crate::member::heartbeats::new_member_id;
 use membership::Membership;
 use session::{Errand, Outcome, Session, Verdicts};
 
@@ -71,7 +72,8 @@ struct Reader {
 #[derive(Debug)]
 pub struct ShareConsumer {
     reader: Arc<Reader>,
-    membership: Membership,
+    /// While it is subscribed.
+    membership: Option<Membership>,
     /// By broker; `None` while a task has it.
     sessions: BTreeMap<i32, Option<Session>>,
     under_way: JoinSet<(Session, Outcome)>,
@@ -85,8 +87,11 @@ pub struct ShareConsumer {
     verdicts: BTreeMap<i32, Verdicts>,
     /// The brokers whose request under way has some.
     carrying: BTreeSet<i32>,
-    /// Why the first acknowledgement since the last commit that did not count did not.
-    uncounted: Option<ClientError>,
+    /// Of each partition with acknowledgements since the last commit, why the first that did not count did not.
+    acknowledged: BTreeMap<Key, Result<(), ClientError>>,
+    /// The names of the topics that it has asked records of.
+    names: BTreeMap<Uuid, Arc<str>>,
+    lock_duration: Option<Duration>,
     /// What the next poll has to say.
     failure: Option<ClientError>,
 }
@@ -98,12 +103,12 @@ impl ShareConsumer {
         let reader = Arc::new(Reader {
             group: group
                 .ok_or_else(|| ClientError::refused("a share consumer takes a group; set group.id"))?,
-            member_id: membership::new_member_id(),
+            member_id: new_member_id(),
             client,
             config,
         });
         Ok(ShareConsumer {
-            membership: Membership::start(reader.clone()),
+            membership: None,
             reader,
             sessions: BTreeMap::new(),
             under_way: JoinSet::new(),
@@ -112,7 +117,9 @@ impl ShareConsumer {
             unjudged: BTreeSet::new(),
             verdicts: BTreeMap::new(),
             carrying: BTreeSet::new(),
-            uncounted: None,
+            acknowledged: BTreeMap::new(),
+            names: BTreeMap::new(),
+            lock_duration: None,
             failure: None,
         })
     }
@@ -120,13 +127,27 @@ impl ShareConsumer {
     /// Reads these topics, together with the other members. Where a new group begins is the group's setting
     /// `share.auto.offset.reset`.
     pub fn subscribe(&mut self, topics: &[String]) {
-        self.membership.subscribe(topics.to_vec());
+        match &self.membership {
+            Some(membership) => membership.subscribe(topics),
+            None => self.membership = Some(Membership::start(&self.reader, topics)),
+        }
+    }
+
+    /// How long a record is this member's before it is delivered again, unless [`Acknowledge::Renew`] comes in time.
+    /// `None` before a broker has said.
+    pub fn acquisition_lock_timeout(&self) -> Option<Duration> {
+        self.lock_duration
+    }
+
+    fn membership(&mut self) -> Result<&mut Membership, ClientError> {
+        self.membership.as_mut().ok_or_else(not_subscribed)
     }
 
     /// The next records, or none after `patience`. Those of the poll before are accepted by this, or have to be
     /// acknowledged before, as `share.acknowledgement.mode` says.
     pub async fn poll(&mut self, patience: Duration) -> Result<Vec<ShareRecord>, ClientError> {
         let deadline = Instant::now().checked_add(patience);
+        self.membership()?.note_poll();
         self.accept_by_the_way();
         if !self.unjudged.is_empty() {
             return Err(ClientError::refused(format!(
@@ -142,9 +163,10 @@ impl ShareConsumer {
                 return Ok(self.give_out());
             }
             self.fetch()?;
+            let membership = self.membership.as_mut().ok_or_else(not_subscribed)?;
             tokio::select! {
                 Some(ended) = self.under_way.join_next() => self.take(ended)?,
-                () = self.membership.changed() => {}
+                () = membership.changed() => {}
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => return Ok(Vec::new()),
             }
         }
@@ -168,26 +190,60 @@ impl ShareConsumer {
     /// Sends what was acknowledged, and waits until the brokers have made it durable. An error says that some
     /// acknowledgement since the last commit did not count, as when its lock had run out: that record comes again.
     pub async fn commit(&mut self) -> Result<(), ClientError> {
+        self.commit_by_partition().await?.into_values().collect()
+    }
+
+    /// The same, with the outcome for each partition that had acknowledgements since the last commit, those that polls
+    /// took along included. Fails as a whole only when the runtime ends.
+    pub async fn commit_by_partition(
+        &mut self,
+    ) -> Result<BTreeMap<TopicPartition, Result<(), ClientError>>, ClientError> {
         self.accept_by_the_way();
         while !self.verdicts.is_empty() || !self.carrying.is_empty() {
             self.send_verdicts();
             let ended = self.under_way.join_next().await;
             self.take(ended.ok_or(ClientError::Closed)?)?;
         }
-        self.uncounted.take().map_or(Ok(()), Err)
+        let named = |((id, index), outcome): (Key, _)| {
+            Some((TopicPartition::new(self.names.get(&id)?.clone(), index), outcome))
+        };
+        Ok(std::mem::take(&mut self.acknowledged)
+            .into_iter()
+            .filter_map(named)
+            .collect())
+    }
+
+    /// Begins to send what was acknowledged, and does not wait; what is for a broker that is being asked goes with the
+    /// next poll. The next commit tells how it went.
+    pub fn commit_in_background(&mut self) {
+        self.accept_by_the_way();
+        self.send_verdicts();
     }
 
     /// Sends what was acknowledged, gives back all other records, and leaves the group. An error says that one of
     /// these last acknowledgements did not count; of earlier ones the log has told.
     pub async fn close(mut self) -> Result<(), ClientError> {
-        self.uncounted = None;
+        self.unsubscribe().await
+    }
+
+    /// As [`ShareConsumer::close`], but it may subscribe again.
+    pub async fn unsubscribe(&mut self) -> Result<(), ClientError> {
+        self.acknowledged.clear();
         self.finish().await?;
         for broker in self.sessions.keys().copied().collect::<Vec<i32>>() {
             self.begin(broker, Errand::Close);
         }
         self.finish().await?;
-        self.membership.leave(&self.reader).await;
-        self.uncounted.take().map_or(Ok(()), Err)
+        self.sessions.clear();
+        self.verdicts.clear();
+        self.ready.clear();
+        self.held.clear();
+        self.unjudged.clear();
+        self.failure = None;
+        if let Some(membership) = self.membership.take() {
+            membership.leave().await;
+        }
+        std::mem::take(&mut self.acknowledged).into_values().collect()
     }
 
     /// Waits for the requests that are under way.
@@ -231,7 +287,9 @@ impl ShareConsumer {
 
     /// Asks every broker that leads something of this member's, and is not being asked.
     fn fetch(&mut self) -> Result<(), ClientError> {
-        for (broker, partitions) in self.membership.assignment()? {
+        for (broker, partitions) in self.membership()?.assignment()? {
+            self.names
+                .extend(partitions.iter().map(|((id, _), name)| (*id, name.clone())));
             // A request that renews locks fetches nothing.
             if !self.verdicts.get(&broker).is_some_and(Verdicts::has_renewals) {
                 self.begin(broker, Errand::Fetch(partitions));
@@ -270,17 +328,29 @@ impl ShareConsumer {
         if !outcome.verdicts.is_empty() {
             self.verdicts.entry(broker).or_default().append(outcome.verdicts);
         }
-        if let Some(error) = outcome.uncounted {
-            tracing::warn!("{error}; the records are delivered again");
-            self.uncounted.get_or_insert(error);
+        self.lock_duration = outcome.lock_duration.or(self.lock_duration);
+        for (key, counted) in outcome.acknowledged {
+            if let Err(error) = &counted {
+                tracing::warn!("{error}; the records are delivered again");
+            }
+            let so_far = self.acknowledged.entry(key).or_insert(Ok(()));
+            if so_far.is_ok() {
+                *so_far = counted;
+            }
         }
         match outcome.failure {
             Some(error) if session::may_pass(&error) => {
                 tracing::debug!(broker, %error, "fetching again");
-                self.membership.look_again();
+                if let Some(membership) = &self.membership {
+                    membership.look_again();
+                }
             }
             failure => self.failure = self.failure.take().or(failure),
         }
         Ok(())
     }
+}
+
+fn not_subscribed() -> ClientError {
+    ClientError::refused("there is nothing to poll; subscribe to a topic first")
 }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::{ErrorCode, TopicPartition, Uuid};
 use wire::Str;
@@ -88,8 +89,10 @@ pub(super) struct Outcome {
     pub(super) records: Vec<ShareRecord>,
     /// On offsets that were acquired and are no records, or none that can be read.
     pub(super) verdicts: Verdicts,
-    /// Why some acknowledgements did not count.
-    pub(super) uncounted: Option<ClientError>,
+    /// Of each partition with acknowledgements, whether they count.
+    pub(super) acknowledged: BTreeMap<Key, Result<(), ClientError>>,
+    /// How long the broker locks records, where it has said.
+    pub(super) lock_duration: Option<Duration>,
     /// Why some partition gave nothing.
     pub(super) failure: Option<ClientError>,
 }
@@ -101,14 +104,20 @@ impl Outcome {
         }
     }
 
-    fn acknowledged(&mut self, index: i32, code: i16, message: Option<&Str>) {
-        if let Err(error) = check(
-            &format!("acknowledging records of partition {index}"),
-            code,
-            message,
-        ) {
-            self.uncounted.get_or_insert(error);
+    fn count(&mut self, key: Key, code: i16, message: Option<&Str>) {
+        if let Some(counted) = self.acknowledged.get_mut(&key) {
+            *counted = check(
+                &format!("acknowledging records of partition {}", key.1),
+                code,
+                message,
+            );
         }
+    }
+
+    fn count_none(&mut self, error: &ClientError) {
+        self.acknowledged
+            .values_mut()
+            .for_each(|it| *it = Err(error.clone()));
     }
 }
 
@@ -146,13 +155,16 @@ impl Session {
 
     /// Acknowledgements are not sent twice: with the session the locks are gone.
     pub(super) async fn run(mut self, errand: Errand, mut verdicts: Verdicts) -> (Session, Outcome) {
-        let mut outcome = Outcome::default();
+        let mut outcome = Outcome {
+            acknowledged: verdicts.0.keys().map(|key| (*key, Ok(()))).collect(),
+            ..Outcome::default()
+        };
         if self.epoch == OPENS && !std::mem::take(&mut verdicts).is_empty() {
             let why = format!(
                 "records cannot be acknowledged: the session at broker {} has ended",
                 self.broker
             );
-            outcome.uncounted = Some(ClientError::refused(why));
+            outcome.count_none(&ClientError::refused(why));
         }
         let done = match &errand {
             Errand::Fetch(partitions) => self.fetch(partitions, &verdicts, &mut outcome).await,
@@ -163,7 +175,7 @@ impl Session {
         self.epoch = self.epoch.checked_add(1).unwrap_or(1);
         if let Err(error) = done {
             if !verdicts.is_empty() {
-                outcome.uncounted = Some(error.clone());
+                outcome.count_none(&error);
             }
             outcome.fail(error);
             self = Session::new(self.reader, self.broker);
@@ -200,10 +212,12 @@ impl Session {
             answer.error_message.as_ref(),
         )?;
         self.partitions = wanted.keys().copied().collect();
+        let lock_ms = u64::try_from(answer.acquisition_lock_timeout_ms).ok();
+        outcome.lock_duration = lock_ms.filter(|it| *it > 0).map(Duration::from_millis);
         for topic in &answer.responses {
             for data in &topic.partitions {
                 let (index, message) = (data.partition_index, data.acknowledge_error_message.as_ref());
-                outcome.acknowledged(index, data.acknowledge_error_code, message);
+                outcome.count((topic.topic_id, index), data.acknowledge_error_code, message);
                 if let Some(name) = wanted.get(&(topic.topic_id, index)) {
                     self.take(
                         topic.topic_id,
@@ -288,8 +302,14 @@ impl Session {
             answer.error_code,
             answer.error_message.as_ref(),
         )?;
-        for data in answer.responses.iter().flat_map(|topic| &topic.partitions) {
-            outcome.acknowledged(data.partition_index, data.error_code, data.error_message.as_ref());
+        for topic in &answer.responses {
+            for data in &topic.partitions {
+                outcome.count(
+                    (topic.topic_id, data.partition_index),
+                    data.error_code,
+                    data.error_message.as_ref(),
+                );
+            }
         }
         Ok(())
     }

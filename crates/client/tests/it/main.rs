@@ -8,6 +8,7 @@ mod consuming;
 mod dropping;
 mod fake_broker;
 mod fetching;
+mod groups;
 mod producing;
 mod redirected;
 mod transacting;

@@ -1,5 +1,5 @@
-//! The cooperative sticky assignor: everyone keeps what they have as far as loads stay even; a partition that changes
-//! hands is left out for one round, in which its owner gives it up (KIP-429).
+//! The sticky assignors: everyone keeps what they have as far as loads stay even. What has to go somewhere goes to a
+//! member near it where one has room; nothing moves for the sake of a rack alone.
 //!
 //! Loads are even when no single move from one member to another brings them closer. Java's assignor aims at the same,
 //! by another way; where subscriptions differ, which partitions move may differ too.
@@ -9,31 +9,24 @@ use std::sync::Arc;
 
 use model::TopicPartition;
 
-use super::{Assignment, Member, nothing, wanted};
+use super::{Assignment, Layout, Member, nothing, wanted};
 
-pub(super) fn assign_cooperatively(members: &[&Member], partitions: &BTreeMap<Arc<str>, i32>) -> Assignment {
-    let mut assignment = Balance::of(members, partitions).into_assignment(members);
-    for member in members {
-        let Some(given) = assignment.get_mut(&member.id) else {
-            continue;
-        };
-        let others = || members.iter().filter(|other| other.id != member.id);
-        given.retain(|partition| {
-            member.owned.contains(partition) || !others().any(|other| other.owned.contains(partition))
-        });
-    }
-    assignment
+pub(super) fn assign(members: &[&Member], layout: &Layout) -> Assignment {
+    Balance::of(members, layout).into_assignment(members)
 }
 
 /// Who has what, while it is being evened out. Members are indexes.
-struct Balance {
+struct Balance<'a> {
+    members: &'a [&'a Member],
+    layout: &'a Layout,
     takers: BTreeMap<Arc<str>, Vec<usize>>,
     /// Of each member: what it kept, then what it was given. Taken away from the end.
     held: Vec<Vec<TopicPartition>>,
 }
 
-impl Balance {
-    fn of(members: &[&Member], partitions: &BTreeMap<Arc<str>, i32>) -> Balance {
+impl<'a> Balance<'a> {
+    fn of(members: &'a [&'a Member], layout: &'a Layout) -> Balance<'a> {
+        let partitions = &layout.partitions;
         let takers: BTreeMap<Arc<str>, Vec<usize>> = wanted(members, partitions)
             .map(|(topic, _)| {
                 let takers = members
@@ -45,6 +38,8 @@ impl Balance {
             .collect();
         let owners = owners(members);
         let mut balance = Balance {
+            members,
+            layout,
             takers,
             held: vec![Vec::new(); members.len()],
         };
@@ -74,13 +69,19 @@ impl Balance {
         self.held[member].len()
     }
 
-    fn least_loaded_taker(&self, topic: &str) -> Option<usize> {
-        let takers = self.takers.get(topic)?;
-        takers.iter().copied().min_by_key(|member| self.load(*member))
+    fn least_loaded_taker(&self, partition: &TopicPartition) -> Option<usize> {
+        let takers = self.takers.get(&partition.topic)?.iter().copied();
+        takers.min_by_key(|member| (self.load(*member), self.is_far(*member, partition)))
+    }
+
+    fn is_far(&self, member: usize, partition: &TopicPartition) -> bool {
+        !self.layout.is_near(self.members[member], partition)
     }
 
     fn give_to_least_loaded(&mut self, partition: TopicPartition) {
-        if let Some(taker) = self.least_loaded_taker(&partition.topic) {
+        let takers = self.takers.get(&partition.topic).into_iter().flatten().copied();
+        // Who gets too many for being near them gives the last ones away again.
+        if let Some(taker) = takers.min_by_key(|it| (self.is_far(*it, &partition), self.load(*it))) {
             self.held[taker].push(partition);
         }
     }
@@ -91,7 +92,7 @@ impl Balance {
         donors.sort_by_key(|member| std::cmp::Reverse(self.load(*member)));
         for donor in donors {
             let movable = (0..self.load(donor)).rev().find_map(|place| {
-                let taker = self.least_loaded_taker(&self.held[donor][place].topic)?;
+                let taker = self.least_loaded_taker(&self.held[donor][place])?;
                 (self.load(taker) + 2 <= self.load(donor)).then_some((place, taker))
             });
             if let Some((place, taker)) = movable {

@@ -2,6 +2,16 @@
 
 use super::*;
 
+impl Assignor {
+    fn over(self, members: &[Member], partitions: &BTreeMap<Arc<str>, i32>) -> Assignment {
+        let layout = Layout {
+            partitions: partitions.clone(),
+            ..Layout::default()
+        };
+        divide(&self, members.to_vec(), &layout)
+    }
+}
+
 fn member(id: &str, topics: &[&str]) -> Member {
     Member {
         id: id.to_owned(),
@@ -48,7 +58,7 @@ fn range_gives_neighbours_together_and_the_rest_to_the_first() {
         member("a", &["t", "u"]),
         member("c", &["u"]),
     ];
-    let assignment = Assignor::Range.assign(&members, &topics(&[("t", 3), ("u", 2), ("nobody", 4)]));
+    let assignment = Assignor::Range.over(&members, &topics(&[("t", 3), ("u", 2), ("nobody", 4)]));
     assert_eq!(print(&assignment), "a: t-0 t-1 u-0\nb: t-2 u-1\nc: \n");
 }
 
@@ -57,7 +67,7 @@ fn static_members_come_first_by_their_names() {
     let mut members = [member("a", &["t"]), member("z", &["t"]), member("y", &["t"])];
     members[1].instance_id = Some("one".to_owned());
     members[2].instance_id = Some("two".to_owned());
-    let assignment = Assignor::Range.assign(&members, &topics(&[("t", 3)]));
+    let assignment = Assignor::Range.over(&members, &topics(&[("t", 3)]));
     assert_eq!(print(&assignment), "a: t-2\ny: t-1\nz: t-0\n");
 }
 
@@ -68,14 +78,14 @@ fn round_robin_deals_across_topics_and_skips_who_does_not_want_one() {
         member("b", &["u"]),
         member("c", &["t", "u"]),
     ];
-    let assignment = Assignor::RoundRobin.assign(&members, &topics(&[("t", 3), ("u", 3)]));
+    let assignment = Assignor::RoundRobin.over(&members, &topics(&[("t", 3), ("u", 3)]));
     assert_eq!(print(&assignment), "a: t-0 t-2 u-2\nb: u-0\nc: t-1 u-1\n");
 }
 
 #[test]
 fn a_topic_that_does_not_exist_gives_nothing() {
     for assignor in Assignor::ALL {
-        let assignment = assignor.assign(&[member("a", &["gone"])], &topics(&[("t", 3)]));
+        let assignment = assignor.over(&[member("a", &["gone"])], &topics(&[("t", 3)]));
         assert_eq!(print(&assignment), "a: \n", "{}", assignor.name());
     }
 }
@@ -84,12 +94,12 @@ fn a_topic_that_does_not_exist_gives_nothing() {
 fn sticky_is_even_and_moves_only_what_it_must_over_two_rounds() {
     let counts = topics(&[("t", 9)]);
     let two = [member("a", &["t"]), member("b", &["t"])];
-    let first = Assignor::CooperativeSticky.assign(&two, &counts);
+    let first = Assignor::CooperativeSticky.over(&two, &counts);
     assert_eq!(loads(&first), [5, 4]);
 
     let mut three = after(&two, &first, 1);
     three.push(member("c", &["t"]));
-    let giving_up = Assignor::CooperativeSticky.assign(&three, &counts);
+    let giving_up = Assignor::CooperativeSticky.over(&three, &counts);
     assert_eq!(
         loads(&giving_up),
         [3, 3, 0],
@@ -101,12 +111,12 @@ fn sticky_is_even_and_moves_only_what_it_must_over_two_rounds() {
     }
 
     let three = after(&three, &giving_up, 2);
-    let settled = Assignor::CooperativeSticky.assign(&three, &counts);
+    let settled = Assignor::CooperativeSticky.over(&three, &counts);
     assert_eq!(loads(&settled), [3, 3, 3]);
     assert_eq!(settled["a"], giving_up["a"]);
     assert_eq!(settled["b"], giving_up["b"]);
 
-    let again = Assignor::CooperativeSticky.assign(&after(&three, &settled, 3), &counts);
+    let again = Assignor::CooperativeSticky.over(&after(&three, &settled, 3), &counts);
     assert_eq!(again, settled, "nothing moves when nothing changed");
 }
 
@@ -114,9 +124,9 @@ fn sticky_is_even_and_moves_only_what_it_must_over_two_rounds() {
 fn a_member_that_left_is_replaced_without_moving_the_rest() {
     let counts = topics(&[("t", 6)]);
     let three = [member("a", &["t"]), member("b", &["t"]), member("c", &["t"])];
-    let before = Assignor::CooperativeSticky.assign(&three, &counts);
+    let before = Assignor::CooperativeSticky.over(&three, &counts);
     let two = &after(&three, &before, 4)[..2];
-    let now = Assignor::CooperativeSticky.assign(two, &counts);
+    let now = Assignor::CooperativeSticky.over(two, &counts);
     assert_eq!(loads(&now), [3, 3]);
     for id in ["a", "b"] {
         assert!(before[id].iter().all(|partition| now[id].contains(partition)));
@@ -131,7 +141,7 @@ fn of_two_claims_to_a_partition_the_later_generation_counts() {
     members[0].generation = 3;
     members[1].owned = vec![TopicPartition::new("t", 0)];
     members[1].generation = 5;
-    let assignment = Assignor::CooperativeSticky.assign(&members, &counts);
+    let assignment = Assignor::CooperativeSticky.over(&members, &counts);
     assert_eq!(print(&assignment), "a: t-1\nb: t-0\n");
 }
 
@@ -143,7 +153,7 @@ fn different_subscriptions_are_evened_out_as_far_as_they_allow() {
         member("b", &["t", "u"]),
         member("c", &["t", "u"]),
     ];
-    let assignment = Assignor::CooperativeSticky.assign(&members, &counts);
+    let assignment = Assignor::CooperativeSticky.over(&members, &counts);
     assert_eq!(assignment.values().map(Vec::len).sum::<usize>(), 8);
     assert!(assignment["a"].iter().all(|partition| &*partition.topic == "t"));
     let loads = loads(&assignment);
@@ -161,4 +171,34 @@ fn javas_class_names_are_known() {
     let class = "org.apache.kafka.clients.consumer.CooperativeStickyAssignor";
     assert_eq!(Assignor::by_name(class), Some(Assignor::CooperativeSticky));
     assert_eq!(Assignor::by_name("sticky"), None);
+}
+
+#[test]
+fn eager_sticky_members_get_back_what_their_user_data_names_and_nothing_is_held_back() {
+    let had = [1, 2, 3].map(|index| TopicPartition::new("t", index));
+    let old = Member {
+        user_data: Assignor::Sticky.user_data(&had, 5),
+        ..member("a", &["t"])
+    };
+    let assignment = Assignor::Sticky.over(&[old, member("b", &["t"])], &topics(&[("t", 4)]));
+    assert_eq!(print(&assignment), "a: t-1 t-2\nb: t-0 t-3\n");
+}
+
+#[test]
+fn partitions_go_to_members_in_their_racks_as_far_as_shares_stay_even() {
+    let in_rack = |id: &str| Member {
+        rack: Some(id.to_owned()),
+        ..member(id, &["t"])
+    };
+    let racks = (0..).zip(["b", "a", "b", "b"]);
+    let layout = Layout {
+        partitions: topics(&[("t", 4)]),
+        racks: racks
+            .map(|(index, rack)| (TopicPartition::new("t", index), [rack.to_owned()].into()))
+            .collect(),
+    };
+    for assignor in [Assignor::Range, Assignor::Sticky, Assignor::CooperativeSticky] {
+        let assignment = divide(&assignor, vec![in_rack("a"), in_rack("b")], &layout);
+        assert_eq!(print(&assignment), "a: t-1 t-3\nb: t-0 t-2\n", "{assignor:?}");
+    }
 }
