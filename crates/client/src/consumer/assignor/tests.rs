@@ -170,7 +170,7 @@ fn javas_class_names_are_known() {
     }
     let class = "org.apache.kafka.clients.consumer.CooperativeStickyAssignor";
     assert_eq!(Assignor::by_name(class), Some(Assignor::CooperativeSticky));
-    assert_eq!(Assignor::by_name("sticky"), None);
+    assert_eq!(Assignor::by_name("uniform"), None);
 }
 
 #[test]
