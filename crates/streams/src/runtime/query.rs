@@ -13,7 +13,7 @@ use super::{Shared, Streams};
 use crate::assignment::partitions;
 use crate::error::{Result, StreamsError};
 use crate::record::encode;
-use crate::state::{Bounds, Engine, Order, Pages, SharedStore, Stored, Visit, Writes, is_before};
+use crate::state::{Bounds, Engine, Order, Pages, SharedStore, Stored, Visit, Writes};
 use crate::task::TaskId;
 use crate::topology::StoreId;
 
@@ -139,7 +139,7 @@ fn read_only(shared: &Shared, store: StoreId, reader: impl Reader + 'static) -> 
         shared.plan.topic_of(store),
         shared.plan.stores[store.0].layout.clone(),
     );
-    SharedStore::view(
+    SharedStore::new(
         topic,
         shared.config.resources.clone(),
         layout,
@@ -205,14 +205,11 @@ struct View {
 }
 
 impl View {
-    /// What is to be read at this moment, each with the least time that has not expired in it.
-    fn parts(&self) -> Result<Vec<(SharedStore, Option<i64>)>> {
-        let readable = |part: SharedStore| {
-            let oldest = part.read().oldest();
-            match self.shared.config.is_exactly_once() {
-                true => (read_only(&self.shared, self.store, Committed(part)), oldest),
-                false => (part, oldest),
-            }
+    /// What is to be read at this moment.
+    fn parts(&self) -> Result<Vec<SharedStore>> {
+        let readable = |part| match self.shared.config.is_exactly_once() {
+            true => read_only(&self.shared, self.store, Committed(part)),
+            false => part,
         };
         Ok(self.stores()?.into_iter().map(readable).collect())
     }
@@ -249,17 +246,9 @@ impl View {
     }
 }
 
-fn is_live(key: &[u8], oldest: Option<i64>) -> bool {
-    oldest.is_none_or(|time| !is_before(key, time))
-}
-
 impl Reader for View {
     fn get(&self, key: &[u8], visit: &mut dyn FnMut(&[u8])) -> Result {
-        for (part, _) in self
-            .parts()?
-            .into_iter()
-            .filter(|(_, oldest)| is_live(key, *oldest))
-        {
+        for part in self.parts()? {
             // Copied, so that no task waits while a format decodes.
             let found = part
                 .read()
@@ -275,10 +264,8 @@ impl Reader for View {
     fn scan(&self, (first, last): Bounds<'_>, order: Order, visit: Visit<'_>) -> Result {
         let owned = |bound: Bound<&[u8]>| bound.map(<[u8]>::to_vec);
         let mut heads = Vec::new();
-        for (part, oldest) in self.parts()? {
-            let pages = Pages::new(part, owned(first), owned(last), order);
-            let mut pages =
-                pages.filter(move |entry| entry.as_ref().map_or(true, |(key, _)| is_live(key, oldest)));
+        for part in self.parts()? {
+            let mut pages = Pages::new(part, owned(first), owned(last), order);
             heads.extend(pages.next().transpose()?.map(|entry| (entry, pages)));
         }
         let mut shown: Option<Vec<u8>> = None;

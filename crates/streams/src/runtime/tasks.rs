@@ -66,8 +66,7 @@ impl Tasks {
             running: BTreeMap::new(),
             readers: HashMap::new(),
             consumer: Consumer::new(client.clone(), shared.config.reading())?,
-            // Answers on a connection come in order: an idle changelog's would hold up those of the inputs.
-            restorer: Restorer::new(shared.client()?, &shared.config)?,
+            restorer: Restorer::new(client.clone(), &shared.config)?,
             answers: JoinSet::new(),
             questions: 0,
         })

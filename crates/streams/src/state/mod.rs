@@ -23,10 +23,10 @@ pub(crate) use disk::StateDir;
 pub use engine::Order;
 pub(crate) use engine::{Bounds, Engine, MemoryEngine, Visit, Writes};
 pub use key_value::{Entries, KeyValue, KeyValueStore};
-pub(crate) use segments::{Segments, Shape, Slot, is_before, number};
+pub(crate) use segments::{Segments, Shape, Slot, number};
 pub use session::{BySession, SessionEntries, SessionStore};
-pub(crate) use store::{Pages, Store};
-pub use store::{SharedStore, Touched};
+pub use store::Touched;
+pub(crate) use store::{Pages, SharedStore, Store};
 pub(crate) use timed::{Timed, Walk};
 pub use window::{ByWindow, WindowEntries, WindowStore};
 
@@ -94,10 +94,6 @@ impl<S: Stored> StoreHandle<S> {
     /// Its name.
     pub fn name(&self) -> &str {
         &self.name
-    }
-
-    pub(crate) fn kind(&self) -> &S {
-        &self.kind
     }
 
     pub(crate) fn open(&self, store: SharedStore) -> S::Store {

@@ -131,11 +131,6 @@ pub(super) fn entry_in(segment: i64, key: &[u8], slot: Slot, out: &mut Vec<u8>) 
     slot.append_to(out);
 }
 
-/// Whether a stored key is that of an entry from before a time.
-pub(crate) fn is_before(stored: &[u8], time: i64) -> bool {
-    stored.get(HEAD_BYTES - 1) == Some(&ENTRY) && Slot::of(stored).time < time
-}
-
 /// What lies before and what lies behind all entries of a segment.
 pub(super) fn around_entries(segment: i64) -> [Vec<u8>; 2] {
     [ENTRY, INDEX].map(|kind| [&segment.to_be_bytes()[..], &[kind]].concat())
@@ -289,21 +284,6 @@ impl Timeline {
         }
         timeline.failure = read.err().map(|error| error.to_string());
         timeline
-    }
-
-    /// For a store that reads through to others: it hides nothing, since each of those has a time of its own.
-    pub(super) fn boundless(segments: Segments) -> Timeline {
-        let marks = Marks {
-            top: i64::MAX,
-            ..NO_MARKS
-        };
-        Timeline {
-            segments,
-            marks,
-            committed: marks,
-            observed: -1,
-            failure: None,
-        }
     }
 
     /// What the stored keys depend on.

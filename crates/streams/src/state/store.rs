@@ -53,27 +53,6 @@ impl SharedStore {
         let timeline = layout
             .segments()
             .map(|segments| Timeline::load(segments, &mut *engine));
-        SharedStore::with(topic, resources, layout, engine, timeline)
-    }
-
-    /// A store whose engine reads through to others, and leaves out what has expired in them.
-    pub(crate) fn view(
-        topic: Arc<str>,
-        resources: Resources,
-        layout: Arc<dyn Layout>,
-        engine: Box<dyn Engine>,
-    ) -> SharedStore {
-        let timeline = layout.segments().map(Timeline::boundless);
-        SharedStore::with(topic, resources, layout, engine, timeline)
-    }
-
-    fn with(
-        topic: Arc<str>,
-        resources: Resources,
-        layout: Arc<dyn Layout>,
-        engine: Box<dyn Engine>,
-        timeline: Option<Timeline>,
-    ) -> SharedStore {
         let store = RwLock::new(Store {
             timeline,
             layout,
@@ -347,11 +326,6 @@ impl Store {
             let _ = merge(None);
         }
         Ok(())
-    }
-
-    /// The least time that has not expired, where it goes by time.
-    pub(crate) fn oldest(&self) -> Option<i64> {
-        self.timeline.as_ref().map(Timeline::oldest)
     }
 
     /// What it has without the changes.

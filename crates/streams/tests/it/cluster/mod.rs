@@ -96,9 +96,6 @@ struct Stage {
 impl Stage {
     fn new(settings: Settings<'_>) -> Stage {
         let quick = [
-            ("offsets.topic.replication.factor", "1"),
-            ("transaction.state.log.replication.factor", "1"),
-            ("transaction.state.log.min.isr", "1"),
             ("group.min.session.timeout.ms", "100"),
             ("group.streams.min.heartbeat.interval.ms", "50"),
             ("group.streams.heartbeat.interval.ms", "50"),
