@@ -1,10 +1,6 @@
-//! Producer, consumer, share consumer and admin for Kafka brokers.
+//! Producer, consumer, share consumer and admin for Kafka brokers. It knows the wire, and never looks into a broker.
 //!
-//! [`Client`] holds what they share: connections, metadata, coordinators. Settings have Kafka's names
-//! ([`ClientConfig`], [`ProducerConfig`], [`ConsumerConfig`]). This crate never looks into a broker: it knows the wire.
-//!
-//! Every future may be dropped, as `select!` and `timeout` do. A consumer's poll and a producer's send lose nothing by it.
-//! What asks a broker to change something (topics, groups, offsets) may have reached it: nobody knows, until one looks.
+#![doc = include_str!("../README.md")]
 
 mod admin;
 mod aside;

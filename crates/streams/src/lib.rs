@@ -1,4 +1,6 @@
 //! Stream processing on Kafka topics.
+//!
+#![doc = include_str!("../README.md")]
 
 mod assignment;
 mod config;
