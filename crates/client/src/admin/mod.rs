@@ -24,6 +24,7 @@ mod reassignments;
 mod records;
 mod replicas;
 mod restarts;
+mod rights;
 mod share_groups;
 mod streams_groups;
 mod tokens;
