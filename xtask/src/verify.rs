@@ -3,6 +3,7 @@
 use crate::run::{cargo, has_subcommand, is_installed, root, run, step};
 use crate::{campaign, changed, docs, tidy};
 use anyhow::{Result, bail};
+use std::process::Command;
 
 /// Whether the tree is fit to land.
 pub(crate) fn verify() -> Result<()> {
@@ -26,6 +27,7 @@ pub(crate) fn verify() -> Result<()> {
     })?;
     step("deny", deny)?;
     step("generated docs", docs::check)?;
+    step("python", python)?;
     step("counts", counts)?;
     step("dashboard", dashboard)
 }
@@ -66,6 +68,20 @@ fn counts() -> Result<()> {
         });
     }
     skipped_without("valgrind", is_ci())
+}
+
+/// The Python package, against the broker of the tests.
+fn python() -> Result<()> {
+    if !is_installed("python3") {
+        return skipped_without("python3", is_ci());
+    }
+    // With a test among the targets, features are those of the step `tests`: only the module is left to be built.
+    run(&mut cargo(
+        "build --quiet --locked --workspace --lib --tests",
+    ))?;
+    run(Command::new("python3")
+        .arg(root().join("crates/python/tests/test_package.py"))
+        .env("GRACCHUS_BUILT", campaign::target_dir().join("debug")))
 }
 
 /// Whether the dashboard shows something, where there is a Prometheus to draw it from.

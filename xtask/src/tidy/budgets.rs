@@ -23,7 +23,7 @@ const ROOMS: &[(&str, &[&str])] = &[
             "crates/client/",
             "crates/schemas/",
             "crates/test-cluster/",
-            "python/",
+            "crates/python/",
         ],
     ),
     ("streams", &["crates/streams/"]),

@@ -62,6 +62,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("client", &["model", "wire", "security", "transport"]),
     ("schemas", &["client", "transport"]),
+    ("python", &["model", "security", "client"]),
     ("streams", &["model", "client"]),
     ("test-cluster", &["storage", "broker"]),
     (
