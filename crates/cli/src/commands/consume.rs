@@ -33,7 +33,8 @@ pub(crate) struct ConsumeArgs {
     /// The topics to read
     #[arg(required = true)]
     topics: Vec<String>,
-    /// Share the work with the other members of this group, and go on where it was
+    /// Share the work with the other members of this group, and go on where it was. -X group.protocol=consumer chooses
+    /// the protocol of KIP-848
     #[arg(short, long)]
     group: Option<String>,
     /// The group is a share group: its members take records one by one from the same partitions, and accept each once it
@@ -304,7 +305,7 @@ impl ConsumeArgs {
         };
         consumer.assign(&partitions);
         if let Some(begin) = begin {
-            begin.seek(client, consumer, &partitions, self.committed).await?;
+            begin.seek(client, consumer, &partitions).await?;
         }
         if self.until_end {
             limits.ends = Some(ends(client, &partitions, OffsetSpec::Latest).await?);
@@ -392,7 +393,6 @@ impl Begin {
         client: &Client,
         consumer: &mut Consumer,
         partitions: &[TopicPartition],
-        is_committed_only: bool,
     ) -> anyhow::Result<()> {
         let from: BTreeMap<TopicPartition, i64> = match self {
             Begin::End(end) => {
@@ -402,16 +402,14 @@ impl Begin {
                 return Ok(());
             }
             Begin::Offset(offset) => {
-                let first = ends(client, partitions, OffsetSpec::Earliest).await?;
+                let first = consumer.beginning_offsets(partitions).await?;
+                // An offset in an open transaction exists, whether or not it may be read yet.
                 let end = ends(client, partitions, OffsetSpec::Latest).await?;
                 within(offset, &first, &end)?
             }
             Begin::Last(count) => {
-                let first = ends(client, partitions, OffsetSpec::Earliest).await?;
-                let mut end = ends(client, partitions, OffsetSpec::Latest).await?;
-                if is_committed_only {
-                    keep_stable(client, &mut end).await?;
-                }
+                let first = consumer.beginning_offsets(partitions).await?;
+                let end = consumer.end_offsets(partitions).await?;
                 let from = |(partition, end): (TopicPartition, i64)| {
                     let first = first.get(&partition).copied().unwrap_or(0);
                     (partition, end.saturating_sub(count).max(first))
@@ -420,7 +418,10 @@ impl Begin {
             }
             Begin::Time(time) => {
                 eprintln!("from {} on", time.shown());
-                ends(client, partitions, OffsetSpec::Timestamp(time.0)).await?
+                for partition in partitions {
+                    consumer.seek_to_time(partition, time.0)?;
+                }
+                return Ok(());
             }
         };
         for (partition, offset) in &from {

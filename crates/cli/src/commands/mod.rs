@@ -14,6 +14,7 @@ pub(crate) mod partition;
 pub(crate) mod partitions;
 pub(crate) mod perf;
 pub(crate) mod produce;
+mod produce_transaction;
 pub(crate) mod progress;
 pub(crate) mod quorum;
 pub(crate) mod record_filter;

@@ -1,24 +1,25 @@
 //! `gracchus perf`: how fast records go in, come out, and go through.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
-use client::{ClientError, Consumer, ConsumerConfig, OffsetSpec, Producer};
-use model::counted;
+use client::{ClientError, Consumer, ConsumerConfig, OffsetReset, Producer};
+use model::{TopicPartition, counted};
 use serde_json::{Value, json};
 
 use crate::bar::{Bar, Unit};
-use crate::commands::produce::{producer_config, topic_to_write, without_transactions};
+use crate::commands::produce::{make_transactional, producer_config, topic_to_write};
 use crate::commands::topic::ClusterArgs;
 use crate::failure::Usage;
 use crate::output;
 use crate::perf::latencies::Latencies;
 use crate::perf::latency;
 use crate::perf::payload::Payload;
-use crate::perf::producing::{Load, Observer, produce};
-use crate::perf::{cpu_time, milliseconds};
+use crate::perf::producing::{Load, Observer, TRANSACTION_DURATION, produce};
+use crate::perf::{bytes_of, cpu_time, milliseconds};
 use crate::signals::{GRACE, StopSignals};
 
 /// How often it is looked whether a signal came.
@@ -50,6 +51,9 @@ pub(crate) struct ProduceArgs {
     /// Give records one of so many keys
     #[arg(short, long, value_name = "N")]
     keys: Option<u64>,
+    /// Write in transactions, each committed after so many milliseconds [default: none; 3000 with -X transactional.id]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    transaction_ms: Option<u64>,
     /// How many copies a record must have: all, 1 or 0
     #[arg(long)]
     acks: Option<String>,
@@ -64,8 +68,12 @@ pub(crate) struct ProduceArgs {
 pub(crate) struct ConsumeArgs {
     /// The topic to read, from its first record on
     topic: String,
-    /// End at so many records; the last poll (max.poll.records) counts whole, as in Kafka's tool [default: at what is the
-    /// end of the topic now]
+    /// Read as a member of this group, from its offsets on; joining counts in the time. -X group.protocol=consumer
+    /// chooses the protocol of KIP-848
+    #[arg(short, long)]
+    group: Option<String>,
+    /// End at so many records; the last poll counts whole, and has whole batches [default: at what is the end of the
+    /// topic now]
     #[arg(short = 'n', long, value_name = "N")]
     records: Option<u64>,
     /// End when no record came for this many seconds
@@ -203,6 +211,7 @@ fn latency_table(rows: &[(&str, &Latencies)]) -> String {
 /// What became of the records of `perf produce`.
 struct Tally {
     latencies: Latencies,
+    commits: Latencies,
     bytes: u64,
     failed: u64,
     failure: Option<ClientError>,
@@ -224,14 +233,23 @@ impl Observer for Tally {
         self.failed += 1;
         self.failure.get_or_insert_with(|| error.clone());
     }
+
+    fn committed(&mut self, latency: Duration) {
+        self.commits.record(latency);
+    }
 }
 
 impl ProduceArgs {
     async fn run(&self) -> anyhow::Result<()> {
         let mut config = producer_config(self.acks.as_deref(), self.compression.as_deref())?;
         let client = self.cluster.connect.client_with(Some(&mut config)).await?;
-        without_transactions(&config)?;
-        // Making the topic is not part of what is measured.
+        if self.transaction_ms.is_some() {
+            make_transactional(&mut config, "gracchus-perf-")?;
+        }
+        let duration = self
+            .transaction_ms
+            .map_or(TRANSACTION_DURATION, Duration::from_millis);
+        // Making the topic and taking the transactional id are not part of what is measured.
         topic_to_write(&client, &self.topic).await?;
         let mut load = Load {
             topic: self.topic.clone(),
@@ -240,9 +258,11 @@ impl ProduceArgs {
             keys: self.keys,
             rate: self.rate.map(checked_rate).transpose()?,
             counts_from_due: true,
+            transaction_duration: config.transactional_id.is_some().then_some(duration),
         };
         let mut tally = Tally {
             latencies: Latencies::default(),
+            commits: Latencies::default(),
             bytes: 0,
             failed: 0,
             failure: None,
@@ -250,6 +270,9 @@ impl ProduceArgs {
             wanted: self.records,
         };
         let producer = Producer::new(client, config);
+        if load.transaction_duration.is_some() {
+            producer.init_transactions().await?;
+        }
         let (began, cpu) = (Instant::now(), cpu_time());
         let stop = stopped_by_signal()?;
         tokio::select! {
@@ -269,12 +292,23 @@ impl ProduceArgs {
                 .map_or_else(|| anyhow::anyhow!("no answer came"), anyhow::Error::from);
             return Err(failed.context("nothing was measured: no record was written"));
         }
+        self.tell(throughput, &tally)?;
+        refuse_failed(tally.failed, tally.failure)
+    }
+
+    fn tell(&self, throughput: Throughput, tally: &Tally) -> anyhow::Result<()> {
         let mut json = throughput.json();
         json["failed"] = tally.failed.into();
         json["latency_ms"] = latency_json(&tally.latencies);
-        let page = throughput.sentence("wrote") + &latency_table(&[("acknowledged", &tally.latencies)]);
-        output::either(self.cluster.output, &page, &json)?;
-        refuse_failed(tally.failed, tally.failure)
+        let mut page = throughput.sentence("wrote");
+        let mut rows = vec![("acknowledged", &tally.latencies)];
+        if tally.commits.count() > 0 {
+            json["transactions"] = tally.commits.count().into();
+            json["commit_ms"] = latency_json(&tally.commits);
+            page += &format!("committed {}\n", counted(tally.commits.count(), "transaction"));
+            rows.push(("commit ends", &tally.commits));
+        }
+        output::either(self.cluster.output, &(page + &latency_table(&rows)), &json)
     }
 }
 
@@ -288,54 +322,60 @@ fn refuse_failed(failed: u64, first: Option<ClientError>) -> anyhow::Result<()> 
     }
 }
 
+/// Whether a consumer has partitions, and has read each up to its end.
+fn is_at_end(consumer: &Consumer, ends: &BTreeMap<TopicPartition, i64>) -> bool {
+    let assigned = consumer.assignment();
+    let is_read = |partition| consumer.position(partition) >= ends.get(partition).copied();
+    !assigned.is_empty() && assigned.iter().all(is_read)
+}
+
 impl ConsumeArgs {
+    /// A consumer that is about to read the topic, and where its partitions end now.
+    async fn consumer(&self) -> anyhow::Result<(Consumer, BTreeMap<TopicPartition, i64>)> {
+        let mut config = ConsumerConfig {
+            group_id: self.group.clone(),
+            auto_offset_reset: OffsetReset::Earliest,
+            ..ConsumerConfig::default()
+        };
+        let client = self.cluster.connect.client_with(Some(&mut config)).await?;
+        let mut consumer = Consumer::new(client, config)?;
+        let partitions = consumer.partitions_of(&self.topic).await?;
+        let ends = consumer.end_offsets(&partitions).await?;
+        if self.group.is_some() {
+            consumer.subscribe(std::slice::from_ref(&self.topic))?;
+        } else {
+            consumer.assign(&partitions);
+            for partition in &partitions {
+                consumer.seek_to(partition, OffsetReset::Earliest)?;
+            }
+        }
+        Ok((consumer, ends))
+    }
+
     async fn run(&self) -> anyhow::Result<()> {
         let timeout = Duration::try_from_secs_f64(self.timeout)
             .map_err(|_| Usage(format!("--timeout must be 0 or more, not {}", self.timeout)))?;
-        let mut config = ConsumerConfig::default();
-        let client = self.cluster.connect.client_with(Some(&mut config)).await?;
-        let isolation = config.isolation_level;
-        let mut consumer = Consumer::new(client.clone(), config)?;
-        let partitions = consumer.partitions_of(&self.topic).await?;
-        let wanted = partitions
-            .iter()
-            .map(|partition| (partition.clone(), OffsetSpec::Latest));
-        let mut ends = std::collections::BTreeMap::new();
-        for (partition, found) in client.list_offsets(&wanted.collect(), isolation).await? {
-            let end = found.map_err(|error| anyhow::anyhow!("finding the end of {partition}: {error}"))?;
-            ends.insert(partition, end.offset.unwrap_or(0));
-        }
-        consumer.assign(&partitions);
-        for partition in &partitions {
-            consumer.seek_to(partition, client::OffsetReset::Earliest)?;
-        }
+        let (mut consumer, ends) = self.consumer().await?;
         let mut bar = Bar::new(self.cluster.output, "reading", RECORDS);
         let total = self.records.unwrap_or(ends.values().sum::<i64>().unsigned_abs());
         let stop = stopped_by_signal()?;
         let (began, cpu) = (Instant::now(), cpu_time());
         let (mut records, mut bytes, mut last) = (0, 0, began);
-        let is_at_end = |consumer: &Consumer| {
-            let position = |partition| consumer.position(partition).unwrap_or(-1);
-            ends.iter().all(|(partition, end)| position(partition) >= *end)
-        };
         while !stop.load(Ordering::Relaxed) && last.elapsed() <= timeout {
             let is_done = self
                 .records
-                .map_or_else(|| is_at_end(&consumer), |wanted| records >= wanted);
+                .map_or_else(|| is_at_end(&consumer, &ends), |wanted| records >= wanted);
             if is_done {
                 break;
             }
-            let polled = consumer.poll(Duration::from_millis(100)).await?;
-            if let Some(first) = polled.first() {
-                tracing::trace!(offset = first.offset, "read");
+            let batches = consumer.poll_batches(Duration::from_millis(100)).await?;
+            for batch in &batches {
+                records += batch.record_count() as u64;
+                bytes += bytes_of(batch);
+            }
+            if !batches.is_empty() {
                 last = Instant::now();
             }
-            records += polled.len() as u64;
-            let sized = |part: &Option<bytes::Bytes>| part.as_ref().map_or(0, bytes::Bytes::len) as u64;
-            bytes += polled
-                .iter()
-                .map(|record| sized(&record.key) + sized(&record.value))
-                .sum::<u64>();
             bar.set(records, total);
         }
         let throughput = Throughput {
@@ -356,7 +396,14 @@ impl ConsumeArgs {
             self.cluster.output,
             &throughput.sentence("read"),
             &throughput.json(),
-        )
+        )?;
+        if self.group.is_some() {
+            tokio::select! {
+                closed = consumer.close() => closed?,
+                () = overdue(&stop) => {}
+            }
+        }
+        Ok(())
     }
 }
 
@@ -380,7 +427,10 @@ impl LatencyArgs {
         }
         let rate = checked_rate(self.rate)?;
         let client = self.cluster.connect.client_with(Some(&mut config)).await?;
-        without_transactions(&config)?;
+        if config.transactional_id.is_some() {
+            let why = "latency is measured without transactions; `gracchus perf produce` times their commits";
+            return Err(Usage(why.to_owned()).into());
+        }
         topic_to_write(&client, &self.topic).await?;
         let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default())?;
         latency::stand_at_end(&mut consumer, &self.topic).await?;

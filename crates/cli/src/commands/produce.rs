@@ -9,12 +9,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use broker::format::new_id;
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use client::{
     Client, ClientError, CreateMode, Delivery, NewTopic, Producer, ProducerConfig, Sent, Topic, WhenMissing,
 };
-use model::ErrorCode;
+use model::{ErrorCode, counted};
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -22,11 +23,11 @@ use wire::records::RecordHeader;
 
 use crate::args::{Format, PATIENCE, key_value};
 use crate::bar::follow_file;
+use crate::commands::produce_transaction::{self, Fate};
 use crate::commands::progress::{Origin, OtherInput, Progress, ProgressFile, Way, fingerprint};
 use crate::commands::record_input::{Line, LineFormat};
 use crate::commands::topic::{self, ClusterArgs};
-use crate::failure::Exit;
-use crate::failure::Usage;
+use crate::failure::{Exit, Usage};
 use crate::signals::{GRACE, StopSignals};
 
 /// Lines read ahead, and records on their way of which the answer is awaited.
@@ -71,6 +72,10 @@ pub(crate) struct ProduceArgs {
     /// Keep in this file what is written, and go on behind that when the same input comes again
     #[arg(long, value_name = "FILE")]
     resume: Option<PathBuf>,
+    /// Write all or nothing, for readers of what is committed: in one transaction, which is aborted at a failure or a
+    /// signal. It may last a minute, or -X transaction.timeout.ms; -X transactional.id names it, and implies this
+    #[arg(long, conflicts_with = "resume")]
+    transaction: bool,
     /// How many copies a record must have: all, 1 or 0
     #[arg(long)]
     acks: Option<String>,
@@ -96,7 +101,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let is_typed = input.is_terminal();
     let mut config = producer_config(args.acks.as_deref(), args.compression.as_deref())?;
     let client = args.cluster.connect.client_with(Some(&mut config)).await?;
-    without_transactions(&config)?;
+    let transaction = args.transactional_id(&mut config)?;
     let topic = topic_to_write(&client, &args.topic).await?;
     let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     if let Some(wanted) = args.partition.filter(|wanted| *wanted >= partitions) {
@@ -116,8 +121,12 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     if args.value.is_none() {
         check_file(&input, &format, args.skip_lines, file.as_ref(), progress.clone())?;
     }
-    let mut stop = StopSignals::listen()?;
     let producer = Producer::new(client, config);
+    if transaction.is_some() {
+        producer.init_transactions().await?;
+        producer.begin_transaction()?;
+    }
+    let mut stop = StopSignals::listen()?;
     let mut writing = Writing::new(&producer, progress, file);
     let shown = follow_file(input.try_clone(), args.cluster.output, "writing");
     let lines = match &args.value {
@@ -143,11 +152,29 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
             Err(Exit(code).into())
         }
     };
-    let settled = writing.settle();
-    args.report(&writing, ended.and(settled), is_typed)
+    let outcome = ended.and(writing.settle());
+    let Some(id) = transaction else {
+        return args.report(&writing, outcome, is_typed);
+    };
+    let (fate, outcome) = produce_transaction::end(&producer, outcome, &mut stop).await;
+    args.report_transaction(&writing, &id, fate)?;
+    outcome
 }
 
 impl ProduceArgs {
+    /// The id of the transaction, if there is to be one.
+    fn transactional_id(&self, config: &mut ProducerConfig) -> anyhow::Result<Option<String>> {
+        if self.transaction {
+            make_transactional(config, "gracchus-produce-")?;
+        }
+        if config.transactional_id.is_some() && self.resume.is_some() {
+            let why =
+                "--resume does not go with transactional.id: a transaction leaves nothing to go on behind";
+            return Err(Usage(why.to_owned()).into());
+        }
+        Ok(config.transactional_id.clone())
+    }
+
     fn open(&self) -> anyhow::Result<File> {
         match self.file.as_ref().filter(|path| path.as_os_str() != "-") {
             Some(path) => File::open(path).with_context(|| {
@@ -200,8 +227,7 @@ impl ProduceArgs {
         is_typed: bool,
     ) -> anyhow::Result<()> {
         let (records, unknown) = (writing.records, writing.unknown);
-        let plural = if records == 1 { "" } else { "s" };
-        let mut sentence = format!("wrote {records} record{plural} to {}", self.topic);
+        let mut sentence = format!("wrote {} to {}", counted(records, "record"), self.topic);
         if writing.before > 0 {
             let were = if writing.before == 1 { "was" } else { "were" };
             sentence += &format!("; {} {were} written before", writing.before);
@@ -220,6 +246,27 @@ impl ProduceArgs {
             Format::Table => eprintln!("{sentence}"),
         }
         outcome
+    }
+
+    /// Says what became of the transaction.
+    fn report_transaction(&self, writing: &Writing<'_>, id: &str, fate: Fate) -> anyhow::Result<()> {
+        if self.cluster.output == Format::Table {
+            eprintln!(
+                "{}",
+                fate.sentence(&counted(writing.records, "record"), &self.topic, id)
+            );
+            return Ok(());
+        }
+        let (records, unknown, lines) = match fate {
+            Fate::Committed => (writing.records, 0, writing.lines),
+            Fate::Unknown => (0, writing.records, self.skip_lines),
+            Fate::Aborted | Fate::Abandoned => (0, 0, self.skip_lines),
+        };
+        let told = json!({
+            "topic": self.topic, "records": records, "before": 0, "unknown": unknown, "lines": lines,
+            "transactional_id": id, "transaction": fate.name(),
+        });
+        crate::output::line(&told.to_string())
     }
 
     fn way_on(&self, writing: &Writing<'_>) -> String {
@@ -249,14 +296,12 @@ pub(crate) fn producer_config(
     Ok(config)
 }
 
-/// Refuses a `transactional.id`, with which the producer would take no record.
-pub(crate) fn without_transactions(config: &ProducerConfig) -> Result<(), Usage> {
-    match config.transactional_id {
-        Some(_) => Err(Usage(
-            "this command has no transactions; leave out transactional.id".to_owned(),
-        )),
-        None => Ok(()),
+/// Gives a producer that has no transactional id one that fences nobody.
+pub(crate) fn make_transactional(config: &mut ProducerConfig, prefix: &str) -> anyhow::Result<()> {
+    if config.transactional_id.is_none() {
+        config.transactional_id = Some(format!("{prefix}{}", new_id()?));
     }
+    Ok(())
 }
 
 /// The topic, which the broker may have to make first; where it does not, why not.

@@ -112,9 +112,10 @@ async fn arrivals(
         {
             return Ok(arrived);
         }
-        for record in consumer.poll(Duration::from_millis(50)).await? {
-            let now = Instant::now();
-            if let Some(index) = record.value.as_deref().and_then(|value| read_stamp(value, run)) {
+        let batches = consumer.poll_batches(Duration::from_millis(50)).await?;
+        let now = Instant::now();
+        for record in batches.iter().flatten() {
+            if let Some(index) = record.value.and_then(|value| read_stamp(value, run)) {
                 arrived.record(now.saturating_duration_since(pace.due(index)));
                 last = now;
             }

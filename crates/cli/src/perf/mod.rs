@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use client::ConsumerBatch;
 use rustix::time::{ClockId, clock_gettime};
 
 pub(crate) mod latencies;
@@ -15,6 +16,15 @@ pub(crate) fn cpu_time() -> Duration {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     let whole = Duration::from_secs(u64::try_from(time.tv_sec).unwrap_or_default());
     whole + Duration::from_nanos(u64::try_from(time.tv_nsec).unwrap_or_default())
+}
+
+/// The bytes of the keys and values of a batch.
+pub(crate) fn bytes_of(batch: &ConsumerBatch) -> u64 {
+    let length = |part: Option<&[u8]>| part.map_or(0, <[u8]>::len) as u64;
+    batch
+        .records()
+        .map(|record| length(record.key) + length(record.value))
+        .sum()
 }
 
 /// Milliseconds with their fraction.

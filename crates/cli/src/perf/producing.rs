@@ -11,6 +11,8 @@ use super::payload::Payload;
 
 /// Deliveries are looked at after so many records, when sending leaves no time for it.
 const LOOK_EVERY: u64 = 64;
+/// How long a transaction lasts when nobody says, as in Kafka's tool.
+pub(crate) const TRANSACTION_DURATION: Duration = Duration::from_secs(3);
 
 /// What is to be sent.
 #[derive(Debug)]
@@ -24,6 +26,8 @@ pub(crate) struct Load {
     pub(crate) rate: Option<f64>,
     /// Whether a record's time begins when it was due, and not when it was sent.
     pub(crate) counts_from_due: bool,
+    /// Records are sent in transactions that last so long, by a producer that is initialized for them.
+    pub(crate) transaction_duration: Option<Duration>,
 }
 
 /// Told what became of records.
@@ -36,6 +40,49 @@ pub(crate) trait Observer {
 
     /// A record could not be delivered.
     fn failed(&mut self, error: &ClientError);
+
+    /// A transaction is committed, which took so long with the delivery of its last records.
+    fn committed(&mut self, _latency: Duration) {}
+}
+
+/// One transaction after the other; does nothing for a load without them.
+struct Transactions<'a> {
+    producer: &'a Producer,
+    duration: Option<Duration>,
+    /// When the open one began.
+    opened: Option<Instant>,
+}
+
+impl Transactions<'_> {
+    /// Whether the open one is too old for a record that is sent `then`.
+    fn is_over(&self, then: Instant) -> bool {
+        let open = self.opened.zip(self.duration);
+        open.is_some_and(|(opened, duration)| then.saturating_duration_since(opened) >= duration)
+    }
+
+    fn begin(&mut self) -> Result<(), ClientError> {
+        if self.duration.is_some() && self.opened.is_none() {
+            self.producer.begin_transaction()?;
+            self.opened = Some(Instant::now());
+        }
+        Ok(())
+    }
+
+    async fn commit(&mut self, observer: &mut impl Observer) -> anyhow::Result<()> {
+        if self.opened.take().is_none() {
+            return Ok(());
+        }
+        let began = Instant::now();
+        if let Err(error) = self.producer.commit_transaction().await {
+            if error.requires_abort() {
+                // Left open it would hold readers up; the first failure is the one to tell.
+                let _ = self.producer.abort_transaction().await;
+            }
+            return Err(anyhow::Error::from(error).context("a transaction failed"));
+        }
+        observer.committed(began.elapsed());
+        Ok(())
+    }
 }
 
 /// A record on its way.
@@ -48,7 +95,7 @@ struct Flying {
 }
 
 impl Flying {
-    /// Yields whether the cluster still answers.
+    /// Yields whether it is worth going on.
     fn tell(&self, outcome: &Result<Delivery, ClientError>, observer: &mut impl Observer) -> bool {
         match outcome {
             Ok(delivery) => {
@@ -57,18 +104,20 @@ impl Flying {
             }
             Err(error) => observer.failed(error),
         }
-        !is_overdue(outcome)
+        !is_hopeless(outcome)
     }
 }
 
-/// Whether something was waited for as long as anything may be: what comes next would be waited for as long, one after the
-/// other, and nothing is measured by that.
-fn is_overdue<T>(outcome: &Result<T, ClientError>) -> bool {
-    matches!(outcome, Err(ClientError::TimedOut { .. }))
+/// Whether what comes next would fail as well, and nothing is measured by that: something was waited for as long as anything
+/// may be, or the transaction is lost.
+fn is_hopeless<T>(outcome: &Result<T, ClientError>) -> bool {
+    let is_last =
+        |it: &ClientError| matches!(it, ClientError::TimedOut { .. }) || it.requires_abort() || it.is_fatal();
+    outcome.as_ref().is_err_and(is_last)
 }
 
 /// Sends all records, or as many as it can until `stop` or until the cluster answers no more, and waits for them; the
-/// number that was sent.
+/// number that was sent. A transaction that fails is an error.
 pub(crate) async fn produce(
     producer: &Producer,
     load: &mut Load,
@@ -77,11 +126,21 @@ pub(crate) async fn produce(
 ) -> anyhow::Result<u64> {
     let pace = load.rate.map(Pace::start).transpose()?;
     let mut flying: VecDeque<Flying> = VecDeque::new();
+    let mut transactions = Transactions {
+        producer,
+        duration: load.transaction_duration,
+        opened: None,
+    };
     let mut key = String::new();
     let mut index = 0;
-    let mut is_answered = true;
-    while is_answered && index < load.records && !stop.load(Ordering::Relaxed) {
+    let mut goes_on = true;
+    while goes_on && index < load.records && !stop.load(Ordering::Relaxed) {
         let mut began = Instant::now();
+        // Before the pause, so that a slow pace keeps no transaction open.
+        if transactions.is_over(pace.as_ref().map_or(began, |pace| pace.due(index).max(began))) {
+            transactions.commit(observer).await?;
+            began = Instant::now();
+        }
         let is_late = match &pace {
             Some(pace) => {
                 let due = pace.due(index);
@@ -97,6 +156,7 @@ pub(crate) async fn produce(
         if let Some(keys) = load.keys {
             key = format!("key-{}", index % keys.max(1));
         }
+        transactions.begin()?;
         observer.sending(index);
         let value = load.payload.next(index);
         let bytes = value.len();
@@ -107,7 +167,7 @@ pub(crate) async fn produce(
             ..RecordView::default()
         };
         let taken = producer.send_view(&record).await;
-        is_answered = !is_overdue(&taken);
+        goes_on = !is_hopeless(&taken);
         match taken {
             Ok(sent) => flying.push_back(Flying {
                 index,
@@ -119,9 +179,10 @@ pub(crate) async fn produce(
         }
         index += 1;
         if !is_late || index % LOOK_EVERY == 0 {
-            is_answered &= look(&mut flying, observer);
+            goes_on &= look(&mut flying, observer);
         }
     }
+    transactions.commit(observer).await?;
     while let Some(mut record) = flying.pop_front() {
         let outcome = (&mut record.sent).await;
         record.tell(&outcome, observer);
@@ -129,13 +190,13 @@ pub(crate) async fn produce(
     Ok(index)
 }
 
-/// Tells of the records that have an answer, up to the first that has none; yields whether the cluster still answers.
+/// Tells of the records that have an answer, up to the first that has none; yields whether it is worth going on.
 fn look(flying: &mut VecDeque<Flying>, observer: &mut impl Observer) -> bool {
-    let mut is_answered = true;
+    let mut goes_on = true;
     while let Some(outcome) = flying.front().and_then(|record| record.sent.answer()) {
         if let Some(record) = flying.pop_front() {
-            is_answered &= record.tell(&outcome, observer);
+            goes_on &= record.tell(&outcome, observer);
         }
     }
-    is_answered
+    goes_on
 }

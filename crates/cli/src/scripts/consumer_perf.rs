@@ -10,6 +10,7 @@ use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, optio
 use super::perf_output::{self, DatePattern, average};
 use crate::args::{PATIENCE, with_runtime};
 use crate::output;
+use crate::perf::bytes_of;
 
 pub(super) const SCRIPT: Script = Script {
     about: "This tool is used to verify the consumer performance.",
@@ -290,16 +291,15 @@ async fn read(task: &Task, consumer: &mut Consumer, start: Progress) -> anyhow::
     let wanted = u64::try_from(task.records).unwrap_or_default();
     let idle = |now: &Progress, since| now.at.duration_since(since).unwrap_or_default().as_millis() as i128;
     while now.records < wanted && idle(&now, last_records) <= i128::from(task.timeout) {
-        let records = consumer.poll(Duration::from_millis(100)).await?;
+        let batches = consumer.poll_batches(Duration::from_millis(100)).await?;
         now.at = SystemTime::now();
         now.rebalancing = consumer.metrics().rebalance_time;
-        if !records.is_empty() {
+        if !batches.is_empty() {
             last_records = now.at;
         }
-        for record in &records {
-            let sized = |part: &Option<bytes::Bytes>| part.as_ref().map_or(0, bytes::Bytes::len) as u64;
-            now.records += 1;
-            now.bytes += sized(&record.key) + sized(&record.value);
+        for batch in &batches {
+            now.records += batch.record_count() as u64;
+            now.bytes += bytes_of(batch);
             if idle(&now, reported.at) >= task.interval.as_millis() as i128 {
                 if task.is_detailed {
                     let times = format!("{}, 0", task.dates.format(now.at));

@@ -100,8 +100,8 @@ const SERVED: [(&str, Reading); 30] = [
 ];
 
 /// The other scripts of Apache Kafka 4.4.0.
-const NOT_SERVED: &str = "connect-distributed connect-mirror-maker connect-plugin-path connect-standalone kafka-jmx \
-    kafka-metadata-shell kafka-run-class kafka-share-consumer-perf-test \
+const NOT_SERVED: &str = "connect-distributed connect-internal-topics connect-mirror-maker connect-plugin-path \
+    connect-standalone kafka-jmx kafka-metadata-shell kafka-run-class kafka-share-consumer-perf-test \
     kafka-streams-application-reset kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
 

@@ -11,10 +11,11 @@ use super::java;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option, several};
 use super::perf_output::{self, average};
 use crate::args::{PATIENCE, with_runtime};
+use crate::commands::produce::make_transactional;
 use crate::output;
 use crate::perf::latencies::Latencies;
 use crate::perf::payload::Payload;
-use crate::perf::producing::{Load, Observer, produce};
+use crate::perf::producing::{Load, Observer, TRANSACTION_DURATION, produce};
 
 const PROGRAM: &str = "kafka-producer-perf-test";
 
@@ -67,12 +68,13 @@ const FLAGS: &[Flag] = &[
     option(
         "transactional-id",
         "TRANSACTIONAL-ID",
-        "Refused: this tool has no transactions yet.",
+        "Send in transactions, under this id; it wins over transactional.id (default with --transaction-duration-ms: \
+         performance-producer- and a random id).",
     ),
     option(
         "transaction-duration-ms",
         "TRANSACTION-DURATION",
-        "Refused: this tool has no transactions yet.",
+        "Send in transactions, each committed at this age (default with a transactional id: 3000).",
     ),
     option(
         "warmup-records",
@@ -133,6 +135,9 @@ async fn measure(mut task: Task, prints_metrics: bool) -> anyhow::Result<()> {
     let client = Client::new(task.client)?;
     client.connect(PATIENCE).await?;
     let producer = Producer::new(client, task.producer);
+    if task.load.transaction_duration.is_some() {
+        producer.init_transactions().await?;
+    }
     if task.warmup > 0 {
         output::line(&format!(
             "Warmup first {} records. Steady state results will print after the complete test summary.",
@@ -195,7 +200,12 @@ impl Task {
                 return Err(misuse(format!("--{name} should be greater than zero.")).into());
             }
         }
-        let (client, producer) = configs(parsed)?;
+        let (client, mut producer) = configs(parsed)?;
+        let mut duration = TRANSACTION_DURATION;
+        if parsed.has("transaction-duration-ms") {
+            duration = Duration::from_millis(transaction.unsigned_abs());
+            make_transactional(&mut producer, "performance-producer-")?;
+        }
         Ok(Task {
             load: Load {
                 topic,
@@ -204,6 +214,7 @@ impl Task {
                 keys: None,
                 rate: (throughput > 0.0).then_some(throughput),
                 counts_from_due: false,
+                transaction_duration: producer.transactional_id.is_some().then_some(duration),
             },
             warmup: warmup.unsigned_abs(),
             reporting_interval: Duration::from_millis(interval.unsigned_abs()),
@@ -279,18 +290,10 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
             _ => return Err(Misuse::plain(format!("Invalid property: {text}")).into()),
         }
     }
-    settings.extend(parsed.as_settings(&[("bootstrap-server", "bootstrap.servers")]));
-    let is_transactional = ["transactional-id", "transaction-duration-ms"]
-        .iter()
-        .any(|flag| parsed.has(flag))
-        || settings.iter().any(|(key, _)| key == "transactional.id");
-    if is_transactional {
-        return Err(Misuse::plain(
-            "this tool has no transactions yet: leave out --transactional-id, --transaction-duration-ms and \
-             transactional.id",
-        )
-        .into());
-    }
+    settings.extend(parsed.as_settings(&[
+        ("bootstrap-server", "bootstrap.servers"),
+        ("transactional-id", "transactional.id"),
+    ]));
     configured("perf-producer-client", ProducerConfig::default(), &settings)
 }
 

@@ -4,6 +4,7 @@
 
 mod access;
 mod advice;
+mod all_or_nothing;
 mod balancing;
 mod book;
 mod cluster;

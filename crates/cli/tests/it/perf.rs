@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::gracchus::{Dev, run};
+use crate::share_groups::words;
 
 /// A line with each number in it as one `#`.
 fn shape(line: &str) -> String {
@@ -108,16 +109,8 @@ fn a_script_that_cannot_do_what_it_is_told_says_so() {
         "-1",
         "--record-size",
         "1",
-        "--transactional-id",
-        "x",
     ];
-    let refused = run(&line, "");
-    assert_eq!(refused.code, 1);
-    assert!(
-        refused.err.starts_with("this tool has no transactions yet"),
-        "{refused:?}"
-    );
-    let unreachable = run(&line[..line.len() - 2], "");
+    let unreachable = run(&line, "");
     assert_eq!(unreachable.code, 1);
     assert!(unreachable.err.contains("localhost:1"), "{unreachable:?}");
     for line in [
@@ -248,15 +241,17 @@ fn our_own_commands_tell_people_and_programs() {
     assert!(produced["latency_ms"]["p99.9"].as_f64() > Some(0.0), "{produced}");
     let consumed = json(&["perf", "consume", "t"]);
     assert_eq!(consumed["records"], 500);
-    let some = json(&["perf", "consume", "t", "-n", "10", "-X", "max.poll.records=10"]);
+    assert_eq!(consumed["bytes"], 500 * 15);
+    dev.run(&words("perf produce small -n 50 -X batch.size=1")).ok();
+    let some = json(&["perf", "consume", "small", "-n", "10", "-X", "max.poll.records=1"]);
     assert_eq!(some["records"], 10);
     let late = dev.run(&["perf", "consume", "t", "-n", "900", "--timeout", "3"]);
     assert!(late.err.contains("timeout (3000 ms) exceeded"), "{late:?}");
     assert!(late.ok().starts_with("read 500 records"));
-    let refused = dev.run(&["perf", "produce", "t", "-n", "1", "-X", "transactional.id=x"]);
+    let refused = dev.run(&["perf", "latency", "t", "-n", "1", "-X", "transactional.id=x"]);
     assert_eq!(refused.code, 2, "{refused:?}");
     assert!(
-        refused.err.contains("this command has no transactions"),
+        refused.err.contains("measured without transactions"),
         "{refused:?}"
     );
     let latency = json(&["perf", "latency", "t", "-n", "50", "--rate", "1000"]);
@@ -289,4 +284,72 @@ fn a_run_in_which_nothing_was_written_measures_nothing() {
     let done = dev.run(&["perf", "latency", "t", "-n", "3", "--size", "2000000"]);
     assert_eq!((done.code, done.out.as_str()), (1, ""), "{done:?}");
     assert!(done.err.contains("nothing was measured"), "{done:?}");
+}
+
+#[test]
+fn records_are_measured_in_transactions_that_end_by_their_age() {
+    let dev = Dev::start();
+    let committed = |topic: &str, most: usize| {
+        let line = format!("consume {topic} -f --committed -n {most} -t 30");
+        dev.run(&words(&line)).ok().lines().count()
+    };
+    // Records are further apart than a transaction lasts, or are late: either way there are several.
+    let line = "perf produce a -n 6 --rate 20 --transaction-ms 1 -o json";
+    let told: Value = serde_json::from_str(&dev.run(&words(line)).ok()).unwrap();
+    assert!(told["transactions"].as_u64() > Some(1), "{told}");
+    assert!(told["commit_ms"]["max"].as_f64() > Some(0.0), "{told}");
+    assert_eq!((&told["records"], committed("a", 6)), (&6.into(), 6));
+    let page = dev
+        .run(&words("perf produce b -n 300 --transaction-ms 50000"))
+        .ok();
+    assert!(page.contains("\ncommitted 1 transaction\n"), "{page}");
+    let line = "kafka-producer-perf-test --topic c --num-records 200 --throughput -1 --record-size 9 \
+                --transactional-id mine --transaction-duration-ms 5";
+    let out = dev.script(&words(line), "").ok();
+    assert!(
+        out.lines().last().unwrap().starts_with("200 records sent, "),
+        "{out}"
+    );
+    assert_eq!(committed("c", 200), 200);
+    assert!(dev.run(&words("txn describe mine")).ok().contains("Commit"));
+}
+
+#[test]
+fn a_transaction_that_fails_ends_the_measuring_and_is_not_left_open() {
+    let dev = Dev::start();
+    dev.run(&words("topic create t -c max.message.bytes=200")).ok();
+    let done = dev.run(&words("perf produce t -n 5 --size 500 -X transactional.id=x"));
+    assert_eq!((done.code, done.out.as_str()), (1, ""), "{done:?}");
+    assert!(done.err.contains("a transaction failed"), "{done:?}");
+    assert!(!dev.run(&words("txn describe x")).ok().contains("Ongoing"));
+}
+
+#[test]
+fn every_reader_speaks_the_group_protocol_that_it_is_told() {
+    let dev = Dev::start();
+    dev.run(&words("topic create t -p 2")).ok();
+    dev.run_with(&["produce", "t"], "a\nb\nc\n").ok();
+    let ours = |line: &str| {
+        dev.run(&words(&format!("{line} -X group.protocol=consumer")))
+            .ok()
+    };
+    let theirs = |line: &str| {
+        let line = format!("{line} --topic t --command-property group.protocol=consumer");
+        dev.script(&words(&line), "").ok()
+    };
+    assert_eq!(ours("consume t -f -g g1 -n 2").lines().count(), 2);
+    assert_eq!(ours("consume t -f -g g1 -n 1"), "c\n");
+    assert!(ours("perf consume t -g g2 -t 60").starts_with("read 3 records"));
+    assert!(ours("perf consume t -g g2 -t 60").starts_with("read 0 records"));
+    let read = theirs("kafka-console-consumer --group g3 --from-beginning --max-messages 3");
+    assert_eq!(read, "a\nb\nc\n");
+    let line = theirs("kafka-consumer-perf-test --group g4 --num-records 3 --hide-header --timeout 60000");
+    assert_eq!(line.split(", ").nth(4), Some("3"), "{line}");
+    let listed = dev.run(&words("group list")).ok();
+    let kinds: Vec<_> = listed
+        .lines()
+        .skip(1)
+        .map(|row| row.split_whitespace().nth(1))
+        .collect();
+    assert_eq!(kinds, [Some("consumer"); 4], "{listed}");
 }

@@ -355,3 +355,18 @@ fn nothing_is_printed_beyond_the_time_to_end_at() {
     let until = format!("@{}", last["timestamp"]);
     assert_eq!(dev.run(&["consume", "t", "--until", &until]).ok(), "early\n");
 }
+
+#[test]
+fn reading_begins_at_a_time_or_some_time_ago() {
+    let dev = Dev::start();
+    let lines = "{\"value\":\"old\",\"timestamp\":1700000000000}\n{\"value\":\"new\"}\n";
+    dev.run(&["topic", "create", "t", "-p", "1", "-c", "retention.ms=-1"])
+        .ok();
+    dev.run_with(&["produce", "t", "-i", "json"], lines).ok();
+    let from = |time| dev.run(&["consume", "t", "--offset", time, "-e"]).ok();
+    assert_eq!(from("@1700000000000"), "old\nnew\n");
+    assert_eq!(from("@1700000000001"), "new\n");
+    assert_eq!(from("@4000000000000"), "");
+    let reset = "auto.offset.reset=by_duration:P1D";
+    assert_eq!(dev.run(&["consume", "t", "-n", "1", "-X", reset]).ok(), "new\n");
+}

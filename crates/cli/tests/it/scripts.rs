@@ -278,6 +278,8 @@ fn mistakes_show_the_flags_and_end_with_1() {
     assert_eq!((not_served.code, not_served.err.lines().count()), (1, 1));
     let words = "kafka-jmx is not served yet; of Kafka's scripts this version serves kafka-topics, ";
     assert!(not_served.err.contains(words), "{not_served:?}");
+    let newest = run(&["connect-internal-topics.sh"], "");
+    assert!(newest.err.contains("is not served yet"), "{newest:?}");
     let version = run(&["kafka-topics", "--version"], "").ok();
     assert!(version.starts_with("4.4.0"), "{version}");
 }

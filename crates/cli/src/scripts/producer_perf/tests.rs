@@ -81,21 +81,26 @@ fn mistakes_have_the_scripts_words() {
 }
 
 #[test]
-fn transactions_are_refused() {
-    for flags in [
-        "--transactional-id x",
-        "--transaction-duration-ms 5",
-        "--command-property transactional.id=x",
-    ] {
-        let line = format!(
-            "--bootstrap-server h:1 --topic t --num-records 10 --throughput -1 --record-size 1 {flags}"
-        );
-        let error = task(&line).unwrap_err();
-        assert!(
-            error.starts_with("this tool has no transactions yet"),
-            "{flags}: {error}"
-        );
-    }
+fn an_id_or_a_duration_asks_for_transactions() {
+    let read = |flags: &str| {
+        let line = "--bootstrap-server h:1 --topic t --num-records 10 --throughput -1 --record-size 1";
+        let task = task(&format!("{line} {flags}")).unwrap();
+        let duration = task.load.transaction_duration.map(|it| it.as_millis());
+        (task.producer.transactional_id.unwrap_or_default(), duration)
+    };
+    assert_eq!(read(""), (String::new(), None));
+    assert_eq!(
+        read("--command-property transactional.id=y"),
+        ("y".to_owned(), Some(3000))
+    );
+    assert_eq!(
+        read("--transactional-id x --transaction-duration-ms 7 --command-property transactional.id=y"),
+        ("x".to_owned(), Some(7))
+    );
+    let (id, duration) = read("--transaction-duration-ms 5");
+    assert!(id.starts_with("performance-producer-"), "{id}");
+    assert_eq!(duration, Some(5));
+    assert_ne!(read("--transaction-duration-ms 5").0, id);
 }
 
 #[test]
