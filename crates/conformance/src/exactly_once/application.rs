@@ -160,7 +160,11 @@ impl Instance {
             .stderr(appended(&files.with_extension("log"))?);
         Ok(Instance {
             application,
-            child: Owned(command.spawn().with_context(|| format!("cannot run {command:?}"))?),
+            child: Owned(
+                command
+                    .spawn()
+                    .with_context(|| format!("cannot run {command:?}"))?,
+            ),
             command,
             output,
             kills: 0,

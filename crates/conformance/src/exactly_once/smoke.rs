@@ -19,7 +19,8 @@ use crate::program::{Owned, Printed as _};
 use crate::three::{KAFKA, Three};
 
 /// Those that the driver writes and reads.
-const TOPICS: &str = "data fk echo min min-raw min-suppressed max sum cnt dif avg tagg sws-raw sws-suppressed";
+const TOPICS: &str =
+    "data fk echo min min-raw min-suppressed max sum cnt dif avg tagg sws-raw sws-suppressed";
 /// So long the driver feeds.
 const FEEDING: Duration = Duration::from_secs(90);
 /// The driver gives up before.
@@ -32,7 +33,12 @@ pub(crate) struct Options {
     #[arg(long)]
     kafka: bool,
     /// The group protocols, separated by commas.
-    #[arg(long, value_delimiter = ',', value_name = "LIST", default_value = "classic,streams")]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        value_name = "LIST",
+        default_value = "classic,streams"
+    )]
     only: Vec<String>,
     /// Chooses which instance is killed, and when.
     #[arg(long, default_value_t = 1)]
@@ -55,14 +61,23 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
         }
         let instance = |number: usize| -> Result<Owned> {
             let files = home.join(format!("instance-{number}"));
-            let log = OpenOptions::new().create(true).append(true).open(files.with_extension("log"))?;
+            let log = OpenOptions::new()
+                .create(true)
+                .append(true)
+                .open(files.with_extension("log"))?;
             let mut command = Command::new(example(binary, "smoke"));
-            command.args([&bootstrap, protocol]).arg(files.with_extension("state"));
+            command
+                .args([&bootstrap, protocol])
+                .arg(files.with_extension("state"));
             Ok(Owned(command.stdin(Stdio::null()).stderr(log).spawn()?))
         };
         let kills = drive(&home, &bootstrap, &mut Random(options.seed), instance)?;
         let said = fs::read_to_string(home.join("driver.log"))?;
-        let is_verdict = |line: &&str| ["SUCCESS", "FAIL", "PROCESSED-", "ALL-RECORDS", "records"].iter().any(|it| line.starts_with(it));
+        let is_verdict = |line: &&str| {
+            ["SUCCESS", "FAIL", "PROCESSED-", "ALL-RECORDS", "records"]
+                .iter()
+                .any(|it| line.starts_with(it))
+        };
         let verdicts: Vec<&str> = said.lines().filter(is_verdict).collect();
         println!("\t{protocol}: {}; {kills} instances killed", verdicts.join(", "));
         let is_wrong = |line: &&str| line.starts_with("FAIL") || line.starts_with("PROCESSED-");
@@ -72,21 +87,46 @@ pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool>
 }
 
 /// Runs the driver to its end beside two instances; how many were killed.
-fn drive(home: &Path, bootstrap: &str, random: &mut Random, start: impl Fn(usize) -> Result<Owned>) -> Result<usize> {
+fn drive(
+    home: &Path,
+    bootstrap: &str,
+    random: &mut Random,
+    start: impl Fn(usize) -> Result<Owned>,
+) -> Result<usize> {
     let properties = home.join("driver.properties");
-    fs::write(&properties, format!("bootstrap.servers={bootstrap}\nprocessing.guarantee=exactly_once_v2\n"))?;
+    fs::write(
+        &properties,
+        format!("bootstrap.servers={bootstrap}\nprocessing.guarantee=exactly_once_v2\n"),
+    )?;
     let mut instances = [start(0)?, start(1)?];
     let log = output_file(&home.join("driver.log"))?;
     let mut command = Command::new(KAFKA);
-    command.args(["run", "streams-smoke-test"]).arg(&properties).arg("run");
-    let mut driver = Owned(command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?);
+    command
+        .args(["run", "streams-smoke-test"])
+        .arg(&properties)
+        .arg("run");
+    let mut driver = Owned(
+        command
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .spawn()?,
+    );
     let (began, mut kills) = (Instant::now(), 0);
     while driver.0.try_wait()?.is_none() {
-        ensure!(began.elapsed() < PATIENCE, "the driver does not end; see {}", home.display());
+        ensure!(
+            began.elapsed() < PATIENCE,
+            "the driver does not end; see {}",
+            home.display()
+        );
         std::thread::sleep(random.ms(3_000, 12_000));
         for instance in &mut instances {
             let is_running = instance.0.try_wait()?.is_none();
-            ensure!(is_running, "an instance has ended by itself; see {}", home.display());
+            ensure!(
+                is_running,
+                "an instance has ended by itself; see {}",
+                home.display()
+            );
         }
         // The last windows have to close before the driver looks.
         if began.elapsed() < FEEDING - Duration::from_secs(15) {
