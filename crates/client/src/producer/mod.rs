@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use model::TopicPartition;
 use parking_lot::Mutex;
@@ -31,6 +31,7 @@ pub use partitioner::{Partitioner, murmur2, partition_for_key};
 pub use record::{Delivery, ProducerRecord, RecordView};
 pub use sent::Sent;
 
+use crate::backoff::Backoff;
 use crate::client::{Client, WhenMissing};
 use crate::config::{Acks, ProducerConfig};
 use crate::error::ClientError;
@@ -80,8 +81,13 @@ impl Shared {
 /// What a record needs before it can have its place.
 enum Lacking {
     Topic,
+    /// With the refusal, for when it does not turn up.
+    Partition(ClientError),
     Memory,
 }
+
+/// For how long a partition that a record names is looked for: it may be new, and brokers learn of it one after the other.
+const NEW_PARTITION_WAIT: Duration = Duration::from_secs(3);
 
 impl Producer {
     /// A producer; must be made inside a tokio runtime. Records are written once only with `acks=all`: with fewer,
@@ -122,7 +128,8 @@ impl Producer {
 
     /// Takes a record. Ready when it has its place in a batch; the answer is ready when it is delivered. Records for one
     /// partition are delivered in the order of their calls. When this is dropped before it is ready, the record is not taken;
-    /// when the answer is dropped, the record is delivered all the same.
+    /// when the answer is dropped, the record is delivered all the same. A partition that the topic is not known to have is
+    /// looked for anew, and refused after three seconds.
     pub async fn send(&self, record: ProducerRecord) -> Result<Sent, ClientError> {
         let headers: Vec<HeaderRef<'_>> = record.headers.iter().map(RecordHeader::borrowed).collect();
         let view = RecordView {
@@ -209,8 +216,11 @@ impl Producer {
         size: usize,
         memory: &mut Option<OwnedSemaphorePermit>,
     ) -> Result<Result<Sent, Lacking>, ClientError> {
-        let Some(place) = accumulator.route(record, size, &self.client.current_metadata())? else {
-            return Ok(Err(Lacking::Topic));
+        let place = match accumulator.route(record, size, &self.client.current_metadata()) {
+            Ok(Some(place)) => place,
+            Ok(None) => return Ok(Err(Lacking::Topic)),
+            Err(refusal) if record.partition >= Some(0) => return Ok(Err(Lacking::Partition(refusal))),
+            Err(refusal) => return Err(refusal),
         };
         if let Some(taken) = accumulator.append(place, record, size)? {
             return Ok(Ok(taken.sent));
@@ -242,10 +252,23 @@ impl Producer {
         mut lacking: Lacking,
     ) -> Result<Sent, ClientError> {
         let mut memory = None;
+        let mut search: Option<(Backoff, Instant)> = None;
         loop {
             match lacking {
                 Lacking::Topic => {
                     self.client.topic(record.topic, WhenMissing::Create).await?;
+                }
+                Lacking::Partition(refusal) => {
+                    if let Some((backoff, deadline)) = &mut search
+                        && !backoff.wait(*deadline).await
+                    {
+                        return Err(refusal);
+                    }
+                    let names = [record.topic];
+                    let look = || self.client.refresh_topics(&names, WhenMissing::Fail);
+                    self.client.retry("looking for a partition", look).await?;
+                    let deadline = Instant::now() + NEW_PARTITION_WAIT;
+                    search.get_or_insert_with(|| (Backoff::new(self.client.config()), deadline));
                 }
                 Lacking::Memory => {
                     // What lingers must leave for this one to get in.
@@ -272,7 +295,7 @@ impl Producer {
     }
 
     /// What formats are given, and how long they may wait.
-    pub(crate) fn for_formats(&self) -> (&crate::Resources, std::time::Duration) {
+    pub(crate) fn for_formats(&self) -> (&crate::Resources, Duration) {
         (self.client.resources(), self.config.max_block)
     }
 

@@ -144,7 +144,7 @@ async fn without_acknowledgements_nothing_is_waited_for() {
 }
 
 #[tokio::test]
-async fn a_record_that_no_request_can_hold_is_refused_at_once() {
+async fn a_record_that_no_request_or_no_partition_can_hold_is_refused() {
     let broker = FakeBroker::start(1).await;
     let producer = Producer::new(broker.client(), ProducerConfig::default());
     let error = producer
@@ -158,6 +158,18 @@ async fn a_record_that_no_request_can_hold_is_refused_at_once() {
     };
     let error = producer.send(partition).await.unwrap_err();
     assert!(error.to_string().contains("has no partition 4"), "{error}");
+}
+
+#[tokio::test]
+async fn a_partition_that_is_newer_than_the_metadata_is_found() {
+    let broker = FakeBroker::start(1).await;
+    let producer = Producer::new(broker.client(), ProducerConfig::default());
+    send_all(&producer, 1, 1).await;
+    broker.state().partitions = 2;
+    for sent in send_all(&producer, 2, 2).await {
+        sent.await.unwrap();
+    }
+    assert_eq!(broker.values(1), ["1"]);
 }
 
 #[tokio::test]
