@@ -119,6 +119,7 @@ async fn an_offset_that_is_gone_is_reset_as_told() {
         error.to_string().contains("auto.offset.reset is `none`"),
         "{error}"
     );
+    assert_eq!(error.code(), Some(model::ErrorCode::OffsetOutOfRange));
 }
 
 #[tokio::test]

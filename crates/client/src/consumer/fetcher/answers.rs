@@ -152,9 +152,14 @@ impl Fetcher {
             None => self.take_records(partition, asked, data, position),
             // What was fetched ahead may fail before its time.
             Some(_) if is_out_of_range && position.ahead.answers > 0 => self.back_off(position),
-            Some(_) if is_out_of_range => {
+            Some(error) if is_out_of_range => {
                 tracing::info!(%partition, offset = asked.wanted.offset, "the offset is out of range");
                 positions.move_to(partition, Place::End(self.config.auto_offset_reset));
+                if self.config.auto_offset_reset == OffsetReset::None {
+                    let offset = asked.wanted.offset;
+                    let what = format!("{partition} has no offset {offset}, and auto.offset.reset is `none`");
+                    return Err(ClientError::broker(what, error));
+                }
             }
             Some(error) => {
                 self.back_off(position);
