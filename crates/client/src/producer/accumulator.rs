@@ -3,7 +3,8 @@
 //! With idempotence each batch has a sequence number from the moment it is first sent. When batches fail, nothing of
 //! their partition is sent until all answers are in; then they go again, in order, under the same numbers. A batch that
 //! the broker refused leaves its numbers to those behind it; one of which nobody knows whether it arrived ends the
-//! numbering, and the partition goes on under a new producer id. In a [`transaction`] either makes the whole fail.
+//! numbering, and the partition goes on under a new producer id: but for the batches behind it that may have arrived too,
+//! which only their old numbers keep from being written twice. In a [`transaction`] either makes the whole fail.
 //!
 //! Time is an argument, nothing here does I/O.
 
@@ -82,20 +83,24 @@ impl Queue {
         if !self.in_flight.is_empty() {
             return;
         }
-        if std::mem::take(&mut self.is_lost) {
-            self.identity = None;
-            self.is_known = false;
-            self.rewind_to = Some(0);
-        }
-        if let Some(first) = self.rewind_to.take() {
-            self.next_sequence = first;
-            for batch in self.failed.iter_mut().chain(&mut self.waiting) {
-                batch.sequence = batch.sequence.filter(|sequence| sequence.first < first);
-            }
-        }
         self.failed.sort_by_key(Batch::order);
         for batch in self.failed.drain(..).rev() {
             self.waiting.push_front(batch);
+        }
+        let (rewind_to, waiting) = (self.rewind_to.take(), self.waiting.iter());
+        let keeping = if std::mem::take(&mut self.is_lost) {
+            (self.identity, self.is_known, self.next_sequence) = (None, false, 0);
+            // Behind one that the broker lacks it has none.
+            waiting.take_while(|it| it.is_in_doubt).count()
+        } else if let Some(first) = rewind_to {
+            self.next_sequence = first;
+            let is_before = |it: &&Batch| it.sequence.is_some_and(|sequence| sequence.first < first);
+            waiting.take_while(is_before).count()
+        } else {
+            return;
+        };
+        for batch in self.waiting.iter_mut().skip(keeping) {
+            (batch.sequence, batch.is_in_doubt) = (None, false);
         }
     }
 
@@ -412,12 +417,18 @@ impl Accumulator {
     pub(crate) fn complete(
         &mut self,
         partition: &TopicPartition,
-        batch: Batch,
+        mut batch: Batch,
         outcome: Outcome,
         retry_at: Instant,
     ) {
         let place = self.place(partition);
         self.queues[place].in_flight.remove(&batch.order());
+        batch.is_in_doubt = match outcome {
+            Outcome::Retry(_) => true,
+            Outcome::Renew(_) => false,
+            // These speak of the last try alone.
+            _ => batch.is_in_doubt,
+        };
         let outcome = match outcome {
             Outcome::Retry(error) | Outcome::Renew(error)
                 if retry_at >= batch.created + self.delivery_timeout || batch.tries > self.retries =>
@@ -478,7 +489,7 @@ impl Accumulator {
             .base_offset
             .map(|base| base.saturating_add(batch.len() as i64));
         queue.written_up_to = end.or(queue.written_up_to);
-        queue.is_known = true;
+        queue.is_known |= batch.sequence.map(|it| it.identity) == queue.identity;
         self.done(batch.id);
         self.metrics.delivered(&batch);
         let answer = Ok(stored);
@@ -502,9 +513,12 @@ impl Accumulator {
         self.queues[*self.index.get(partition)?].written_up_to
     }
 
-    /// Fails a batch that the broker does not have: its numbers go to those behind it.
+    /// Fails a batch that the broker did not take. Its numbers go to those behind it, unless it may have it from an
+    /// earlier try: it would confirm the next batch as a repetition, and not write it.
     fn refuse(&mut self, place: usize, batch: Batch, error: &ClientError) {
-        if let Some(sequence) = batch.sequence {
+        if batch.is_in_doubt {
+            self.lose(place);
+        } else if let Some(sequence) = batch.sequence {
             let queue = &mut self.queues[place];
             let earliest = queue
                 .rewind_to

@@ -58,6 +58,8 @@ pub(crate) struct Batch {
     pub(super) not_before: Instant,
     pub(super) tries: u32,
     pub(super) sequence: Option<Sequence>,
+    /// Whether the broker may have it under that number, from a try that has failed.
+    pub(super) is_in_doubt: bool,
     /// The memory of the records, given back with the batch.
     memory: Option<OwnedSemaphorePermit>,
 }
@@ -92,6 +94,7 @@ impl Batch {
             not_before: now,
             tries: 0,
             sequence: None,
+            is_in_doubt: false,
             memory: None,
         }
     }
@@ -192,6 +195,7 @@ impl Batch {
                 first: sequence.first + middle as u64,
                 ..sequence
             }),
+            is_in_doubt: self.is_in_doubt,
             memory: self.memory.take(),
         };
         self.bytes = first.size();

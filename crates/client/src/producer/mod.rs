@@ -41,6 +41,8 @@ use sender::Sender;
 
 /// The most requests in flight that a broker's memory of sequence numbers covers.
 const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
+/// For so long metadata is good whatever `metadata.max.age.ms` says, or it would be too old again when it comes.
+const FRESH: Duration = Duration::from_secs(1);
 
 /// Sends records. All methods take `&self`: share it in an `Arc`.
 #[derive(Debug)]
@@ -226,7 +228,7 @@ impl Producer {
             return Ok(Ok(taken.sent));
         }
         let now = Instant::now();
-        let max_age = self.client.config().metadata_max_age;
+        let max_age = self.client.config().metadata_max_age.max(FRESH);
         if accumulator
             .topic_learned()
             .is_none_or(|learned| now - learned >= max_age)

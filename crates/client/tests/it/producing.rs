@@ -258,3 +258,13 @@ async fn records_arrive_once_at_the_versions_of_kafka_3_0() {
     producer.try_flush().await.unwrap();
     assert_complete(&broker, 500, 2);
 }
+
+#[tokio::test]
+async fn metadata_that_is_never_fresh_lets_records_in() {
+    let broker = FakeBroker::start(1).await;
+    let client = broker.client_with(|config| config.metadata_max_age = Duration::ZERO);
+    let producer = Producer::new(client, small_batches());
+    send_all(&producer, 3, 1).await;
+    producer.try_flush().await.unwrap();
+    assert_complete(&broker, 3, 1);
+}

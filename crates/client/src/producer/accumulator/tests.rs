@@ -196,6 +196,64 @@ fn a_batch_that_may_have_arrived_ends_the_numbering() {
     );
 }
 
+/// Three batches that were sent and never answered, of which the first has run out of time; and one that was not sent.
+fn after_an_outage() -> Fixture {
+    let mut fixture = Fixture::new(|config| config.delivery_timeout = Duration::from_secs(10));
+    let _first = ["a", "b"].map(|value| fixture.append(0, value));
+    fixture.now += Duration::from_secs(9);
+    let _rest = ["c", "d", "e", "f", "g", "h"].map(|value| fixture.append(0, value));
+    for batch in [(); 3].map(|()| fixture.take_one()) {
+        fixture.complete(batch, Outcome::Retry(error(ErrorCode::NetworkException)));
+    }
+    fixture.now += Duration::from_secs(1);
+    fixture.accumulator.expire(fixture.now);
+    fixture.accumulator.set_identity(identity(8));
+    fixture
+}
+
+#[test]
+fn batches_that_may_have_arrived_keep_their_numbers_when_one_before_them_is_given_up() {
+    let mut fixture = after_an_outage();
+    for expected in [(7, 2), (7, 4), (8, 0)] {
+        let mut batch = fixture.take_one();
+        let (id, first, _) = seen(&mut batch);
+        assert_eq!((id, first), expected);
+        assert!(fixture.take(10).is_empty(), "each travels alone");
+        fixture.complete(batch, delivered(0));
+    }
+}
+
+#[test]
+fn they_get_new_numbers_once_the_broker_says_that_it_lacks_them() {
+    let mut fixture = after_an_outage();
+    let batch = fixture.take_one();
+    fixture.complete(batch, Outcome::Renew(error(ErrorCode::OutOfOrderSequenceNumber)));
+    fixture.accumulator.set_identity(identity(9));
+    for (first, value) in [(0, "c"), (2, "e"), (4, "g")] {
+        let mut batch = fixture.take_one();
+        let seen = seen(&mut batch);
+        assert_eq!((seen.0, seen.1, &*seen.2[0]), (9, first, value));
+        fixture.complete(batch, delivered(0));
+    }
+}
+
+#[test]
+fn a_refused_batch_that_may_have_arrived_earlier_leaves_its_numbers_to_nobody() {
+    let mut fixture = Fixture::new(|_| {});
+    let _a = fixture.append(0, "a");
+    let batch = fixture.take_one();
+    fixture.complete(batch, Outcome::Retry(error(ErrorCode::NetworkException)));
+    let batch = fixture.take_one();
+    fixture.complete(
+        batch,
+        Outcome::Refused(error(ErrorCode::TopicAuthorizationFailed)),
+    );
+    let _b = fixture.append(0, "b");
+    fixture.accumulator.set_identity(identity(8));
+    // As (7, 0) a broker would take it for the first one again, and confirm it without writing it.
+    assert_eq!(seen(&mut fixture.take_one()), (8, 0, vec!["b".to_owned()]));
+}
+
 #[tokio::test]
 async fn a_batch_out_of_retries_may_have_arrived_too() {
     let mut fixture = Fixture::new(|config| config.retries = 1);
