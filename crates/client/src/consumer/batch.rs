@@ -66,6 +66,11 @@ impl ConsumerBatch {
         }))
     }
 
+    /// The bytes of its records, decompressed.
+    pub(super) fn size(&self) -> usize {
+        self.payload.len()
+    }
+
     /// The partition.
     pub fn partition(&self) -> &TopicPartition {
         &self.partition

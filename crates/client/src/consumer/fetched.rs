@@ -103,13 +103,10 @@ impl Fetched {
         self.leader_epoch
     }
 
-    /// Gives out `count` records, or fewer when it has no more, which is true then. An error comes again at every call.
-    pub(crate) fn read(
-        &mut self,
-        count: usize,
-        give: impl FnMut(ConsumerRecord),
-    ) -> Result<bool, ClientError> {
-        self.unless_failed(|fetched| fetched.try_read(count, give))
+    /// Gives out records while `give` says that it takes another, or until it has no more, which is true then. An error
+    /// comes again at every call.
+    pub(crate) fn read(&mut self, give: impl FnMut(ConsumerRecord) -> bool) -> Result<bool, ClientError> {
+        self.unless_failed(|fetched| fetched.try_read(give))
     }
 
     /// Gives out the next batch, or the rest of the one that was begun. An error comes again at every call.
@@ -137,12 +134,9 @@ impl Fetched {
         read(self).inspect_err(|failure| self.failure = Some(failure.clone()))
     }
 
-    fn try_read(
-        &mut self,
-        mut count: usize,
-        mut give: impl FnMut(ConsumerRecord),
-    ) -> Result<bool, ClientError> {
-        while count > 0 {
+    fn try_read(&mut self, mut give: impl FnMut(ConsumerRecord) -> bool) -> Result<bool, ClientError> {
+        let mut takes_more = true;
+        while takes_more {
             let (Some(entry), Some(records)) = (&self.entry, &mut self.records) else {
                 let Some(entry) = self.open()? else {
                     return Ok(true);
@@ -153,17 +147,14 @@ impl Fetched {
                 continue;
             };
             let (timestamp_type, leader_epoch) = (entry.timestamp_type(), epoch_of(entry));
-            while count > 0
-                && let Some(record) = records.next()
-            {
+            while takes_more && let Some(record) = records.next() {
                 let record = match record {
                     Ok(record) if record.offset.0 < self.next_offset => continue,
                     Ok(record) => record,
                     Err(error) => return Err(self.corrupt(&error.to_string())),
                 };
                 (self.next_offset, self.leader_epoch) = (record.offset.0.saturating_add(1), leader_epoch);
-                count -= 1;
-                give(ConsumerRecord {
+                takes_more = give(ConsumerRecord {
                     partition: self.partition.clone(),
                     offset: record.offset.0,
                     timestamp: record.timestamp,
@@ -174,9 +165,7 @@ impl Fetched {
                     headers: record.headers,
                 });
             }
-            if count > 0
-                && let Some(entry) = self.entry.take()
-            {
+            if takes_more && let Some(entry) = self.entry.take() {
                 self.pass(&entry);
             }
         }

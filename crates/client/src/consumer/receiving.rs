@@ -17,9 +17,10 @@ use crate::error::ClientError;
 impl Consumer {
     /// As [`Consumer::poll`], but gives whole batches whose records are borrowed: the cheapest way to read.
     ///
-    /// Batches are added until there are `max.poll.records` records, so the last one may go beyond that number. Positions,
-    /// and so commits, are behind all of them when this returns. Markers, aborted transactions under `read_committed` and
-    /// records before the position are left out. A batch that decompresses to more than 1 GiB is an error.
+    /// Batches are added until there are `max.poll.records` records or 64 MiB, so the last one may go beyond that.
+    /// Positions, and so commits, are behind all of them when this returns. Markers, aborted transactions under
+    /// `read_committed` and records before the position are left out. A batch that decompresses to more than 1 GiB is an
+    /// error.
     ///
     /// ```no_run
     /// # async fn count(consumer: &mut gracchus_client::Consumer) -> Result<(), gracchus_client::ClientError> {

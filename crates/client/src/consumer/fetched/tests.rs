@@ -54,7 +54,10 @@ fn fetched(position: i64, batches: &[Bytes]) -> Fetched {
 /// The next record alone.
 fn next_record(fetched: &mut Fetched) -> Result<Option<ConsumerRecord>, ClientError> {
     let mut next = None;
-    fetched.read(1, |record| next = Some(record))?;
+    fetched.read(|record| {
+        next = Some(record);
+        false
+    })?;
     Ok(next)
 }
 
@@ -193,7 +196,7 @@ fn the_epoch_of_a_position_behind_a_marker_is_the_markers() {
     let mut bytes = marker(1, COMMITTED, ControlRecordType::Commit).to_vec();
     bytes[12..16].copy_from_slice(&4i32.to_be_bytes());
     let mut fetched = fetched(0, &[batch(&[0], Some(COMMITTED)), bytes.into()]);
-    assert!(fetched.read(9, drop).unwrap());
+    assert!(fetched.read(|_| true).unwrap());
     assert_eq!(
         (fetched.next_offset(), fetched.leader_epoch(), fetched.end_epoch()),
         (2, 4, 4)
