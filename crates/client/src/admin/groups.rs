@@ -224,6 +224,7 @@ impl Client {
             let found = answered.and_then(|response| read_offsets(&what, response, &ids));
             if let Err(error) = &found {
                 self.note_coordinator_error(group, error);
+                self.renew_topic_ids(&ids, error.code()).await;
             }
             found
         })
@@ -302,10 +303,27 @@ impl Client {
             .call_at(&request, version, self.config().request_timeout)
             .await;
         let outcome = answered.and_then(|response| read_commit(group, response, &ids));
-        if let Err(error) = &outcome {
-            self.note_coordinator_error(group, error);
+        let outcomes = outcome.inspect_err(|error| self.note_coordinator_error(group, error))?;
+        // Not tried again with the new id: these may be offsets of the topic that is gone.
+        let codes: Vec<ErrorCode> = outcomes
+            .values()
+            .filter_map(|it| Some(it.as_ref().err()?.code))
+            .collect();
+        self.renew_topic_ids(&ids, codes).await;
+        Ok(outcomes)
+    }
+
+    /// Asks for topics anew where an answer says that one of their ids is gone: it may have been made again.
+    async fn renew_topic_ids(
+        &self,
+        ids: &BTreeMap<Arc<str>, Uuid>,
+        codes: impl IntoIterator<Item = ErrorCode>,
+    ) {
+        if codes.into_iter().any(|code| code == ErrorCode::UnknownTopicId) {
+            let names: Vec<&Arc<str>> = ids.keys().collect();
+            // Where this fails, the next answer says the same.
+            let _ = self.refresh_topics(&names, WhenMissing::Fail).await;
         }
-        outcome
     }
 
     /// Deletes offsets of a group that is not subscribed to their topics.

@@ -8,9 +8,9 @@ use model::TopicPartition;
 use crate::admin::OffsetSpec;
 use crate::client::Client;
 use crate::config::{ConsumerConfig, OffsetReset};
-use crate::consumer::commits::Identity;
+use crate::consumer::commits::{Identity, PendingCommit};
 use crate::consumer::positions::{Place, Position};
-use crate::error::ClientError;
+use crate::error::{ClientError, without_leader};
 
 /// What was found, and what was not.
 #[derive(Debug, Default)]
@@ -23,11 +23,12 @@ pub(crate) struct Beginnings {
     pub(crate) unreadable: BTreeMap<TopicPartition, ClientError>,
 }
 
-/// Looks up the places of these positions.
+/// Looks up the places of these positions. The group is asked once the consumer's `last_commit` has ended.
 pub(crate) async fn find(
     client: Client,
     config: ConsumerConfig,
     identity: Option<Identity>,
+    last_commit: PendingCommit,
     unknown: BTreeMap<TopicPartition, Position>,
 ) -> Result<Beginnings, ClientError> {
     let mut found = Beginnings::default();
@@ -37,7 +38,11 @@ pub(crate) async fn find(
         .map(|(partition, _)| partition.clone())
         .collect();
     let committed = match identity {
-        Some(identity) if !of_group.is_empty() => identity.fetch(&client, &of_group).await?,
+        Some(identity) if !of_group.is_empty() => {
+            // A failure is in the log, and means that some records are read again.
+            let _ = last_commit.await;
+            identity.fetch(&client, &of_group).await?
+        }
         _ => BTreeMap::new(),
     };
     let (mut at_ends, mut at_times) = (BTreeMap::new(), BTreeMap::new());
@@ -104,14 +109,16 @@ impl Beginnings {
             return offsets;
         }
         let listed = client.list_offsets_once(wanted, config.isolation_level).await;
-        let listed = listed.unwrap_or_else(|error| {
-            self.failure.get_or_insert(error);
-            BTreeMap::new()
-        });
-        for (partition, outcome) in listed {
-            match outcome
-                .map_err(|error| ClientError::broker(format!("finding an end of {partition}"), error))
-            {
+        for partition in wanted.keys().cloned() {
+            // Also of a leader that is dead, or silent about it, the partition has to tell: else no other is looked for.
+            let outcome = match listed.as_ref().map(|listed| listed.get(&partition)) {
+                Ok(Some(outcome)) => outcome
+                    .clone()
+                    .map_err(|error| ClientError::broker(format!("finding an end of {partition}"), error)),
+                Ok(None) => Err(without_leader()),
+                Err(error) => Err(error.clone()),
+            };
+            match outcome {
                 Ok(found) => {
                     offsets.insert(partition, found.offset);
                 }

@@ -156,6 +156,7 @@ impl Consumer {
 
     /// Waits for records, at most `timeout`. An empty answer means that there were none, that the group rebalances, or
     /// that a position moved past what nobody is shown, such as the marker of a transaction.
+    /// It gives `max.poll.records` at most, and no more once it has 64 MiB.
     /// Dropping it loses nothing: the next poll goes on where this one was.
     pub async fn poll(&mut self, timeout: Duration) -> Result<Vec<ConsumerRecord>, ClientError> {
         let mut records = UpTo::new(self.config.max_poll_records);
@@ -279,8 +280,8 @@ impl Consumer {
         let unknown = self.positions.unknown();
         if !unknown.is_empty() {
             let (client, config) = (self.client.clone(), self.config.clone());
-            self.beginnings
-                .begin(beginnings::find(client, config, self.identity(), unknown));
+            let found = beginnings::find(client, config, self.identity(), self.group.last_commit(), unknown);
+            self.beginnings.begin(found);
         }
     }
 

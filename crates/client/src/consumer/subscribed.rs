@@ -97,6 +97,11 @@ impl Group {
         })
     }
 
+    /// When this one has ended, all have.
+    pub(super) fn last_commit(&self) -> PendingCommit {
+        self.commits.last()
+    }
+
     /// Waits for word from the group, which is for [`Consumer::note`].
     pub(super) async fn next(&mut self) -> GroupEvent {
         match &mut self.membership {

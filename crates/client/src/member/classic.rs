@@ -229,7 +229,10 @@ impl Task {
             match stayed {
                 Ok(()) => {}
                 Err(error) if is_loss(&error) => {
-                    self.forget_member();
+                    // The group may still have it, and would wait for an id that was dropped until its session ends.
+                    if error.code() != Some(ErrorCode::IllegalGeneration) {
+                        self.forget_member();
+                    }
                     self.post.lose();
                 }
                 Err(error) => return error,
@@ -254,16 +257,20 @@ impl Task {
             )
         });
         loop {
+            let had_id = !self.who.member_id.is_empty();
             let error = match patience.watch(self.join_once(protocols)).await {
                 Ok(assignment) => {
                     patience.succeeded();
                     *tries = None;
                     return Ok(assignment);
                 }
-                // The id to join with came along with the refusal (KIP-394).
-                Err(error) if error.code() == Some(ErrorCode::MemberIdRequired) => continue,
                 Err(error) => error,
             };
+            // The id to join with came along with the refusal (KIP-394).
+            if error.code() == Some(ErrorCode::MemberIdRequired) && !had_id && !self.who.member_id.is_empty()
+            {
+                continue;
+            }
             self.client.note_coordinator_error(&self.who.group_id, &error);
             let rebalances = error.code() == Some(ErrorCode::RebalanceInProgress);
             if is_loss(&error) {

@@ -2,11 +2,15 @@
 
 use std::time::Duration;
 
-use gracchus_client::{Consumer, ConsumerConfig, OffsetReset, Producer, ProducerConfig, ProducerRecord};
+use gracchus_client::{
+    Consumer, ConsumerConfig, ConsumerEvent, OffsetReset, Producer, ProducerConfig, ProducerRecord,
+};
 use model::{ErrorCode, TopicPartition};
 use wire::ApiKey;
 
 use crate::fake_broker::{FakeBroker, Fault};
+
+const LONG: Duration = Duration::from_secs(60);
 
 /// A broker whose partitions hold `n` records in turn.
 async fn broker_with(partitions: i32, records: usize) -> FakeBroker {
@@ -289,4 +293,51 @@ async fn a_commit_does_not_wait_behind_a_fetch() {
         connections,
         "no connection was given up"
     );
+}
+
+#[tokio::test]
+async fn a_leader_that_died_before_the_first_offset_was_known_is_replaced() {
+    let broker = broker_with(1, 3).await;
+    broker.state().answers_with_a_dead_broker = 1;
+    broker.state().dead_broker_leads = true;
+    let mut consumer = Consumer::new(broker.client(), config(None)).unwrap();
+    consumer.assign(&all(1));
+    let first = tokio::time::timeout(LONG, consumer.recv()).await;
+    assert_eq!(first.unwrap().unwrap().offset, 0);
+}
+
+#[tokio::test]
+async fn a_partition_that_comes_back_begins_behind_the_commit_that_is_under_way() {
+    let broker = broker_with(1, 20).await;
+    let mut consumer = Consumer::new(broker.client(), config(Some("g"))).unwrap();
+    consumer.subscribe(&["t".to_owned()]).unwrap();
+    assert_eq!(read(&mut consumer, 7).await, numbers(0..7));
+    let loading = Some(Fault::Error(ErrorCode::CoordinatorLoadInProgress));
+    broker.fail(ApiKey::OffsetCommit, [loading; 10]);
+    consumer.assign(&all(1));
+    assert_eq!(read(&mut consumer, 7).await, numbers(7..14));
+}
+
+#[tokio::test]
+async fn a_coordinator_that_refuses_the_id_it_gave_is_not_asked_without_end() {
+    let broker = FakeBroker::start(1).await;
+    let again = Some(Fault::Error(ErrorCode::MemberIdRequired));
+    broker.fail(ApiKey::JoinGroup, [again; 100]);
+    let mut consumer = Consumer::new(broker.client(), config(Some("g"))).unwrap();
+    consumer.subscribe(&["t".to_owned()]).unwrap();
+    let error = consumer.next_event(LONG).await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::MemberIdRequired));
+    assert_eq!(broker.state().seen[&ApiKey::JoinGroup], 2);
+}
+
+#[tokio::test]
+async fn a_member_that_missed_a_generation_joins_under_its_id() {
+    let broker = FakeBroker::start(1).await;
+    let missed = Some(Fault::Error(ErrorCode::IllegalGeneration));
+    broker.fail(ApiKey::SyncGroup, [missed]);
+    let mut consumer = Consumer::new(broker.client(), config(Some("g"))).unwrap();
+    consumer.subscribe(&["t".to_owned()]).unwrap();
+    let event = consumer.next_event(LONG).await.unwrap();
+    assert_eq!(event, ConsumerEvent::Assigned(all(1)));
+    assert_eq!(broker.state().seen[&ApiKey::JoinGroup], 3, "only one for an id");
 }

@@ -98,6 +98,8 @@ pub(crate) struct State {
     pub(crate) log_start: i64,
     /// So many answers to Metadata more name a second broker, also as the controller, at whose port nobody listens.
     pub(crate) answers_with_a_dead_broker: usize,
+    /// Whether those answers have it lead all partitions too.
+    pub(crate) dead_broker_leads: bool,
 }
 
 pub(crate) struct FakeBroker {
@@ -365,6 +367,10 @@ fn metadata(
         state.answers_with_a_dead_broker -= 1;
         response.brokers.push(broker(DEAD_NODE, 1));
         response.controller_id = DEAD_NODE;
+        if state.dead_broker_leads {
+            let partitions = response.topics.iter_mut().flat_map(|it| &mut it.partitions);
+            partitions.for_each(|it| it.leader_id = DEAD_NODE);
+        }
     }
     response
 }

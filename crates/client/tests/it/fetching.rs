@@ -241,6 +241,30 @@ async fn a_topic_that_is_made_again_is_read_from_its_beginning() {
     assert_eq!(read(&mut consumer, 5).await, Vec::from_iter(10..15));
 }
 
+#[tokio::test]
+async fn offsets_of_a_topic_that_was_made_again_are_asked_for_by_its_new_id() {
+    let (cluster, writer) = started(1).await;
+    let [reading, committing] = [(); 2].map(|()| client(&cluster.bootstrap_servers()));
+    for client in [&reading, &committing] {
+        client.refresh_all().await.unwrap();
+    }
+    writer.delete_topics(&["t".to_owned()]).await.unwrap();
+    create(&writer, &[&[1]]).await;
+    write(&writer, 0, 10..15).await;
+    let committed = CommittedOffset {
+        offset: 2,
+        leader_epoch: -1,
+        metadata: String::new(),
+    };
+    let offsets = BTreeMap::from([(t(0), committed)]);
+    let commit = async || committing.alter_offsets("g", &offsets).await.unwrap();
+    assert!(commit().await[&t(0)].is_err(), "they may be those of the old one");
+    assert!(commit().await[&t(0)].is_ok());
+    let mut consumer = reader(&reading, config().group_id("g"), &[t(0)]);
+    let first = tokio::time::timeout(LONG, consumer.recv()).await;
+    assert_eq!(first.unwrap().unwrap().offset, 2);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_position_that_the_leaders_history_lacks_goes_back_or_is_an_error() {
     let (mut cluster, client) = started(1).await;
