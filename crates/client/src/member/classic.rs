@@ -405,9 +405,13 @@ impl Task {
             }],
             member_id,
         };
-        let leaving = self
-            .client
-            .call_coordinator(&self.who.group_id, &request, |_| Ok(()));
+        // A leave that does not arrive holds up the whole group until the session is over.
+        let (client, group) = (&self.client, &self.who.group_id);
+        let leaving = client.retry("leaving a group", || {
+            client.call_coordinator(group, &request, |left| {
+                BrokerError::check(left.error_code, None).map_err(|error| ClientError::broker(group, error))
+            })
+        });
         if !matches!(timeout(LEAVE_TIMEOUT, leaving).await, Ok(Ok(_))) {
             tracing::debug!(
                 group = self.who.group_id,

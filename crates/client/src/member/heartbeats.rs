@@ -263,7 +263,7 @@ impl<P: Protocol> Task<P> {
         self.post.lose();
     }
 
-    /// Tried once: the group finds out by itself, only later.
+    /// Follows a coordinator that has moved, but not for long: the group finds out by itself, when the session is over.
     async fn leave(&mut self) {
         if !std::mem::take(&mut self.is_known) {
             return;
@@ -274,7 +274,10 @@ impl<P: Protocol> Task<P> {
             LEAVES
         };
         let request = self.protocol.request(&self.who, &self.post.last_wish());
-        if !matches!(timeout(LEAVE_TIMEOUT, self.call(&request)).await, Ok(Ok(_))) {
+        let leaving = self.client.retry("leaving a group", || async {
+            self.call(&request).await.map(drop)
+        });
+        if !matches!(timeout(LEAVE_TIMEOUT, leaving).await, Ok(Ok(_))) {
             tracing::debug!(
                 group = self.who.group_id,
                 "the coordinator did not confirm the leave"

@@ -144,6 +144,18 @@ async fn a_member_goes_on_where_the_group_was() {
 }
 
 #[tokio::test]
+async fn a_member_that_leaves_follows_a_coordinator_that_has_moved() {
+    let broker = broker_with(1, 1).await;
+    let faults = [Fault::CloseBefore, Fault::Error(ErrorCode::NotCoordinator)];
+    broker.fail(ApiKey::LeaveGroup, faults.map(Some));
+    let mut consumer = Consumer::new(broker.client(), config(Some("g"))).unwrap();
+    consumer.subscribe(&["t".to_owned()]).unwrap();
+    read(&mut consumer, 1).await;
+    consumer.close().await.unwrap();
+    assert_eq!(broker.state().seen[&ApiKey::LeaveGroup], 3);
+}
+
+#[tokio::test]
 async fn a_rebalance_commits_what_was_read_before_it_joins_again() {
     let broker = broker_with(1, 40).await;
     broker.fail(

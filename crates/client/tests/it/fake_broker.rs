@@ -245,7 +245,10 @@ fn answer(
             error_code,
             ..HeartbeatResponse::default()
         }),
-        ApiKey::LeaveGroup => reply!(LeaveGroupRequest, |_, _, _| LeaveGroupResponse::default()),
+        ApiKey::LeaveGroup => reply!(LeaveGroupRequest, |_, _, error_code| LeaveGroupResponse {
+            error_code,
+            ..LeaveGroupResponse::default()
+        }),
         ApiKey::OffsetCommit => reply!(OffsetCommitRequest, offset_commit),
         ApiKey::OffsetFetch => reply!(OffsetFetchRequest, offset_fetch),
         ApiKey::ListGroups => reply!(ListGroupsRequest, |_, _, _| ListGroupsResponse::default()),
