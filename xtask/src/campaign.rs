@@ -1,13 +1,13 @@
 //! Campaigns: long runs that find what tests do not, each resumable, each with a row in its ledger.
 
 use crate::ledger::{Ledger, RESULTS, commit};
-use crate::run::{cargo, root, run};
+use crate::run::{cargo, output, root, run};
 use anyhow::{Context, Result, bail};
 use std::fs;
 use std::process::{Child, Command, Stdio};
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
-pub(crate) const JUDGES: [&str; 14] = [
+pub(crate) const JUDGES: [&str; 15] = [
     "conformance",
     "crash",
     "chaos",
@@ -20,6 +20,7 @@ pub(crate) const JUDGES: [&str; 14] = [
     "upgrade",
     "exactly-once",
     "smoke",
+    "scenarios",
     "security",
     "interop",
 ];
@@ -41,7 +42,23 @@ pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     } else {
         command.arg(campaign);
     }
+    if campaign == "scenarios" {
+        command.arg("--tests").arg(build_scenarios()?);
+    }
     Ledger::open(campaign)?.run(command.args(arguments), arguments)
+}
+
+/// Builds the scenarios of the client; where they are. Only cargo knows the name of a test binary.
+fn build_scenarios() -> Result<String> {
+    let mut build = cargo(JUDGED);
+    build.args(["--package", "gracchus-client", "--test", "scenarios"]);
+    let messages = output(build.arg("--message-format=json-render-diagnostics"))?;
+    let built = messages.lines().find_map(|line| {
+        let message: serde_json::Value = serde_json::from_str(line).ok()?;
+        let path = message["executable"].as_str()?;
+        (message["target"]["name"] == "scenarios").then(|| path.to_owned())
+    });
+    built.context("cargo names no binary of the scenarios")
 }
 
 /// The benchmark: builds what is measured and what measures, unless the arguments bring it along.

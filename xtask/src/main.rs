@@ -45,6 +45,8 @@ const HELP: &str = "cargo xtask CHORE
   exactly-once [--minutes N] [--only LIST]
                           Apache Kafka's transactional copier, Kafka Streams and gracchus-streams while nodes and instances are killed
   smoke [--kafka]         the driver of Kafka Streams' smoke test judges that test's application on gracchus-streams
+  scenarios [--kafka] [--minutes N]
+                          librdkafka's and franz-go's scenarios by our client, on our nodes or Apache Kafka's, which are killed
   security [--only PREFIX]
                           foreign clients by every mechanism on secured nodes; weak TLS; a flood of strangers
   interop [--only LIST]   one data directory, Apache Kafka and us in turns; its tools over our files; one cluster of both
@@ -61,8 +63,8 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, operations, scrub, crowds, growth, differ, rolling, upgrade, exactly-once, smoke, security, interop,
-conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+Campaigns (crash, chaos, operations, scrub, crowds, growth, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
+interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";

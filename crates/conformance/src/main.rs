@@ -22,6 +22,7 @@ mod raw;
 mod requests;
 mod rolling;
 mod rounds;
+mod scenarios;
 mod script;
 mod scrub;
 mod security;
@@ -80,6 +81,8 @@ enum Command {
     ExactlyOnce(exactly_once::Options),
     /// Have the driver of Kafka Streams' smoke test judge that test's application on gracchus-streams, which is killed.
     Smoke(exactly_once::smoke::Options),
+    /// Run the scenarios of our client on three nodes, ours or Apache Kafka's, while these are killed.
+    Scenarios(scenarios::Options),
     /// Connect other people's clients to secured nodes by every mechanism, try what TLS refuses, and flood a listener.
     Security(security::Options),
     /// Pass a data directory between us and Apache Kafka, let its tools judge ours, and run one cluster with it.
@@ -106,6 +109,7 @@ fn main() -> ExitCode {
         Command::Upgrade(options) => rolling::upgrade::run(&arguments.binary, &arguments.work, options),
         Command::ExactlyOnce(options) => exactly_once::run(&arguments.binary, &arguments.work, options),
         Command::Smoke(options) => exactly_once::smoke::run(&arguments.binary, &arguments.work, options),
+        Command::Scenarios(options) => scenarios::run(&arguments.binary, &arguments.work, options),
         Command::Security(options) => security::run(&arguments.binary, &arguments.work, options),
         Command::Interop(options) => interop::run(&arguments.binary, &arguments.work, options),
         Command::Bench(options) => bench::run(&arguments.binary, &arguments.work, options),

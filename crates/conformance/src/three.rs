@@ -4,6 +4,8 @@ use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::thread::sleep;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -137,11 +139,18 @@ impl Three {
 
     /// The same without a word to anybody.
     pub(crate) fn kill_and_start(&mut self, number: usize) -> Result<()> {
+        self.kill_for(number, Duration::ZERO)
+    }
+
+    /// The same, and it stays away for so long.
+    pub(crate) fn kill_for(&mut self, number: usize, away: Duration) -> Result<()> {
         if let Some(node) = self.nodes.get_mut(number) {
             node.kill()?;
+            sleep(away);
             return node.start();
         }
         self.script("kill", number)?;
+        sleep(away);
         self.script("resume", number)
     }
 
