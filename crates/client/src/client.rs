@@ -74,11 +74,16 @@ struct Place {
     tell_at: Option<Instant>,
     /// Whether one was told.
     is_told: bool,
+    /// When the last attempt began, unless it went well.
+    tried: Option<Instant>,
 }
 
 impl Place {
-    fn open(&self) -> Option<&Connection> {
-        self.connection.as_ref().filter(|connection| connection.is_open())
+    /// The connection, where it can be used; one that cannot is closed.
+    fn open(&mut self, max_idle: Option<Duration>) -> Option<&Connection> {
+        self.connection
+            .take_if(|it| !it.is_open() || max_idle.is_some_and(|limit| it.is_idle_for(limit)));
+        self.connection.as_ref()
     }
 
     /// Whether the failure of an attempt is to be told: one that lasts, once in a while.
@@ -100,6 +105,8 @@ struct Inner {
     metadata: ArcSwap<Metadata>,
     slots: Mutex<BTreeMap<(Use, String), Slot>>,
     coordinators: Mutex<HashMap<String, Broker>>,
+    /// How many second opinions were asked for; locked during one, and for a pause after it.
+    second_opinions: Arc<tokio::sync::Mutex<usize>>,
 }
 
 impl Client {
@@ -141,6 +148,7 @@ impl Client {
                 metadata: ArcSwap::default(),
                 slots: Mutex::default(),
                 coordinators: Mutex::default(),
+                second_opinions: Arc::default(),
             }),
             resources: Arc::default(),
         })
@@ -260,16 +268,49 @@ impl Client {
         names: &[impl AsRef<str>],
         missing: WhenMissing,
     ) -> Result<(), ClientError> {
-        let topics = names.iter().map(|name| MetadataRequestTopic {
-            name: Some(name.as_ref().into()),
-            ..MetadataRequestTopic::default()
-        });
-        let request = MetadataRequest {
-            topics: Some(topics.collect()),
-            allow_auto_topic_creation: missing == WhenMissing::Create,
-            ..MetadataRequest::default()
-        };
-        self.refresh(&request).await
+        self.refresh(&metadata_request(names, missing)).await
+    }
+
+    /// The same for topics whose leaders fail. A broker that is cut off from its controller names the old ones for ever:
+    /// where it has no news, the others are asked in turn, and nobody waits for that.
+    pub(crate) async fn look_for_leaders(
+        &self,
+        names: &[Arc<str>],
+        missing: WhenMissing,
+    ) -> Result<(), ClientError> {
+        let before = self.metadata();
+        self.refresh_topics(names, missing).await?;
+        let after = self.metadata();
+        if after.brokers.len() > 1
+            && names.iter().all(|name| before.topic(name) == after.topic(name))
+            && let Ok(mut turn) = self.inner.second_opinions.clone().try_lock_owned()
+            && let Some(&broker) = after.brokers.keys().nth(*turn % after.brokers.len())
+        {
+            *turn = turn.wrapping_add(1);
+            let (client, request) = (self.clone(), metadata_request(names, WhenMissing::Fail));
+            tokio::spawn(async move {
+                if let Err(error) = client.ask_second_opinion(broker, &request).await {
+                    tracing::debug!(broker, %error, "asking another broker for metadata");
+                }
+                let pause = client.config().retry_backoff_max;
+                drop(client);
+                tokio::time::sleep(pause).await;
+                drop(turn);
+            });
+        }
+        Ok(())
+    }
+
+    async fn ask_second_opinion(&self, broker: i32, request: &MetadataRequest) -> Result<(), ClientError> {
+        let connection = self.to_broker(broker, Use::Calls).await?;
+        let response = connection.call(request, self.config().request_timeout).await?;
+        if response.error_code == 0 && self.metadata().is_behind(&response) {
+            let now = Instant::now();
+            self.inner
+                .metadata
+                .rcu(|metadata| metadata.updated(&response, now));
+        }
+        Ok(())
     }
 
     /// Asks for all topics. Those that are gone leave the cache.
@@ -373,11 +414,11 @@ impl Client {
             .or_default()
             .clone();
         let mut place = slot.lock().await;
-        if let Some(open) = place.open() {
+        if let Some(open) = place.open(self.config().connections_max_idle) {
             return Ok(open.clone());
         }
-        place.connection = None;
         let began = Instant::now();
+        place.tried = Some(began);
         let opened = Connection::open(address, &self.inner.options).await;
         match &opened {
             Ok(connection) => {
@@ -424,29 +465,37 @@ impl Client {
         }
     }
 
-    /// A connection to any broker: an open one, else one of the cluster, else one of the bootstrap servers.
+    /// A connection to any broker: an open one, else one of the cluster, else one of the bootstrap servers. Addresses
+    /// that have failed come last, so that those which never answer do not use up the time of every call.
     pub(crate) async fn to_any(&self) -> Result<Connection, ClientError> {
-        let slots: Vec<Slot> = {
+        let config = self.config();
+        let slots: BTreeMap<String, Slot> = {
             let slots = self.inner.slots.lock();
             let calls = slots.iter().filter(|((usage, _), _)| *usage == Use::Calls);
-            calls.map(|(_, slot)| slot.clone()).collect()
+            calls
+                .map(|((_, address), slot)| (address.clone(), slot.clone()))
+                .collect()
         };
-        let open = slots.iter().find_map(|slot| {
-            let place = slot.try_lock().ok()?;
-            place.open().cloned()
+        let open = slots.values().filter_map(|slot| {
+            let mut place = slot.try_lock().ok()?;
+            place.open(config.connections_max_idle).cloned()
         });
-        if let Some(connection) = open {
+        if let Some(connection) = open.min_by_key(Connection::is_throttled) {
             return Ok(connection);
         }
         let metadata = self.metadata();
         let known = metadata.brokers.values().map(Broker::address);
         let mut failures: Vec<String> = Vec::new();
-        let config = self.config();
         let given = config
             .bootstrap_servers
             .iter()
             .chain(&config.bootstrap_controllers);
-        for address in known.chain(given.cloned()) {
+        let mut addresses: Vec<String> = known.chain(given.cloned()).collect();
+        addresses.sort_by_cached_key(|address| {
+            let place = slots.get(address)?.try_lock();
+            place.map_or(Some(Instant::now()), |place| place.tried)
+        });
+        for address in addresses {
             match self.to_address(&address, Use::Calls).await {
                 Ok(connection) => return Ok(connection),
                 Err(error @ ClientError::Authentication { .. }) => return Err(error),
@@ -634,6 +683,18 @@ impl Client {
                 after: timeout,
             }));
         }
+    }
+}
+
+fn metadata_request(names: &[impl AsRef<str>], missing: WhenMissing) -> MetadataRequest {
+    let topics = names.iter().map(|name| MetadataRequestTopic {
+        name: Some(name.as_ref().into()),
+        ..MetadataRequestTopic::default()
+    });
+    MetadataRequest {
+        topics: Some(topics.collect()),
+        allow_auto_topic_creation: missing == WhenMissing::Create,
+        ..MetadataRequest::default()
     }
 }
 

@@ -30,6 +30,9 @@ settings! {
         retry_backoff_max: Duration = Duration::from_secs(1), "retry.backoff.max.ms";
         /// How long a connection may take to be established.
         connection_setup_timeout: Duration = Duration::from_secs(10), "socket.connection.setup.timeout.ms";
+        /// A connection without a request for this long is replaced before the next, since a load balancer may have
+        /// dropped it in silence. `None`, as a text 0 or -1, keeps them.
+        connections_max_idle: Option<Duration> = Some(Duration::from_secs(540)), "connections.max.idle.ms";
         /// How old metadata may become before it is fetched again.
         metadata_max_age: Duration = Duration::from_secs(300), "metadata.max.age.ms";
         /// The protocol spoken to brokers.

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep_until};
 use transport::{OpenOptions, RequestConnection, RequestError, Versions};
 use wire::Request;
 use wire::messages::sasl_handshake::SaslHandshakeRequest;
@@ -16,6 +18,9 @@ use crate::wanted;
 /// A call whose type and size nobody else has to know: it is compiled once, here, and not into every future that awaits it.
 pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
 
+/// The longest that a quota holds a request back here, whatever a broker asks for.
+const THROTTLE_MAX: Duration = Duration::from_secs(60);
+
 /// A handle to a connection. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Connection {
@@ -23,6 +28,14 @@ pub(crate) struct Connection {
     options: Arc<OpenOptions>,
     /// Whether a call was answered: the listener wants nothing more of this client.
     is_admitted: Arc<AtomicBool>,
+    /// Held by every handle and every answer that is awaited.
+    pace: Arc<Mutex<Pace>>,
+}
+
+#[derive(Debug)]
+struct Pace {
+    last_request: Instant,
+    throttled_until: Instant,
 }
 
 impl Connection {
@@ -34,6 +47,10 @@ impl Connection {
                     requests,
                     options: options.clone(),
                     is_admitted: Arc::default(),
+                    pace: Arc::new(Mutex::new(Pace {
+                        last_request: Instant::now(),
+                        throttled_until: Instant::now(),
+                    })),
                 }),
                 Err(error) if options.security.tls.is_none() && has_hung_up(&error) => {
                     Err(wanted::tls(address).await.unwrap_or_else(|| error.into()))
@@ -46,6 +63,41 @@ impl Connection {
     /// Whether it can still be used.
     pub(crate) fn is_open(&self) -> bool {
         self.requests.is_open()
+    }
+
+    /// Whether nobody else has it, and its last request left so long ago.
+    pub(crate) fn is_idle_for(&self, limit: Duration) -> bool {
+        Arc::strong_count(&self.pace) == 1 && self.pace.lock().last_request.elapsed() >= limit
+    }
+
+    /// Takes the `throttle_time_ms` of an answer. The broker reads nothing for so long (KIP-219): a request that left
+    /// meanwhile would spend its timeout on that.
+    pub(crate) fn throttle(&self, milliseconds: i32) {
+        if let Ok(milliseconds @ 1..) = u64::try_from(milliseconds) {
+            let until = Instant::now() + Duration::from_millis(milliseconds).min(THROTTLE_MAX);
+            let mut pace = self.pace.lock();
+            pace.throttled_until = pace.throttled_until.max(until);
+        }
+    }
+
+    pub(crate) fn is_throttled(&self) -> bool {
+        Instant::now() < self.pace.lock().throttled_until
+    }
+
+    /// Waits until a request may leave.
+    async fn take_turn(&self) {
+        loop {
+            let until = {
+                let (mut pace, now) = (self.pace.lock(), Instant::now());
+                if pace.throttled_until <= now {
+                    pace.last_request = now;
+                    return;
+                }
+                pace.throttled_until
+            };
+            // Boxed, so that every call does not carry the room for it.
+            Box::pin(sleep_until(until)).await;
+        }
     }
 
     /// What the broker serves.
@@ -64,6 +116,7 @@ impl Connection {
         request: &R,
         timeout: Duration,
     ) -> Result<R::Response, ClientError> {
+        self.take_turn().await;
         let error = match self.requests.call(request, timeout).await {
             Ok(response) => {
                 self.is_admitted.store(true, Ordering::Relaxed);
@@ -92,6 +145,7 @@ impl Connection {
         version: i16,
         timeout: Duration,
     ) -> Result<R::Response, ClientError> {
+        self.take_turn().await;
         Ok(self.requests.call_at(request, version, timeout).await?)
     }
 
@@ -102,12 +156,18 @@ impl Connection {
         version: i16,
         timeout: Duration,
     ) -> Result<impl Future<Output = Result<R::Response, ClientError>> + Send + use<R>, ClientError> {
+        self.take_turn().await;
         let answer = self.requests.start(request, version, timeout).await?;
-        Ok(async move { Ok(answer.await?) })
+        let pace = self.pace.clone();
+        Ok(async move {
+            let _in_use = pace;
+            Ok(answer.await?)
+        })
     }
 
     /// Sends a request that the broker does not answer.
     pub(crate) async fn cast<R: Request>(&self, request: &R, version: i16) -> Result<(), ClientError> {
+        self.take_turn().await;
         Ok(self.requests.cast(request, version).await?)
     }
 }

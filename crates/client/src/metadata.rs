@@ -2,12 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::{ErrorCode, Uuid};
 use tokio::time::Instant;
 use wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 
 use crate::error::BrokerError;
+
+/// For so long, answers with earlier leader epochs are taken to be those of a broker that lags. After that the cluster
+/// itself may have gone back, as when it was restored from a copy.
+const LAG_MAX: Duration = Duration::from_secs(60);
 
 /// A broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,6 +74,15 @@ impl Topic {
             .binary_search_by_key(&index, |partition| partition.index);
         self.partitions.get(place.ok()?)
     }
+
+    /// Whether this is the same topic at a later time, by its leader epochs or by partitions that were added.
+    fn is_later_than(&self, other: &Topic) -> bool {
+        let mut both = self.partitions.iter().zip(&other.partitions);
+        self.id == other.id
+            && !self.id.is_zero()
+            && (self.partitions.len() > other.partitions.len()
+                || both.any(|(own, other)| (0..own.leader_epoch).contains(&other.leader_epoch)))
+    }
 }
 
 /// A topic in the cache, or why it is not there, and since when.
@@ -76,6 +90,8 @@ impl Topic {
 pub(crate) struct Entry {
     pub(crate) topic: Result<Arc<Topic>, BrokerError>,
     pub(crate) learned: Instant,
+    /// Since when answers have been older than this.
+    contradicted: Option<Instant>,
 }
 
 /// The cluster as last heard of.
@@ -106,7 +122,14 @@ impl Metadata {
         self.topic(topic)?.partition(partition)?.leader
     }
 
-    /// This with what a broker answered: brokers anew, the topics it speaks of replaced.
+    /// Whether an answer knows of a later state of a topic.
+    pub(crate) fn is_behind(&self, response: &MetadataResponse) -> bool {
+        let named = response.topics.iter();
+        let mut answered = named.filter_map(|it| read_topic(it.name.as_ref()?, it).ok());
+        answered.any(|it| self.topic(&it.name).is_some_and(|known| it.is_later_than(known)))
+    }
+
+    /// This with what a broker answered: brokers anew, the topics it speaks of replaced unless they are known better.
     pub(crate) fn updated(&self, response: &MetadataResponse, now: Instant) -> Metadata {
         let brokers = response.brokers.iter().map(|broker| {
             let known = Broker {
@@ -122,10 +145,18 @@ impl Metadata {
             let Some(name) = &answered.name else {
                 continue;
             };
-            let entry = Entry {
+            let mut entry = Entry {
                 topic: read_topic(name, answered).map(Arc::new),
                 learned: now,
+                contradicted: None,
             };
+            if let Some(known) = self.topics.get(&**name)
+                && matches!((&known.topic, &entry.topic), (Ok(known), Ok(new)) if known.is_later_than(new))
+                && known.contradicted.is_none_or(|since| now - since < LAG_MAX)
+            {
+                entry.topic = known.topic.clone();
+                entry.contradicted = known.contradicted.or(Some(now));
+            }
             topics.insert(Arc::from(&**name), entry);
         }
         Metadata {
@@ -167,6 +198,33 @@ mod tests {
     use wire::messages::metadata::{MetadataResponseBroker, MetadataResponsePartition};
 
     use super::*;
+
+    /// librdkafka#4976, and KAFKA-12257 for the topic that is made again.
+    #[test]
+    fn an_earlier_leader_epoch_counts_only_for_a_new_topic_or_when_it_lasts() {
+        let answer = |id, epoch| MetadataResponse {
+            topics: vec![MetadataResponseTopic {
+                name: Some("t".into()),
+                topic_id: Uuid([id; 16]),
+                partitions: vec![MetadataResponsePartition {
+                    leader_id: epoch,
+                    leader_epoch: epoch,
+                    ..MetadataResponsePartition::default()
+                }],
+                ..MetadataResponseTopic::default()
+            }],
+            ..MetadataResponse::default()
+        };
+        let now = Instant::now();
+        let known = Metadata::default().updated(&answer(1, 5), now);
+        let known = known.updated(&answer(1, 4), now);
+        assert_eq!(known.leader("t", 0), Some(5));
+        assert_eq!(known.updated(&answer(2, 0), now).leader("t", 0), Some(0));
+        assert_eq!(
+            known.updated(&answer(1, 4), now + LAG_MAX).leader("t", 0),
+            Some(4)
+        );
+    }
 
     #[test]
     fn an_answer_about_one_topic_leaves_the_others_and_replaces_the_brokers() {

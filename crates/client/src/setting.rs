@@ -68,6 +68,17 @@ impl FromText for Duration {
     }
 }
 
+impl FromText for Option<Duration> {
+    const EXPECTED: &'static str = "a number of milliseconds, or -1 for no limit";
+
+    fn from_text(text: &str) -> Option<Self> {
+        match text {
+            "-1" | "0" => Some(None),
+            _ => Duration::from_text(text).map(Some),
+        }
+    }
+}
+
 impl FromText for Vec<String> {
     const EXPECTED: &'static str = "a list separated by commas";
 
@@ -86,6 +97,12 @@ pub trait IntoSetting<T> {
 impl<T> IntoSetting<T> for T {
     fn into_setting(self) -> T {
         self
+    }
+}
+
+impl IntoSetting<Option<Duration>> for Duration {
+    fn into_setting(self) -> Option<Duration> {
+        Some(self)
     }
 }
 

@@ -134,7 +134,7 @@ impl Fetcher {
         let topics: Vec<Arc<str>> = std::mem::take(&mut self.stale).into_iter().collect();
         let (client, outbox) = (self.client.clone(), self.outbox.clone());
         tokio::spawn(async move {
-            let (failed, refusal) = match client.refresh_topics(&topics, WhenMissing::Fail).await {
+            let (failed, refusal) = match client.look_for_leaders(&topics, WhenMissing::Fail).await {
                 Ok(()) => (Vec::new(), None),
                 Err(error @ ClientError::Authentication { .. }) => (topics, Some(error)),
                 Err(error) => {

@@ -253,6 +253,7 @@ impl Accumulator {
     }
 
     /// The queue of the partition a record goes to, by the latest metadata; `None` while nothing is known of its topic.
+    /// Fails where that has no such partition.
     pub(crate) fn route(
         &mut self,
         record: &RecordView<'_>,
@@ -272,9 +273,9 @@ impl Accumulator {
         Ok(Some(place))
     }
 
-    /// When something was last heard of the topic of the record that [`Accumulator::route`] was last asked for.
-    pub(crate) fn topic_learned(&self) -> Option<Instant> {
-        self.topics.last_learned()
+    /// Whether the caller is to ask anew for the topic of the record that [`Accumulator::route`] was last asked for.
+    pub(crate) fn take_topic_if_due(&mut self, now: Instant, max_age: Duration) -> bool {
+        self.topics.take_if_due(now, max_age)
     }
 
     /// Takes a record into the last batch of a queue, where it has room.

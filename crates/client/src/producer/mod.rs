@@ -41,8 +41,6 @@ use sender::Sender;
 
 /// The most requests in flight that a broker's memory of sequence numbers covers.
 const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
-/// For so long metadata is good whatever `metadata.max.age.ms` says, or it would be too old again when it comes.
-const FRESH: Duration = Duration::from_secs(1);
 
 /// Sends records. All methods take `&self`: share it in an `Arc`.
 #[derive(Debug)]
@@ -83,6 +81,8 @@ impl Shared {
 /// What a record needs before it can have its place.
 enum Lacking {
     Topic,
+    /// What is known of the topic is old, and will do if nothing newer is to be had.
+    News,
     /// With the refusal, for when it does not turn up.
     Partition(ClientError),
     Memory,
@@ -90,6 +90,13 @@ enum Lacking {
 
 /// For how long a partition that a record names is looked for: it may be new, and brokers learn of it one after the other.
 const NEW_PARTITION_WAIT: Duration = Duration::from_secs(3);
+
+/// What a record has got while it waited.
+#[derive(Default)]
+struct Obtained {
+    memory: Option<OwnedSemaphorePermit>,
+    has_asked: bool,
+}
 
 impl Producer {
     /// A producer; must be made inside a tokio runtime. Records are written once only with `acks=all`: with fewer,
@@ -166,7 +173,7 @@ impl Producer {
             };
             record.partition = partitioner.partition(&record, &topic);
         }
-        match self.place(&record, size, &mut None)? {
+        match self.place(&record, size, &mut Obtained::default())? {
             Ok(sent) => Ok(sent),
             // Boxed, so that the future of every record does not carry the room for it.
             Err(lacking) => {
@@ -194,13 +201,13 @@ impl Producer {
         &self,
         record: &RecordView<'_>,
         size: usize,
-        memory: &mut Option<OwnedSemaphorePermit>,
+        obtained: &mut Obtained,
     ) -> Result<Result<Sent, Lacking>, ClientError> {
         let mut accumulator = self.shared.accumulator.lock();
         let (placed, is_news) = match accumulator.append_at_once(record, size)? {
             Some(taken) => (Ok(Ok(taken.sent)), taken.is_news),
             // A batch is full or begins.
-            None => (self.place_anew(&mut accumulator, record, size, memory), true),
+            None => (self.place_anew(&mut accumulator, record, size, obtained), true),
         };
         drop(accumulator);
         if is_news {
@@ -216,7 +223,7 @@ impl Producer {
         accumulator: &mut Accumulator,
         record: &RecordView<'_>,
         size: usize,
-        memory: &mut Option<OwnedSemaphorePermit>,
+        obtained: &mut Obtained,
     ) -> Result<Result<Sent, Lacking>, ClientError> {
         let place = match accumulator.route(record, size, &self.client.current_metadata()) {
             Ok(Some(place)) => place,
@@ -228,13 +235,11 @@ impl Producer {
             return Ok(Ok(taken.sent));
         }
         let now = Instant::now();
-        let max_age = self.client.config().metadata_max_age.max(FRESH);
-        if accumulator
-            .topic_learned()
-            .is_none_or(|learned| now - learned >= max_age)
-        {
-            return Ok(Err(Lacking::Topic));
+        let max_age = self.client.config().metadata_max_age;
+        if !obtained.has_asked && accumulator.take_topic_if_due(now, max_age) {
+            return Ok(Err(Lacking::News));
         }
+        let memory = &mut obtained.memory;
         if memory.is_none() {
             let batch = self.batch_memory(size)?;
             *memory = self.shared.memory.clone().try_acquire_many_owned(batch).ok();
@@ -253,10 +258,12 @@ impl Producer {
         size: usize,
         mut lacking: Lacking,
     ) -> Result<Sent, ClientError> {
-        let mut memory = None;
+        let mut obtained = Obtained::default();
         let mut search: Option<(Backoff, Instant)> = None;
         loop {
+            obtained.has_asked |= !matches!(lacking, Lacking::Memory);
             match lacking {
+                Lacking::News => self.ask_briefly(record.topic).await,
                 Lacking::Topic => {
                     self.client.topic(record.topic, WhenMissing::Create).await?;
                 }
@@ -277,14 +284,25 @@ impl Producer {
                     let _hurry = Hurry::start(&self.shared);
                     let batch = self.batch_memory(size)?;
                     let acquired = self.shared.memory.clone().acquire_many_owned(batch).await;
-                    memory = Some(acquired.map_err(|_| ClientError::Closed)?);
+                    obtained.memory = Some(acquired.map_err(|_| ClientError::Closed)?);
                 }
             }
-            match self.place(record, size, &mut memory)? {
+            match self.place(record, size, &mut obtained)? {
                 Ok(sent) => return Ok(sent),
                 Err(still) => lacking = still,
             }
         }
+    }
+
+    /// Asks for a topic anew. A cluster that is away does not keep records out of the buffer.
+    async fn ask_briefly(&self, topic: &str) {
+        let (client, names) = (self.client.clone(), [topic.to_owned()]);
+        let asking = tokio::spawn(async move {
+            let look = || client.refresh_topics(&names, WhenMissing::Create);
+            client.retry("fetching metadata", look).await
+        });
+        let patience = self.client.config().retry_backoff_max;
+        let _ = timeout(patience.min(self.config.max_block / 2), asking).await;
     }
 
     /// The memory of a batch that begins with a record of `size` bytes.

@@ -334,8 +334,8 @@ impl Sender {
         let topics = std::mem::take(&mut self.stale);
         let (client, events) = (self.client.clone(), self.events.clone());
         tokio::spawn(async move {
-            let names: Vec<&Arc<str>> = topics.iter().collect();
-            if let Err(error) = client.refresh_topics(&names, WhenMissing::Create).await {
+            let names = Vec::from_iter(topics);
+            if let Err(error) = client.look_for_leaders(&names, WhenMissing::Create).await {
                 tracing::debug!(%error, "refreshing metadata");
             }
             tokio::time::sleep(client.config().retry_backoff).await;
@@ -446,7 +446,11 @@ async fn start(
     };
     Ok(async move {
         match answer {
-            Some(answer) => answer.await.map(Some),
+            Some(answer) => {
+                let response = answer.await?;
+                connection.throttle(response.throttle_time_ms);
+                Ok(Some(response))
+            }
             None => Ok(None),
         }
     })

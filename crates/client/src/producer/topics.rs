@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::TopicPartition;
 use tokio::time::Instant;
@@ -95,9 +96,11 @@ impl Topics {
         Some(known)
     }
 
-    /// When something was last heard of the topic that was last found.
-    pub(super) fn last_learned(&self) -> Option<Instant> {
-        self.known.get(self.last).map(|known| known.learned)
+    /// Whether it is time to ask for the topic that was last found. Who is told so asks; the next are not told.
+    pub(super) fn take_if_due(&mut self, now: Instant, max_age: Duration) -> bool {
+        let last = self.known.get_mut(self.last);
+        let due = last.filter(|known| now - known.learned >= max_age);
+        due.map(|known| known.learned = now).is_some()
     }
 
     fn learn(&mut self, name: &str, metadata: &Arc<Metadata>) -> Option<usize> {

@@ -205,7 +205,9 @@ impl Session {
     ) -> Result<(), ClientError> {
         let request = self.fetch_request(wanted, verdicts);
         let timeout = self.reader.client.config().request_timeout + self.reader.config.fetch_max_wait;
-        let answer = self.connection().await?.call(&request, timeout).await?;
+        let connection = self.connection().await?;
+        let answer = connection.call(&request, timeout).await?;
+        connection.throttle(answer.throttle_time_ms);
         check(
             "fetching for a share group",
             answer.error_code,

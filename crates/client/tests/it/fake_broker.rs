@@ -94,6 +94,10 @@ pub(crate) struct State {
     pub(crate) rack_of_last_fetch: String,
     /// The highest versions of other APIs, where they are not the latest.
     pub(crate) versions_max: BTreeMap<ApiKey, i16>,
+    /// Who leads all partitions and in which epoch, where that is not this broker in the first.
+    pub(crate) leader: Option<(i32, i32)>,
+    /// What answers to Produce and Fetch say of a quota.
+    pub(crate) throttle_ms: i32,
     /// Where the logs begin.
     pub(crate) log_start: i64,
     /// So many answers to Metadata more name a second broker, also as the controller, at whose port nobody listens.
@@ -328,8 +332,8 @@ fn metadata(
 ) -> MetadataResponse {
     let partition = |index| MetadataResponsePartition {
         partition_index: index,
-        leader_id: NODE,
-        leader_epoch: 0,
+        leader_id: state.leader.map_or(NODE, |(id, _)| id),
+        leader_epoch: state.leader.map_or(0, |(_, epoch)| epoch),
         replica_nodes: vec![NODE],
         isr_nodes: vec![NODE],
         ..MetadataResponsePartition::default()
@@ -435,6 +439,7 @@ fn produce(state: &mut State, request: &ProduceRequest, error: i16) -> ProduceRe
     }
     ProduceResponse {
         responses,
+        throttle_time_ms: state.throttle_ms,
         ..ProduceResponse::default()
     }
 }
@@ -498,6 +503,7 @@ fn fetch(state: &mut State, request: FetchRequest, error: i16) -> FetchResponse 
         }
     };
     FetchResponse {
+        throttle_time_ms: state.throttle_ms,
         error_code: error,
         responses: if error == 0 {
             request.topics.iter().map(read).collect()

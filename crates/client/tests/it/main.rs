@@ -8,6 +8,7 @@ mod consuming;
 mod dropping;
 mod fake_broker;
 mod fetching;
+mod field;
 mod groups;
 mod producing;
 mod redirected;

@@ -160,6 +160,7 @@ async fn a_record_that_no_request_or_no_partition_can_hold_is_refused() {
     assert!(error.to_string().contains("has no partition 4"), "{error}");
 }
 
+/// KAFKA-6833.
 #[tokio::test]
 async fn a_partition_that_is_newer_than_the_metadata_is_found() {
     let broker = FakeBroker::start(1).await;

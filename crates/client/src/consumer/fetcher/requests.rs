@@ -219,7 +219,9 @@ async fn fetch(
     if !named_by_id {
         version = version.min(NAMED_BY_ID_FROM - 1);
     }
-    connection.call_at(request, version, timeout).await
+    let response = connection.call_at(request, version, timeout).await?;
+    connection.throttle(response.throttle_time_ms);
+    Ok(response)
 }
 
 fn fetch_request(config: &ConsumerConfig, session: SessionRequest) -> FetchRequest {
