@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::{Client, ClientError, Offsets, RecordsToDelete, TopicPartition};
@@ -37,6 +38,8 @@ struct Worker {
     writer: Writer,
     is_settled: bool,
     tended: Instant,
+    /// How many changes of source topics its tasks know of.
+    topic_changes: u64,
     committed: Instant,
     /// How many records were processed since then.
     processed: u64,
@@ -75,6 +78,7 @@ pub(super) fn run(
         writer,
         is_settled: false,
         tended: now,
+        topic_changes: 0,
         committed: now,
         processed: 0,
         purgeable: BTreeMap::new(),
@@ -119,6 +123,7 @@ impl Worker {
             self.tended = Instant::now();
             self.group.tend(&self.tasks.holdings())?;
             self.purge();
+            self.follow_topics().await?;
         }
         if self.group.has_to_join() {
             self.commit().await?;
@@ -126,6 +131,17 @@ impl Worker {
         }
         let is_settled = self.group.is_settled() && self.tasks.all_run();
         self.set_settled(is_settled);
+        Ok(())
+    }
+
+    /// A task that reads several topics gets another input when one of the smaller ones grows, and no assignment says so.
+    async fn follow_topics(&mut self) -> Result {
+        let changes = self.shared.topic_changes.load(Ordering::Relaxed);
+        if changes != self.topic_changes && self.group.takes_commits() {
+            self.topic_changes = changes;
+            self.commit().await?;
+            self.tasks.roll_back()?;
+        }
         Ok(())
     }
 

@@ -49,6 +49,10 @@ pub(crate) struct Timer {
 impl Timer {
     /// Whether it is due; then the next time is the first of its intervals that ends later.
     pub(super) fn take_if_due(&mut self, time: i64) -> bool {
+        if self.clock == Clock::WallClock {
+            // A clock that was set back does not make the wait longer than an interval.
+            self.due = self.due.map(|due| due.min(time.saturating_add(self.interval)));
+        }
         let Some(due) = self.due.filter(|due| *due <= time) else {
             return false;
         };
@@ -114,5 +118,23 @@ impl Environment {
         if self.dropped.is_power_of_two() {
             tracing::warn!(task = %self.id, so_far = self.dropped, "a record is left out: {why}");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// As librdkafka#2145 and KAFKA-4051.
+    #[test]
+    fn a_schedule_goes_on_when_the_clock_is_set_back() {
+        let mut timer = Timer {
+            node: 0,
+            clock: Clock::WallClock,
+            interval: 10,
+            due: Some(5000),
+        };
+        let called = [5000, 100, 109, 110, 120].map(|time| timer.take_if_due(time));
+        assert_eq!(called, [true, false, false, true, true]);
     }
 }

@@ -191,3 +191,24 @@ fn new_partitions_of_a_source_get_tasks() {
         .unwrap();
     eventually("it runs more", || runs(&streams, 6));
 }
+
+/// KAFKA-9561.
+#[test]
+fn a_task_that_runs_reads_a_new_partition_of_its_smaller_source() {
+    for protocol in [CLASSIC, STREAMS] {
+        let stage = Stage::new(&[]);
+        stage.create("small", 1);
+        let mut topology = Topology::new();
+        let source = topology.add_source::<String, String>("in", Source::topics(["in", "small"]));
+        topology.add_sink("out", &[source], Sink::topic("out"));
+        let streams = stage.start("a", &topology, &[protocol, ("metadata.max.age.ms", "100")]);
+        eventually("it runs", || runs(&streams, 4));
+        let grown = stage.client.create_partitions("small", 2, &[]);
+        stage.runtime.block_on(grown).unwrap();
+        stage.send([ProducerRecord {
+            partition: Some(1),
+            ..record("small", "k", "v")
+        }]);
+        assert_eq!(stage.read(|all| !all.is_empty()), [("k".into(), "v".into())]);
+    }
+}
