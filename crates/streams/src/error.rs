@@ -62,6 +62,14 @@ impl StreamsError {
         StreamsError::Invalid(words.into())
     }
 
+    /// This as the reason why a record was not processed.
+    pub(crate) fn at(self, origin: Origin) -> StreamsError {
+        StreamsError::Record {
+            origin: Box::new(origin),
+            cause: Box::new(self),
+        }
+    }
+
     /// Whether the record is to blame: one that meets a failing disk or registry must not be skipped.
     pub(crate) fn is_the_records(&self) -> bool {
         match self {

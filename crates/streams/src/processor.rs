@@ -24,7 +24,7 @@ pub trait Processor<K, V>: 'static {
     /// Takes one record. What becomes of an error is the application's [`Reaction`](crate::Reaction).
     fn process(&mut self, record: Record<K, V>, context: &mut Context<'_, Self::Key, Self::Value>) -> Result;
 
-    /// The time has come that [`Setup::schedule`] asked for.
+    /// The time has come that [`Setup::schedule`] asked for. An error here, or in a flush, is met like a record's.
     fn punctuate(&mut self, _due: Punctuation, _context: &mut Context<'_, Self::Key, Self::Value>) -> Result {
         Ok(())
     }

@@ -2,7 +2,10 @@
 
 use std::fmt;
 
-use client::{Decode, Encode, Encoded, Part, RecordHeaders, Serde, SerdeContext, SerdeError, TopicPartition};
+use client::{
+    ConsumerRecord, Decode, Encode, Encoded, Part, RecordHeaders, Serde, SerdeContext, SerdeError,
+    TopicPartition,
+};
 
 use crate::error::{Result, StreamsError};
 
@@ -93,6 +96,15 @@ pub struct Origin {
     pub partition: TopicPartition,
     /// The place in it.
     pub offset: i64,
+}
+
+impl Origin {
+    pub(crate) fn of(record: &ConsumerRecord) -> Origin {
+        Origin {
+            partition: record.partition.clone(),
+            offset: record.offset,
+        }
+    }
 }
 
 impl fmt::Display for Origin {

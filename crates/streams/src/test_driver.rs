@@ -250,6 +250,9 @@ impl TestDriver {
             for task in &mut self.tasks {
                 task.process(usize::MAX, self.now)?;
                 task.flush()?;
+                for rank in 0..task.stores().count() {
+                    task.log_changes(rank);
+                }
                 for (_, store) in task.stores() {
                     let mut store = store.write();
                     store.commit(&[])?;

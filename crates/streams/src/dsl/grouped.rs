@@ -86,8 +86,9 @@ impl<K: Storable, V: Storable> GroupedStream<K, V> {
 }
 
 type Initial<A> = Arc<dyn Fn() -> A + Send + Sync>;
-/// Adds the nodes of one stream, given the name for its repartition topic.
-type Member<K, A> = Rc<dyn Fn(&str, &TableStore<K, A>, Initial<A>) -> Node<K, Change<A>>>;
+/// Adds the nodes of one stream, given the name and the partitioner for its repartition topic.
+type Member<K, A> =
+    Rc<dyn Fn(&str, Option<&KeyPartitioner>, &TableStore<K, A>, Initial<A>) -> Node<K, Change<A>>>;
 
 /// Streams with keys `K` that go into one aggregate `A` for each key: one store, where joins would take several.
 #[derive(Clone)]
@@ -106,18 +107,23 @@ impl<K: Storable, A: Storable> Cogrouped<K, A> {
         add: impl Fn(&K, V, A) -> A + Send + Sync + 'static,
     ) -> Cogrouped<K, A> {
         self.builder.expect_same(&other.stream.builder);
+        self.partitioner = self.partitioner.or_else(|| other.stream.partitioner.clone());
         let (other, add) = (other.clone(), Arc::new(add));
-        self.members.push(Rc::new(move |name, store, initial| {
-            let add = add.clone();
-            let fold = move |key: &K, value, so_far: Option<A>| {
-                Some(add(key, value, so_far.unwrap_or_else(&*initial)))
-            };
-            store.add_fold(
-                "COGROUPKSTREAM-AGGREGATE",
-                other.partitioned(name).node,
-                Arc::new(fold),
-            )
-        }));
+        self.members
+            .push(Rc::new(move |name, partitioner, store, initial| {
+                let add = add.clone();
+                let fold = move |key: &K, value, so_far: Option<A>| {
+                    Some(add(key, value, so_far.unwrap_or_else(&*initial)))
+                };
+                store.add_fold(
+                    "COGROUPKSTREAM-AGGREGATE",
+                    other
+                        .stream
+                        .partitioned_like(partitioner, name, NullKeys::Drop)
+                        .node,
+                    Arc::new(fold),
+                )
+            }));
         self
     }
 
@@ -132,7 +138,14 @@ impl<K: Storable, A: Storable> Cogrouped<K, A> {
         let (store, initial): (_, Initial<A>) = (TableStore::new(builder, &materialized), Arc::new(initial));
         let members = self.members.iter().enumerate();
         let nodes: Vec<_> = members
-            .map(|(place, add)| add(&format!("{}-{place}", materialized.name), &store, initial.clone()))
+            .map(|(place, add)| {
+                add(
+                    &format!("{}-{place}", materialized.name),
+                    self.partitioner.as_ref(),
+                    &store,
+                    initial.clone(),
+                )
+            })
             .collect();
         let merged = builder.add_step("COGROUPKSTREAM-MERGE", &nodes, pass);
         builder.topology().copartition(merged, merged);

@@ -94,11 +94,7 @@ impl<K: Storable, V: Storable> Stream<K, V> {
             Join::Inner => NullKeys::Drop,
             Join::Left => NullKeys::Keep,
         };
-        let like_the_table = Stream {
-            partitioner: table.partitioner.clone(),
-            ..self.clone()
-        };
-        let stream = like_the_table.partitioned(name, null_keys);
+        let stream = self.partitioned_like(table.partitioner.as_ref(), name, null_keys);
         let node = table.view.add_step(
             &self.builder,
             ("KSTREAM-JOIN", stream.node),

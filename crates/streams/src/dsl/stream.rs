@@ -208,7 +208,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         self.with_same_keys(builder.add_processor("KSTREAM-PROCESSVALUES", &[self.node], stores, make))
     }
 
-    /// Writes the records to a topic, which has to exist, or to a [`Sink`].
+    /// Writes the records to a topic, or to a [`Sink`]. A topic that neither exists nor is made by the broker ends the
+    /// application.
     pub fn to(&self, sink: impl Into<Sink<K, V>>)
     where
         K: Encode,
@@ -254,6 +255,20 @@ impl<K: Storable, V: Storable> Stream<K, V> {
             true => self.through((name, None), null_keys),
             false => self.clone(),
         }
+    }
+
+    /// The same, and in the task in which what they are to meet has these keys.
+    pub(crate) fn partitioned_like(
+        &self,
+        partitioner: Option<&KeyPartitioner>,
+        name: &str,
+        null_keys: NullKeys,
+    ) -> Stream<K, V> {
+        let mut stream = self.clone();
+        if stream.is_rekeyed {
+            stream.partitioner = partitioner.cloned();
+        }
+        stream.partitioned(name, null_keys)
     }
 
     fn through(&self, topic: (&str, Option<i32>), null_keys: NullKeys) -> Stream<K, V> {

@@ -10,7 +10,7 @@ use client::RecordHeaders;
 use super::{Change, Materialized, StreamsBuilder, Table, View};
 use crate::error::Result;
 use crate::processor::{Context, Processor, Setup};
-use crate::record::{Data, Record, Storable};
+use crate::record::{Data, Record, Stamped, Storable};
 use crate::state::{KeyValue, KeyValueStore, StoreHandle, Touched};
 use crate::topology::Node;
 
@@ -137,15 +137,24 @@ impl<K: Storable, V: Storable> Updates<K, V> {
         let mut headers = std::mem::take(&mut self.headers);
         for (key, old) in std::mem::take(&mut self.held) {
             self.store.select(&key)?;
-            if let Some(written) = self.store.uncommitted_selected()? {
-                let new = written.value;
+            let outcome = self.store.uncommitted_selected().and_then(|written| {
+                let Some(Stamped {
+                    value: new,
+                    timestamp,
+                }) = written
+                else {
+                    return Ok(());
+                };
                 context.forward(Record {
                     key,
                     value: Change { new, old },
-                    timestamp: written.timestamp,
+                    timestamp,
                     headers: headers.remove(self.store.selected()).unwrap_or_default(),
-                })?;
-            }
+                })
+            });
+            context
+                .environment
+                .excuse(outcome, || self.store.unsent_selected())?;
         }
         Ok(())
     }

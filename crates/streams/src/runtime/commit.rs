@@ -89,6 +89,14 @@ impl Writer {
         Ok(())
     }
 
+    /// Waits until all that was sent is written, unless a transaction makes it count together with what follows.
+    pub(super) async fn settle(&self) -> Result<(), ClientError> {
+        match self.is_transactional() {
+            true => Ok(()),
+            false => self.producer.try_flush().await,
+        }
+    }
+
     /// Commits offsets behind all that was sent, and only if all of it was written.
     pub(super) async fn commit(&mut self, offsets: &Offsets, group: &Group) -> Result<(), ClientError> {
         if self.is_transactional() {

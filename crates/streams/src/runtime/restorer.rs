@@ -14,7 +14,9 @@ use client::{
 use super::marks::Checkpoint;
 use crate::config::StreamsConfig;
 use crate::error::Result;
+use crate::record::Origin;
 use crate::state::SharedStore;
+use crate::task::Reaction;
 
 /// Each poll is one write to an engine.
 const RECORDS_A_POLL: usize = 4000;
@@ -25,6 +27,8 @@ pub(super) struct Restorer<O> {
     followed: Vec<Followed<O>>,
     /// More records than one commit writes to a changelog; 0 where none is there without its offsets.
     unsure_records: usize,
+    /// To a record that a store does not take. No dead letter is written: every instance meets it.
+    reaction: Reaction,
 }
 
 struct Followed<O> {
@@ -69,6 +73,7 @@ impl<O: Copy + PartialEq> Restorer<O> {
         Ok(Restorer {
             consumer: Consumer::new(client, reading)?,
             followed: Vec::new(),
+            reaction: config.on_undecodable.clone(),
             unsure_records: if config.is_exactly_once() {
                 0
             } else {
@@ -181,7 +186,7 @@ impl<O: Copy + PartialEq> Restorer<O> {
                     .any(|(partition, _)| *partition == run[0].partition)
             };
             if let Some(followed) = self.followed.iter_mut().find(reads) {
-                followed.take(run)?;
+                followed.take(run, &self.reaction)?;
             }
         }
         let astray = self.astray();
@@ -232,11 +237,17 @@ pub(super) struct Advance<O> {
 }
 
 impl<O> Followed<O> {
-    fn take(&mut self, run: &[ConsumerRecord]) -> Result {
+    fn take(&mut self, run: &[ConsumerRecord], reaction: &Reaction) -> Result {
         let mut store = self.store.write();
         for record in run {
             if let Some(key) = &record.key {
-                store.restore(key, record.value.as_deref(), record.timestamp)?;
+                if let Err(cause) = store.restore(key, record.value.as_deref(), record.timestamp) {
+                    let origin = Origin::of(record);
+                    if !reaction.excuses(&cause) {
+                        return Err(cause.at(origin));
+                    }
+                    tracing::warn!("the record at {origin} is left out: {cause}");
+                }
                 self.times.newest = self.times.newest.max(record.timestamp);
             }
         }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use client::{CommittedOffset, Consumer, Offsets, Producer, TopicPartition};
+use client::{CommittedOffset, Consumer, ConsumerRecord, Offsets, Producer, TopicPartition};
 
 use super::marks::{Checkpoint, time_to_metadata};
 use crate::config::StreamsConfig;
@@ -12,6 +12,8 @@ use crate::topology::Plan;
 
 /// A partition is paused while so many of its records wait.
 const QUEUE_RECORDS: usize = 1000;
+/// Or while they have about so many bytes.
+const QUEUE_BYTES: usize = 4 << 20;
 /// How long one task may keep the others, the commit and the group waiting.
 const SLICE: Duration = Duration::from_millis(20);
 /// The clock is read after at most so many records.
@@ -23,6 +25,8 @@ const OUTPUT_BYTES: usize = 256 << 10;
 #[derive(Clone, Default)]
 struct Feed {
     is_paused: bool,
+    /// How many records may wait, by the size of those that came last.
+    room: usize,
     /// Since when neither the queue nor the broker has a record.
     dry_since: Option<Instant>,
     /// Where it began, or was committed last; `None` until the consumer knows.
@@ -45,6 +49,7 @@ impl Running {
     pub(super) fn new(task: Task, committed: &Offsets) -> Running {
         let feeds = task.inputs.iter().map(|input| Feed {
             is_committed: committed.contains_key(&input.partition),
+            room: QUEUE_RECORDS,
             ..Feed::default()
         });
         Running {
@@ -59,6 +64,18 @@ impl Running {
     /// Until it knows where its inputs begin it does nothing: a commit without offsets would not be fenced.
     pub(super) fn is_placed(&self) -> bool {
         self.feeds.iter().all(|feed| feed.place.is_some())
+    }
+
+    /// How many records like these may wait in one queue.
+    pub(super) fn room_for(run: &[ConsumerRecord]) -> usize {
+        let parts = run.iter().flat_map(|it| [&it.key, &it.value]).flatten();
+        let bytes: usize = parts.map(|part| part.len()).sum();
+        (QUEUE_BYTES.saturating_mul(run.len()) / bytes.max(1)).clamp(1, QUEUE_RECORDS)
+    }
+
+    pub(super) fn enqueue(&mut self, input: usize, run: impl Iterator<Item = ConsumerRecord>, room: usize) {
+        self.task.inputs[input].queue.extend(run);
+        self.feeds[input].room = room;
     }
 
     pub(super) fn has_records(&self) -> bool {
@@ -117,7 +134,7 @@ impl Running {
     /// Keeps the queues bounded.
     pub(super) fn throttle(&mut self, consumer: &mut Consumer) {
         for (input, feed) in self.task.inputs.iter().zip(&mut self.feeds) {
-            let is_full = input.queue.len() >= QUEUE_RECORDS;
+            let is_full = input.queue.len() >= feed.room;
             match (std::mem::replace(&mut feed.is_paused, is_full), is_full) {
                 (false, true) => consumer.pause(std::slice::from_ref(&input.partition)),
                 (true, false) => consumer.resume(std::slice::from_ref(&input.partition)),
@@ -177,5 +194,52 @@ impl Running {
         }
         self.has_sent = false;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use client::{Bytes, Client, RecordHeaders};
+
+    use super::*;
+    use crate::{Source, TaskId, Topology};
+
+    #[tokio::test]
+    async fn a_few_large_records_pause_their_partition_as_many_small_ones_do() {
+        let mut topology = Topology::new();
+        topology.add_source::<(), Bytes>("in", Source::topic("in"));
+        let plan = Arc::new(Plan::new(&topology, "app").unwrap());
+        let (id, partition) = (
+            TaskId {
+                subtopology: 0,
+                partition: 0,
+            },
+            TopicPartition::new("in", 0),
+        );
+        for (bytes, room) in [(10, QUEUE_RECORDS), (1 << 20, 4)] {
+            let task = Task::new(&plan, id, BTreeMap::new(), Arc::default(), 0).unwrap();
+            let mut running = Running::new(task, &Offsets::new());
+            let client = Client::of("127.0.0.1:1").unwrap();
+            let mut consumer = Consumer::new(client, StreamsConfig::default().reading()).unwrap();
+            consumer.assign(std::slice::from_ref(&partition));
+            let run = [ConsumerRecord {
+                partition: partition.clone(),
+                offset: 0,
+                timestamp: 0,
+                timestamp_type: None,
+                leader_epoch: 0,
+                key: None,
+                value: Some(vec![0; bytes].into()),
+                headers: RecordHeaders::default(),
+            }];
+            while consumer.paused().is_empty() {
+                running.enqueue(0, run.iter().cloned(), Running::room_for(&run));
+                running.throttle(&mut consumer);
+            }
+            assert_eq!(running.task.inputs[0].queue.len(), room);
+        }
     }
 }

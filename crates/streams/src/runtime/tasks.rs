@@ -3,7 +3,7 @@
 //! A task is claimed from the instance, then the cluster is asked where it stands, then its stores are restored, and then
 //! it runs; a standby stays at the third step. None of this holds up the tasks that run.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use super::running::Running;
 use super::{Shared, topics};
 use crate::assignment::{Share, partitions};
 use crate::error::{Result, StreamsError};
-use crate::task::{Task, TaskId, TaskSettings};
+use crate::task::{Output, Reaction, Task, TaskId, TaskSettings};
 
 /// A task that does not run.
 struct Waiting {
@@ -54,6 +54,8 @@ pub(super) struct Tasks {
     pub(super) restorer: Restorer<TaskId>,
     pub(super) answers: JoinSet<Result<Answer>>,
     questions: u64,
+    /// The topics of what the producer had not taken at a rollback: the next question is also whether they exist.
+    unwritten: BTreeSet<Arc<str>>,
 }
 
 impl Tasks {
@@ -69,6 +71,7 @@ impl Tasks {
             restorer: Restorer::new(client.clone(), &shared.config)?,
             answers: JoinSet::new(),
             questions: 0,
+            unwritten: BTreeSet::new(),
         })
     }
 
@@ -108,6 +111,8 @@ impl Tasks {
 
     /// Forgets all that is not committed; the tasks are made anew from what the cluster has.
     pub(super) fn roll_back(&mut self) -> Result {
+        let outputs = self.running.values().map(|it| &it.task.environment.output);
+        self.unwritten.extend(outputs.flat_map(Output::topics).cloned());
         self.share
             .active
             .clone()
@@ -172,13 +177,33 @@ impl Tasks {
         if !new.is_empty() {
             let (shared, client, question) = (self.shared.clone(), self.client.clone(), self.questions);
             self.questions += 1;
+            let written = self.written_by(&new);
             self.answers.spawn(async move {
-                topics::patiently(&client, || ask(&shared, &client, question, &new)).await
+                topics::patiently(&client, || ask(&shared, &client, question, &new, &written)).await
             });
         }
         restored
             .into_iter()
             .try_for_each(|(id, answer)| self.start(id, &answer, wall_clock))
+    }
+
+    /// The topics that tasks are going to write to, and that others make.
+    fn written_by(&mut self, tasks: &[(TaskId, Role)]) -> Vec<Arc<str>> {
+        let Shared { plan, config, .. } = &*self.shared;
+        let mut names = std::mem::take(&mut self.unwritten);
+        for (id, _) in tasks.iter().filter(|(_, role)| *role == Role::Restoring) {
+            names.extend(plan.subtopologies[id.subtopology].sinks.iter().cloned());
+        }
+        for reaction in [&config.on_undecodable, &config.on_failure] {
+            if let Reaction::DeadLetter(topic) = reaction {
+                names.insert(topic.as_str().into());
+            }
+        }
+        let internal = topics::internal(plan, config);
+        names
+            .into_iter()
+            .filter(|name| !internal.contains_key(name))
+            .collect()
     }
 
     pub(super) fn take_answer(&mut self, answer: Result<Result<Answer>, JoinError>) -> Result {
@@ -240,6 +265,17 @@ impl Tasks {
                 self.consumer.seek_to(partition, OffsetReset::Earliest)?;
             }
         }
+        // Offsets that somebody has set have no time, and may lie before what the stores know.
+        let is_ours = |it| {
+            answer
+                .committed
+                .get(it)
+                .and_then(|it| time_of_metadata(&it.metadata))
+                .is_some()
+        };
+        if config.is_exactly_once() && read.iter().all(is_ours) {
+            task.environment.resumed_at = i64::MAX;
+        }
         self.running.insert(id, Running::new(task, &answer.committed));
         self.shared.local()?.set_role(id, Some(Role::Active));
         tracing::info!(task = %id, "the task runs");
@@ -256,9 +292,10 @@ impl Tasks {
                 .take_while(|it| it.partition == first.partition)
                 .count();
             let reader = self.readers.get(&first.partition);
+            let room = Running::room_for(&records.as_slice()[..length]);
             let run = records.by_ref().take(length);
             match reader.and_then(|(id, place)| Some((self.running.get_mut(id)?, *place))) {
-                Some((running, place)) => running.task.inputs[place].queue.extend(run),
+                Some((running, place)) => running.enqueue(place, run, room),
                 None => run.for_each(drop),
             }
         }
@@ -290,8 +327,15 @@ fn role(share: &Share, id: TaskId) -> Role {
     }
 }
 
-async fn ask(shared: &Shared, client: &Client, question: u64, tasks: &[(TaskId, Role)]) -> Result<Answer> {
+async fn ask(
+    shared: &Shared,
+    client: &Client,
+    question: u64,
+    tasks: &[(TaskId, Role)],
+    written: &[Arc<str>],
+) -> Result<Answer> {
     let plan = &shared.plan;
+    topics::require_written(client, &shared.config, written).await?;
     let found = topics::look_up(client, &topics::names(plan)).await?;
     let (mut inputs, mut changelogs) = (Vec::new(), Vec::new());
     for (id, role) in tasks {
@@ -300,7 +344,12 @@ async fn ask(shared: &Shared, client: &Client, question: u64, tasks: &[(TaskId, 
         let logged: Vec<TopicPartition> = logged.map(|it| TopicPartition::new(it, id.partition)).collect();
         let has = |topic: &Arc<str>| found.counts.get(topic).is_some_and(|count| id.partition < *count);
         // The broker that was asked may be behind the one that has assigned.
-        if !part.sources.keys().all(|topic| found.counts.contains_key(topic))
+        let written = part.sinks.iter().filter(|_| *role == Role::Restoring);
+        if !part
+            .sources
+            .keys()
+            .chain(written)
+            .all(|topic| found.counts.contains_key(topic))
             || !part.sources.keys().any(has)
             || !logged.iter().all(|it| has(&it.topic))
         {

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use client::{
     BrokerError, Client, ClientError, ConfigDetail, ConfigResource, CreateMode, ErrorCode, IsolationLevel,
-    NewTopic, OffsetSpec, TopicPartition, Uuid,
+    NewTopic, OffsetSpec, TopicPartition, Uuid, WhenMissing,
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::assignment::partitions::{self, Counts};
 use crate::config::{Rebalancing, StreamsConfig};
@@ -17,6 +17,8 @@ use crate::topology::Plan;
 
 /// How long a broker may take to hear of a topic that was just made.
 const NEWS: Duration = Duration::from_secs(2);
+/// How long it may take to make one that is asked for, unless `max.block.ms` is less.
+const MAKING: Duration = Duration::from_secs(10);
 const PARTITIONS_A_PAGE: i32 = 2000;
 
 /// The topics that are there.
@@ -97,6 +99,25 @@ pub(super) async fn require(client: &Client, names: &[Arc<str>]) -> Result<Found
         }
         sleep(client.config().retry_backoff).await;
     }
+}
+
+/// Fails for a topic that is to be written, does not exist, and is not made by the broker as it would be for a producer.
+pub(super) async fn require_written(client: &Client, config: &StreamsConfig, names: &[Arc<str>]) -> Result {
+    let found = look_up(client, names).await?;
+    for name in names.iter().filter(|name| !found.counts.contains_key(*name)) {
+        // Not `Client::topic` alone: it may know one that was deleted, and fails too where brokers are away.
+        let made = client.topic(name, WhenMissing::Create);
+        let _ = timeout(MAKING.min(config.producer.max_block), made).await;
+        match require(client, std::slice::from_ref(name)).await {
+            Err(StreamsError::Invalid(_)) => {
+                let words =
+                    format!("the application writes to `{name}`, which does not exist; create it first");
+                return Err(StreamsError::Invalid(words));
+            }
+            outcome => drop(outcome?),
+        }
+    }
+    Ok(())
 }
 
 /// The internal topics with their settings.

@@ -269,6 +269,9 @@ impl Worker {
                 return self.recover(error).await;
             }
         }
+        if let Err(error) = self.send_changelogs().await {
+            return self.recover(error).await;
+        }
         if !offsets.is_empty() {
             if let Err(error) = self.writer.commit(&offsets, &self.group).await {
                 return self.recover(error).await;
@@ -285,6 +288,26 @@ impl Worker {
             self.measure(began.elapsed());
         }
         (self.committed, self.processed) = (Instant::now(), 0);
+        Ok(())
+    }
+
+    /// Without a transaction a crash may keep any part of what was sent. A changelog that says that a result has left its
+    /// store must then not be there without the result, or processing the same records again would not bring it back. So
+    /// the output is written first, and then store by store from the children up.
+    async fn send_changelogs(&mut self) -> Result<(), ClientError> {
+        for rank in 0.. {
+            let (mut has_store, mut is_first) = (false, true);
+            for running in self.tasks.running.values_mut().filter(|it| it.is_placed()) {
+                has_store |= running.task.log_changes(rank);
+                if running.task.environment.output.len() > 0 && std::mem::take(&mut is_first) {
+                    self.writer.settle().await?;
+                }
+                self.writer.send(running).await?;
+            }
+            if !has_store {
+                break;
+            }
+        }
         Ok(())
     }
 

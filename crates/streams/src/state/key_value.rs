@@ -9,6 +9,7 @@ use client::{Encoded, Part};
 use super::{Layout, Order, Pages, SharedStore, Stored, Touched};
 use crate::error::{Result, StreamsError};
 use crate::record::{Stamped, Storable, decode, encode};
+use crate::task::Unsent;
 
 /// The kind of store that has one value for each key.
 #[derive(Debug)]
@@ -114,6 +115,13 @@ impl<K: Storable, V: Storable> KeyValueStore<K, V> {
     /// The bytes of the key at hand.
     pub(crate) fn selected(&self) -> &[u8] {
         &self.key
+    }
+
+    /// The key at hand and what was written to it since the last commit, for a dead letter.
+    pub(crate) fn unsent_selected(&self) -> Unsent {
+        let store = self.store.read();
+        let value = store.uncommitted(&self.key).and_then(|it| it.value);
+        Unsent::new(self.store.topic(), &self.key, value)
     }
 
     /// Gives the key at hand the value and the timestamp that `change` makes, and yields them; a value whose bytes are

@@ -9,7 +9,7 @@ use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::Layout;
 use super::engine::{Bounds, Engine, Order};
-use super::segments::{MARKS, Slot, Timeline, index_of};
+use super::segments::{MARKS, Shape, Slot, Timeline, index_of};
 use crate::error::{Result, StreamsError};
 use crate::record::Stamped;
 
@@ -341,12 +341,21 @@ impl Store {
     /// Shows what the changelog lacks, each key once and as the changelog has it: key, value, timestamp.
     pub(crate) fn log_changes(&mut self, mut log: impl FnMut(&[u8], Option<&[u8]>, i64)) {
         let mut logged = Vec::new();
-        for (key, change) in &mut self.changes {
-            if !std::mem::replace(&mut change.is_logged, true) {
-                logged.clear();
-                self.layout.changelog_key(key, &mut logged);
-                let value = change.value().map(|stamped| stamped.value);
-                log(&logged, value, stamped(&change.bytes).timestamp);
+        // A crash may keep only the beginning: sessions that were merged must not be gone before the new one is there.
+        let has_sessions = self
+            .layout
+            .segments()
+            .is_some_and(|it| it.shape == Shape::Sessions);
+        let passes: &[bool] = if has_sessions { &[false, true] } else { &[true] };
+        for &takes_deletions in passes {
+            for (key, change) in &mut self.changes {
+                if (takes_deletions || !change.is_deleted) && !std::mem::replace(&mut change.is_logged, true)
+                {
+                    logged.clear();
+                    self.layout.changelog_key(key, &mut logged);
+                    let value = change.value().map(|stamped| stamped.value);
+                    log(&logged, value, stamped(&change.bytes).timestamp);
+                }
             }
         }
     }

@@ -8,6 +8,7 @@ use super::segments::{self, Marks, Segments, Shape, Slot, Timeline};
 use super::{Order, Pages, SharedStore, Store};
 use crate::error::{Result, StreamsError};
 use crate::record::{Stamped, Storable, decode, encode};
+use crate::task::Unsent;
 
 /// Who is shown entries until it has enough.
 pub(crate) type VisitSlots<'a> = &'a mut dyn FnMut(Slot, Stamped<&[u8]>) -> ControlFlow<()>;
@@ -94,6 +95,17 @@ impl Timed {
         self.store
             .read()
             .get_expired_too(stored, |found| self.decode_stamped(found))
+    }
+
+    /// The entry of a stored key, for a dead letter.
+    pub(crate) fn unsent(&self, stored: &[u8]) -> Unsent {
+        let mut key = Vec::new();
+        segments::unescape(stored, &mut key);
+        let value = self
+            .store
+            .read()
+            .get_expired_too(stored, |found| Ok(found.value.to_vec()));
+        Unsent::new(self.store.topic(), &key, value.ok().flatten().as_deref())
     }
 
     #[inline]
@@ -353,17 +365,32 @@ impl Walk {
         &mut self,
         wanted: impl Fn(Slot) -> bool,
     ) -> Result<Option<(K, Slot, Stamped<V>)>> {
-        while let Some((slot, Stamped { value, timestamp })) = self.step()? {
+        while let Some((slot, found)) = self.step()? {
             if wanted(slot) {
-                let key = self.timed.decode(Part::Key, &self.timed.key)?;
-                let value = self.timed.decode(Part::Value, &value)?;
-                return Ok(Some((key, slot, Stamped { value, timestamp })));
+                let (key, value) = self.decoded(&found)?;
+                return Ok(Some((key, slot, value)));
             }
         }
         Ok(None)
     }
 
-    fn step(&mut self) -> Result<Option<(Slot, Stamped<Vec<u8>>)>> {
+    /// The key and the value of what [`Walk::step`] has just yielded.
+    pub(crate) fn decoded<K: Storable, V: Storable>(
+        &self,
+        found: &Stamped<Vec<u8>>,
+    ) -> Result<(K, Stamped<V>)> {
+        let key = self.timed.decode(Part::Key, &self.timed.key)?;
+        let (value, timestamp) = (self.timed.decode(Part::Value, &found.value)?, found.timestamp);
+        Ok((key, Stamped { value, timestamp }))
+    }
+
+    /// The same for a dead letter.
+    pub(crate) fn unsent(&self, value: &[u8]) -> Unsent {
+        Unsent::new(self.timed.store.topic(), &self.timed.key, Some(value))
+    }
+
+    /// The next entry, its value as bytes.
+    pub(crate) fn step(&mut self) -> Result<Option<(Slot, Stamped<Vec<u8>>)>> {
         loop {
             let Some((mut stored, mut found)) = self.pages.as_mut().and_then(Pages::next).transpose()? else {
                 let Some(segment) = next_segment(&self.timed.store.read(), &mut self.left, self.order)?

@@ -5,24 +5,11 @@ use std::sync::Arc;
 
 use client::{Resources, TopicPartition};
 
-use super::{Output, TaskId};
+use super::{Output, Reaction, TaskId};
 use crate::processor::Clock;
 use crate::record::Origin;
 use crate::state::SharedStore;
 use crate::topology::StoreId;
-
-/// What becomes of a record that cannot be decoded, or on which a processor fails. A failing disk, cluster or registry is
-/// never the record's fault, and always ends the application.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Reaction {
-    /// The application ends, and meets the record again at its next start.
-    #[default]
-    Fail,
-    /// It is logged and left out. What processors did with it before the failure stays.
-    Skip,
-    /// The same, and it goes to this topic as it was, with headers that say why (KIP-1034).
-    DeadLetter(String),
-}
 
 /// What tasks are told.
 #[derive(Clone, Debug, Default)]
@@ -69,7 +56,8 @@ pub(crate) struct Environment {
     pub(crate) output: Output,
     pub(crate) timers: Vec<Timer>,
     pub(crate) stream_time: i64,
-    /// The stream time that was committed when the task began; -1 where none was.
+    /// What stores knew of later times when the task began may be of records that are processed again: the stream time
+    /// that was committed, -1 where none was, and `i64::MAX` where state and offsets were committed together.
     pub(crate) resumed_at: i64,
     pub(crate) now: i64,
     pub(crate) wants_commit: bool,

@@ -6,21 +6,23 @@
 mod environment;
 pub(crate) mod instances;
 mod output;
+mod reaction;
 
 use std::any::Any;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
-use client::{ConsumerRecord, RecordHeader, RecordHeaders, TopicPartition};
-pub use environment::Reaction;
+use client::{ConsumerRecord, RecordHeaders, TopicPartition};
 pub(crate) use environment::{Environment, TaskSettings, Timer};
 pub(crate) use instances::{Head, Instance};
 pub(crate) use output::Output;
+pub use reaction::Reaction;
+pub(crate) use reaction::Unsent;
 
-use crate::error::{Result, StreamsError};
+use crate::error::Result;
 use crate::processor::{Clock, Punctuation, Schedule, Setup};
-use crate::record::Origin;
 use crate::state::SharedStore;
 use crate::topology::{NodeKind, Plan, StoreId};
 
@@ -62,6 +64,8 @@ pub(crate) struct Task {
     pub(crate) inputs: Vec<Input>,
     /// By node, so parents before their children.
     instances: BTreeMap<usize, Instance>,
+    /// Its own stores, by the first node that uses each.
+    children_first: Vec<StoreId>,
     pub(crate) environment: Environment,
 }
 
@@ -110,7 +114,15 @@ impl Task {
             }
         }
         environment.partitions = inputs.iter().map(|input| input.partition.clone()).collect();
+        let first_user = |store: &StoreId| {
+            part.nodes
+                .iter()
+                .find(|it| plan.nodes[**it].stores.contains(store))
+        };
+        let mut children_first = Vec::from_iter(part.stores.iter().copied());
+        children_first.sort_by_key(|store| Reverse(first_user(store)));
         Ok(Task {
+            children_first,
             plan: plan.clone(),
             inputs,
             instances,
@@ -140,12 +152,7 @@ impl Task {
             let processed = input.head.forward(environment);
             environment.present = None;
             if let Err(cause) = processed {
-                react(
-                    &environment.settings.clone().on_failure,
-                    &record,
-                    cause,
-                    environment,
-                )?;
+                environment.react(&environment.settings.clone().on_failure, &record, cause)?;
             }
             if !environment.timers.is_empty() {
                 self.punctuate(Clock::StreamTime)?;
@@ -188,41 +195,42 @@ impl Task {
             let timer = &mut environment.timers[index];
             if timer.clock == clock && timer.take_if_due(timestamp) {
                 let (node, schedule) = (timer.node, Schedule(index));
-                self.instances[&node].punctuate(Punctuation { schedule, timestamp }, environment)?;
+                let outcome =
+                    self.instances[&node].punctuate(Punctuation { schedule, timestamp }, environment);
+                environment.excuse(outcome, Unsent::default)?;
             }
         }
         Ok(())
     }
 
-    /// Before a commit: has processors forward what they hold, and puts what the changelogs lack into the output.
+    /// Before a commit: has processors forward what they hold. [`Task::log_changes`] follows for each store.
     pub(crate) fn flush(&mut self) -> Result {
         for instance in self.instances.values() {
-            instance.flush(&mut self.environment)?;
-        }
-        let Environment {
-            id, stores, output, ..
-        } = &mut self.environment;
-        let no_headers = RecordHeaders::default();
-        for store_id in &self.plan.subtopologies[id.subtopology].stores {
-            let (store, is_logged) = (
-                &stores[store_id],
-                self.plan.stores[store_id.0].changelog.is_some(),
-            );
-            let to = TopicPartition::new(store.topic().clone(), id.partition);
-            store.write().log_changes(|key, value, timestamp| {
-                if is_logged {
-                    output.push(
-                        (&to.topic, Some(to.partition)),
-                        Some(key),
-                        value,
-                        timestamp.max(0),
-                        &no_headers,
-                    );
-                }
-            });
+            let outcome = instance.flush(&mut self.environment);
+            self.environment.excuse(outcome, Unsent::default)?;
         }
         self.environment.wants_commit = false;
         Ok(())
+    }
+
+    /// Puts into the output what the changelog of one store lacks. They count from 0, those of children first; false where
+    /// there is no such store.
+    pub(crate) fn log_changes(&mut self, rank: usize) -> bool {
+        let Some(store_id) = self.children_first.get(rank) else {
+            return false;
+        };
+        let Environment {
+            id, stores, output, ..
+        } = &mut self.environment;
+        let (store, no_headers) = (&stores[store_id], RecordHeaders::default());
+        let is_logged = self.plan.stores[store_id.0].changelog.is_some();
+        store.write().log_changes(|key, value, timestamp| {
+            if is_logged {
+                let to = (store.topic(), Some(id.partition));
+                output.push(to, Some(key), value, timestamp.max(0), &no_headers);
+            }
+        });
+        true
     }
 
     /// Its own stores, without the global ones.
@@ -265,12 +273,9 @@ impl Input {
             match self.head.decode(record, &environment.settings.resources) {
                 Ok(time @ 0..) => return Ok(Some(*self.head_time.insert(time))),
                 Ok(_) => environment.drop_record("its timestamp is negative"),
-                Err(cause) => react(
-                    &environment.settings.clone().on_undecodable,
-                    record,
-                    cause,
-                    environment,
-                )?,
+                Err(cause) => {
+                    environment.react(&environment.settings.clone().on_undecodable, record, cause)?
+                }
             }
             self.take();
         }
@@ -282,49 +287,4 @@ impl Input {
         (self.head_time, self.position) = (None, Some((record.offset + 1, record.leader_epoch)));
         Some(record)
     }
-}
-
-/// Fails, or leaves out a record that cannot be decoded or processed.
-#[cold]
-fn react(
-    reaction: &Reaction,
-    record: &ConsumerRecord,
-    cause: StreamsError,
-    environment: &mut Environment,
-) -> Result {
-    let origin = Origin {
-        partition: record.partition.clone(),
-        offset: record.offset,
-    };
-    if *reaction == Reaction::Fail || !cause.is_the_records() {
-        return Err(StreamsError::Record {
-            origin: Box::new(origin),
-            cause: Box::new(cause),
-        });
-    }
-    tracing::warn!(task = %environment.id, "the record at {origin} is left out: {cause}");
-    environment.drop_record("it cannot be processed");
-    if let Reaction::DeadLetter(topic) = reaction {
-        // The names of KIP-1034.
-        let said = [
-            ("__streams.errors.message", cause.to_string()),
-            ("__streams.errors.topic", origin.partition.topic.to_string()),
-            (
-                "__streams.errors.partition",
-                origin.partition.partition.to_string(),
-            ),
-            ("__streams.errors.offset", origin.offset.to_string()),
-        ];
-        let said = said.map(|(key, value)| RecordHeader {
-            key: key.into(),
-            value: Some(value.into()),
-        });
-        let headers = record.headers.iter().chain(said).collect();
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
-        let to = (&Arc::from(topic.as_str()), None);
-        environment
-            .output
-            .push(to, key, value, record.timestamp.max(0), &headers);
-    }
-    Ok(())
 }

@@ -76,6 +76,11 @@ impl Output {
         self.records.len()
     }
 
+    /// The topics of the records, some perhaps twice.
+    pub(crate) fn topics(&self) -> &[Arc<str>] {
+        &self.topics
+    }
+
     /// About the memory of the records.
     pub(crate) fn size(&self) -> usize {
         self.bytes.len() + size_of_val(&self.records[..])

@@ -13,6 +13,7 @@ use crate::error::Result;
 use crate::processor::{Context, Processor};
 use crate::record::{Data, Record, Storable, decode};
 use crate::state::{ByWindow, Segments, Shape};
+use crate::task::Unsent;
 
 /// How near in time two records must be to be joined, in whole milliseconds. Both ends count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,8 +171,14 @@ impl<K: Storable, V: Storable> Stream<K, V> {
                 NullKeys::Drop
             }
         };
-        let left = self.partitioned(&format!("{}-left", store.name), null_keys(Side::Left));
-        let right = other.partitioned(&format!("{}-right", store.name), null_keys(Side::Right));
+        let by = if self.is_rekeyed {
+            &other.partitioner
+        } else {
+            &self.partitioner
+        }
+        .as_ref();
+        let left = self.partitioned_like(by, &format!("{}-left", store.name), null_keys(Side::Left));
+        let right = other.partitioned_like(by, &format!("{}-right", store.name), null_keys(Side::Right));
         let parents = [
             builder.add_step("KSTREAM-JOINTHIS", &[left.node], |record, context| {
                 context.forward(record.map_value(|_, value| Either::Left(value)))
@@ -320,17 +327,21 @@ impl<L: Storable, R: Storable, O: Data> Joining<L, R, O> {
         let store = unmatched.store.clone();
         let of_values = store.context(Part::Value);
         unmatched.close(now, &mut |side, timestamp, key, value| {
-            let result = match side {
-                Side::Left => joiner(Some(&decode(&of_values, Some(value))?), None),
-                Side::Right => joiner(None, Some(&decode(&of_values, Some(value))?)),
-            };
-            let record = Record {
-                key: decode(&store.context(Part::Key), Some(key))?,
-                value: (),
-                timestamp,
-                headers: headers.clone(),
-            };
-            forward(record, result, context)
+            let outcome = decode(&store.context(Part::Key), Some(key)).and_then(|key| {
+                let result = match side {
+                    Side::Left => joiner(Some(&decode(&of_values, Some(value))?), None),
+                    Side::Right => joiner(None, Some(&decode(&of_values, Some(value))?)),
+                };
+                let record = Record {
+                    key,
+                    value: (),
+                    timestamp,
+                    headers: headers.clone(),
+                };
+                forward(record, result, context)
+            });
+            let unsent = || Unsent::new(store.topic(), key, Some(value));
+            context.environment.excuse(outcome, unsent)
         })
     }
 }

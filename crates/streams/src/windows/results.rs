@@ -93,29 +93,26 @@ impl<K: Storable, A: Storable> Results<K, A> {
     ) -> Result {
         let mut closed = self.timed.walk_by_time(self.due..=self.open_from - 1);
         self.due = self.timed.first_time(self.open_from)?.unwrap_or(i64::MAX);
-        // A result on which a child fails may be skipped, but must not take the others with it.
-        let mut outcome = Ok(());
-        while let Some((key, slot, Stamped { value, timestamp })) = closed.next_where(|_| true)? {
-            let timestamp = if self.windowing.kind == Kind::Session {
-                slot.time
-            } else {
-                timestamp
-            };
-            let forwarded = context.forward(Record {
-                key: Windowed::new(key, self.windowing.window_of(slot)),
-                value: Change {
-                    new: Some(value),
-                    old: None,
-                },
-                timestamp,
-                headers: headers.clone(),
-            });
-            match forwarded {
-                Err(error) if !error.is_the_records() => return Err(error),
-                forwarded => outcome = outcome.and(forwarded),
-            }
+        while let Some((slot, found)) = closed.step()? {
+            let outcome = closed
+                .decoded(&found)
+                .and_then(|(key, Stamped { value, timestamp })| {
+                    let is_session = self.windowing.kind == Kind::Session;
+                    context.forward(Record {
+                        key: Windowed::new(key, self.windowing.window_of(slot)),
+                        value: Change {
+                            new: Some(value),
+                            old: None,
+                        },
+                        timestamp: if is_session { slot.time } else { timestamp },
+                        headers: headers.clone(),
+                    })
+                });
+            context
+                .environment
+                .excuse(outcome, || closed.unsent(&found.value))?;
         }
-        outcome
+        Ok(())
     }
 
     /// Gives the record's key, which is selected, what `make` makes of the value that a slot has; `None` deletes.
@@ -179,16 +176,22 @@ impl<K: Storable, A: Storable> Results<K, A> {
         let mut all: Vec<_> = std::mem::take(&mut self.held).into_iter().collect();
         all.sort_unstable_by_key(|(_, held)| held.turn);
         for (stored, held) in all {
-            let new = self.timed.get_stored(&stored)?.map(|stamped| stamped.value);
-            // Nearly every record ends a session that the children have never heard of.
-            if new.is_some() || held.old.is_some() {
+            let outcome = self.timed.get_stored(&stored).and_then(|found| {
+                let new = found.map(|stamped| stamped.value);
+                // Nearly every record ends a session that the children have never heard of.
+                if new.is_none() && held.old.is_none() {
+                    return Ok(());
+                }
                 context.forward(Record {
                     key: Windowed::new(held.key, self.windowing.window_of(held.slot)),
                     value: Change { new, old: held.old },
                     timestamp: held.timestamp,
                     headers: held.headers,
-                })?;
-            }
+                })
+            });
+            context
+                .environment
+                .excuse(outcome, || self.timed.unsent(&stored))?;
         }
         Ok(())
     }

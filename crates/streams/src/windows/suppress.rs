@@ -13,6 +13,7 @@ use crate::error::{Result, StreamsError};
 use crate::processor::{Context, Processor};
 use crate::record::{Record, Stamped, Storable, decode, encode};
 use crate::state::SharedStore;
+use crate::task::Unsent;
 
 /// How long [`Table::suppress`] holds updates back, and how many. Unless it is told, there is no bound.
 #[derive(Debug)]
@@ -179,15 +180,19 @@ impl<K: Storable, V: Storable> Suppressing<K, V> {
             resources: &self.resources,
             ..self.store.context(Part::Key)
         };
-        context.forward(Record {
-            key: decode(&of_keys, Some(&key))?,
-            value: Change {
-                new: value_of(&self.store, value.new)?,
-                old: value_of(&self.store, value.old)?,
-            },
-            timestamp,
-            headers: value.headers()?,
-        })
+        let outcome = decode(&of_keys, Some(&key)).and_then(|key| {
+            context.forward(Record {
+                key,
+                value: Change {
+                    new: value_of(&self.store, value.new)?,
+                    old: value_of(&self.store, value.old)?,
+                },
+                timestamp,
+                headers: value.headers()?,
+            })
+        });
+        let unsent = || Unsent::new(self.store.topic(), &key, value.new);
+        context.environment.excuse(outcome, unsent)
     }
 }
 

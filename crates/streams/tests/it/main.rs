@@ -4,6 +4,7 @@
 mod cluster;
 mod dsl;
 mod processors;
+mod skipping;
 mod stream_joins;
 mod suppress;
 mod windows;

@@ -147,8 +147,9 @@ fn results_and_changelogs_have_the_bytes_that_java_gives_them() {
         (first, None, 257),
         (merged, count(2), 259),
     ];
-    let sessions = sessions.map(|(key, value, time)| Record::new(key.to_vec(), value, time));
+    let mut sessions = sessions.map(|(key, value, time)| Record::new(key.to_vec(), value, time));
     assert_eq!(raw("sessions"), sessions);
+    sessions.swap(1, 2);
     assert_eq!(raw("test-sessions-changelog"), sessions);
 
     after(&mut driver, "k=a@300");
@@ -412,4 +413,15 @@ proptest! {
         let windows = SessionWindows::with_gap(ms(gap)).with_grace(ms(grace));
         agrees(|grouped| grouped.windowed_by(windows), &events, &wanted.collect());
     }
+}
+
+#[test]
+fn a_changelog_has_a_merged_session_before_it_loses_the_parts() {
+    let mut driver = driver(|grouped| concat(grouped.windowed_by(SessionWindows::with_gap(ms(5))), "s"));
+    after(&mut driver, "A=1@0 A=2@3");
+    let logged = driver
+        .receive::<Vec<u8>, Option<String>>("test-s-changelog")
+        .unwrap();
+    let values: Vec<_> = logged.iter().map(|(_, value)| value.as_deref()).collect();
+    assert_eq!(values, [Some("1"), Some("12"), None]);
 }

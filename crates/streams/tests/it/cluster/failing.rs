@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn failure(streams: &Streams) -> String {
+pub(super) fn failure(streams: &Streams) -> String {
     eventually("it fails", || streams.state() == State::Failed);
     streams.close().expect_err("a failure").to_string()
 }
@@ -82,4 +82,55 @@ fn an_instance_without_brokers_has_its_folder_alone_and_can_be_closed() {
         assert!(streams.running().await.is_err());
         start().unwrap();
     });
+}
+
+#[test]
+fn a_topic_that_is_written_and_missing_is_named() {
+    let stage = Stage::new(&[("auto.create.topics.enable", "false")]);
+    stage.send([record("in", "k", "x")]);
+    for sink in [
+        Sink::topic("nowhere"),
+        Sink::chosen_by(|_, _| "nowhere".to_owned()),
+    ] {
+        let mut topology = Topology::new();
+        let source = topology.add_source::<String, String>("in", Source::topic("in"));
+        topology.add_sink("out", &[source], sink);
+        let error = failure(&stage.start("a", &topology, &[("max.block.ms", "300")]));
+        assert!(
+            error.contains("writes to `nowhere`, which does not exist"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn a_broker_that_makes_topics_makes_that_of_a_sink_with_a_partitioner() {
+    let stage = Stage::new(&[("auto.create.topics.enable", "true")]);
+    stage.send([record("in", "k", "x")]);
+    let mut topology = Topology::new();
+    let source = topology.add_source::<String, String>("in", Source::topic("in"));
+    let sink = Sink::topic("new").with_partitioner(|_, _, _, _| Some(0));
+    topology.add_sink("new", &[source], sink);
+    topology.add_sink("out", &[source], Sink::topic("out"));
+    let streams = stage.start("a", &topology, &[]);
+    eventually("it runs", || runs(&streams, 4));
+    stage.read(|all| all.len() == 1);
+}
+
+#[test]
+fn a_key_that_no_global_store_takes_is_named_or_left_out() {
+    let stage = Stage::new(&[]);
+    stage.send([record("out", &"k".repeat(70_000), "x"), record("out", "k", "y")]);
+    let mut topology = Topology::new();
+    topology.add_global_store("all", "out", KeyValue::<String, String>::new());
+    let error = failure(&stage.start("a", &topology, &[]));
+    assert!(error.contains("offset 0 of out-0"), "{error}");
+    let streams = stage.start(
+        "a",
+        &topology,
+        &[("deserialization.exception.handler", "continue")],
+    );
+    streams.wait_until_running(PATIENCE).unwrap();
+    let mut all = streams.store::<KeyValue<String, String>>("all").unwrap();
+    assert_eq!(all.get(&"k".to_owned()).unwrap().as_deref(), Some("y"));
 }

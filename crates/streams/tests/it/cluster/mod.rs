@@ -1,5 +1,6 @@
 //! Applications against brokers: a stage for them, and one that counts.
 
+mod dsl;
 mod failing;
 mod moving;
 mod state;
