@@ -7,6 +7,9 @@ use tokio::time::Instant;
 
 use crate::config::ClientConfig;
 
+/// For how long a partition that a caller names is looked for: it may be new, and brokers learn of it one after the other.
+pub(crate) const NEW_PARTITION_WAIT: Duration = Duration::from_secs(3);
+
 /// The pauses between tries: each twice the last one up to a limit, a fifth shorter or longer at random, so that clients
 /// that failed together do not come back together.
 #[derive(Debug)]

@@ -89,11 +89,19 @@ impl Client {
         wanted: &[(TopicPartition, A)],
         found: &mut Answers<T>,
     ) -> Result<BTreeMap<i32, Vec<(TopicPartition, A)>>, ClientError> {
-        let unknown: Vec<&Arc<str>> = wanted
+        // What was not there at the last look may have been made since.
+        let known = self.metadata();
+        let mut unknown: Vec<&Arc<str>> = wanted
             .iter()
+            .filter(|(it, _)| {
+                known
+                    .topic(&it.topic)
+                    .and_then(|topic| topic.partition(it.partition))
+                    .is_none()
+            })
             .map(|(partition, _)| &partition.topic)
-            .filter(|topic| !self.metadata().topics.contains_key(*topic))
             .collect();
+        unknown.dedup();
         if !unknown.is_empty() {
             self.refresh_topics(&unknown, WhenMissing::Fail).await?;
         }

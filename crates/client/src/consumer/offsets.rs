@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use model::TopicPartition;
+use model::{ErrorCode, TopicPartition};
+use tokio::time::Instant;
 
 use crate::admin::{FoundOffset, OffsetSpec};
+use crate::backoff::{Backoff, NEW_PARTITION_WAIT};
 use crate::consumer::Consumer;
 use crate::consumer::positions::Place;
 use crate::error::ClientError;
@@ -17,7 +19,8 @@ impl Consumer {
     }
 
     /// Of each partition, assigned or not, the first record whose timestamp is at least the given one; its `offset` is
-    /// `None` where there is none. One request to each leader; fails when any partition does.
+    /// `None` where there is none. One request to each leader; fails when any partition does,
+    /// or does not turn up within three seconds.
     pub async fn offsets_for_times(
         &self,
         timestamps: &BTreeMap<TopicPartition, i64>,
@@ -64,10 +67,19 @@ impl Consumer {
         &self,
         wanted: BTreeMap<TopicPartition, OffsetSpec>,
     ) -> Result<BTreeMap<TopicPartition, FoundOffset>, ClientError> {
-        let found = self
-            .client
-            .list_offsets(&wanted, self.config.isolation_level)
-            .await?;
+        let mut backoff = Backoff::new(self.client.config());
+        let deadline = Instant::now() + NEW_PARTITION_WAIT;
+        let found = loop {
+            let found = self
+                .client
+                .list_offsets(&wanted, self.config.isolation_level)
+                .await?;
+            let mut errors = found.values().filter_map(|it| it.as_ref().err());
+            let may_be_new = errors.any(|it| it.code == ErrorCode::UnknownTopicOrPartition);
+            if !may_be_new || !backoff.wait(deadline).await {
+                break found;
+            }
+        };
         let checked = found.into_iter().map(|(partition, outcome)| match outcome {
             Ok(found) => Ok((partition, found)),
             Err(error) => Err(ClientError::broker(

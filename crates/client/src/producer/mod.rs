@@ -31,7 +31,7 @@ pub use partitioner::{Partitioner, murmur2, partition_for_key};
 pub use record::{Delivery, ProducerRecord, RecordView};
 pub use sent::Sent;
 
-use crate::backoff::Backoff;
+use crate::backoff::{Backoff, NEW_PARTITION_WAIT};
 use crate::client::{Client, WhenMissing};
 use crate::config::{Acks, ProducerConfig};
 use crate::error::ClientError;
@@ -87,9 +87,6 @@ enum Lacking {
     Partition(ClientError),
     Memory,
 }
-
-/// For how long a partition that a record names is looked for: it may be new, and brokers learn of it one after the other.
-const NEW_PARTITION_WAIT: Duration = Duration::from_secs(3);
 
 /// What a record has got while it waited.
 #[derive(Default)]

@@ -156,6 +156,17 @@ async fn a_member_that_leaves_follows_a_coordinator_that_has_moved() {
 }
 
 #[tokio::test]
+async fn the_end_of_a_partition_is_found_that_a_broker_did_not_know_at_first() {
+    let broker = broker_with(1, 4).await;
+    let unknown = Fault::Error(ErrorCode::UnknownTopicOrPartition);
+    broker.fail(ApiKey::Metadata, [Some(unknown)]);
+    let consumer = Consumer::new(broker.client(), config(None)).unwrap();
+    assert_eq!(consumer.end_offsets(&all(1)).await.unwrap()[&all(1)[0]], 4);
+    broker.state().partitions = 2;
+    assert_eq!(consumer.end_offsets(&all(2)).await.unwrap()[&all(2)[1]], 0);
+}
+
+#[tokio::test]
 async fn a_rebalance_commits_what_was_read_before_it_joins_again() {
     let broker = broker_with(1, 40).await;
     broker.fail(
