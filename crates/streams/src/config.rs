@@ -100,7 +100,8 @@ config! {
     /// `statestore.cache.max.bytes`: more uncommitted state than this, in all threads, brings on a commit; 10 MiB.
     /// With 0 every update of a table is forwarded, and the bound stays at 10 MiB.
     cache_max_bytes: usize = CACHE_BYTES;
-    /// `statestore.block.cache.bytes`, which Java lacks: memory for what all stores have read from the disk; 8 MiB.
+    /// `statestore.block.cache.bytes`, which Java lacks: memory for what all stores have read from the disk, and as much
+    /// again for what they have committed and not yet written there; 8 MiB.
     block_cache_bytes: u64 = 8 << 20;
     /// `replication.factor` of internal topics: the broker's unless it is given.
     replication_factor: Option<i16> = None, from i16;

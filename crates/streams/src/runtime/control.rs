@@ -123,7 +123,7 @@ async fn lead(shared: &Arc<Shared>, client: Client, alive: mpsc::Sender<()>) -> 
             move |shared: &Arc<Shared>, runtime: &Runtime| worker::run(shared, index, runtime, control);
         spawn(shared, &format!("streams-{}", index + 1), work, |_| drop(alive))?;
     }
-    tokio::try_join!(clean_up(shared), watch_sources(shared, &client)).map(drop)
+    tokio::try_join!(clean_up(shared), persist(shared), watch_sources(shared, &client)).map(drop)
 }
 
 async fn clean_up(shared: &Arc<Shared>) -> Result {
@@ -133,6 +133,17 @@ async fn clean_up(shared: &Arc<Shared>) -> Result {
         let cleaning =
             tokio::task::spawn_blocking(move || caught(|| shared.local()?.clean_up(&shared.config)));
         cleaning.await.unwrap_or(Ok(()))?;
+    }
+}
+
+/// A checkpoint must not grow old on the disk: the changelog forgets tombstones, which a restoration would miss then.
+async fn persist(shared: &Arc<Shared>) -> Result {
+    const EVERY: Duration = Duration::from_secs(30);
+    loop {
+        sleep(EVERY).await;
+        let stores = shared.local()?.stores();
+        let persisting = move || caught(|| stores.iter().try_for_each(|store| store.write().persist()));
+        tokio::task::spawn_blocking(persisting).await.unwrap_or(Ok(()))?;
     }
 }
 

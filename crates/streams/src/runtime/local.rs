@@ -139,6 +139,16 @@ impl Local {
             })
     }
 
+    /// All that are open.
+    pub(super) fn stores(&self) -> Vec<SharedStore> {
+        let all = self
+            .tasks
+            .values()
+            .map(|(stores, _)| stores)
+            .chain([&self.globals]);
+        all.flat_map(Stores::values).cloned().collect()
+    }
+
     /// Of each task with state here, the sum of its places in the changelogs.
     pub(super) fn offsets(&self) -> Result<BTreeMap<TaskId, i64>> {
         let mut sums = BTreeMap::new();

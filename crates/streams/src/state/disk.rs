@@ -1,29 +1,32 @@
 //! State on a disk: one fjall database for an instance, with a keyspace for each store of each task.
 //!
-//! Nothing is synced: the checkpoint is a key of its keyspace and written with the entries, so what a power cut leaves
-//! is an earlier state that knows its place in the changelog.
+//! The changelog is the journal, so fjall's own is not used, nor its memtables, which keep every version of a key. What is
+//! committed gathers in memory, and goes to the disk as one sorted table with the checkpoint in it: a crash leaves an
+//! earlier state that knows its place in the changelog.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use fjall::compaction::filter::{
     CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
 };
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Slice};
+use fjall::{Database, Keyspace, KeyspaceCreateOptions, Slice};
 
-use super::engine::{Bounds, Engine, Order, Visit, Writes};
+use super::engine::{Bounds, ENTRY_BYTES, Engine, Order, Visit, Writes, scan_over};
 use crate::error::{Result, StreamsError};
 
 /// The key of the checkpoint.
 const CHECKPOINT: [u8; 1] = [0];
 /// What stands before every other key, since fjall has no empty one.
 const ENTRY: [u8; 1] = [1];
-/// Small, since there is one for each store of each task, and what changes often is taken in before it.
-const MEMTABLE_BYTES: u64 = 4 << 20;
-/// The least that fjall takes.
-const JOURNAL_BYTES: u64 = 64 << 20;
+/// A store that has gathered less does not write a table for want of memory: each costs some syncs.
+const TABLE_BYTES_MIN: usize = 64 << 10;
+/// With so many tables to be compacted a store waits for that, up to a second each time: every read looks into them all.
+const TABLES_MAX: usize = 20;
 
 /// The folder of an instance's state, locked while this lives. Cheap to clone.
 #[derive(Clone)]
@@ -31,6 +34,8 @@ pub(crate) struct StateDir {
     path: Arc<PathBuf>,
     database: Database,
     floors: Floors,
+    /// The memory of what all engines have gathered, and how much that may be.
+    gathered: (Arc<AtomicUsize>, usize),
 }
 
 /// By keyspace, the key below which a compaction keeps no entry.
@@ -38,13 +43,12 @@ pub(crate) struct StateDir {
 struct Floors(Arc<Mutex<HashMap<String, Slice>>>);
 
 impl StateDir {
-    /// Opens the folder, or makes it, with so many bytes for blocks that were read.
+    /// Opens the folder, or makes it, with so many bytes for blocks that were read, and as many for what is to be written.
     pub(crate) fn open(path: &Path, block_cache_bytes: u64) -> Result<StateDir> {
         let floors = Floors::default();
         let of_filters = floors.clone();
         let opened = Database::builder(path)
             .cache_size(block_cache_bytes)
-            .max_journaling_size(JOURNAL_BYTES)
             .worker_threads(1)
             .with_compaction_filter_factories(Arc::new(move |name| {
                 Some(Arc::new(Expiry(of_filters.clone(), name.to_owned())))
@@ -61,17 +65,27 @@ impl StateDir {
             path: Arc::new(path.to_owned()),
             database,
             floors,
+            gathered: (
+                Arc::default(),
+                usize::try_from(block_cache_bytes).unwrap_or(usize::MAX),
+            ),
         })
     }
 
     /// The engine of a name of at most 255 bytes, empty where there was none.
     pub(crate) fn engine(&self, name: &str) -> Result<Box<dyn Engine>> {
-        let options = || KeyspaceCreateOptions::default().max_memtable_size(MEMTABLE_BYTES);
         Ok(Box::new(DiskEngine {
-            keyspace: self.checked(self.database.keyspace(name, options))?,
+            keyspace: self.keyspace(name)?,
             name: name.to_owned(),
             dir: self.clone(),
+            gathered: BTreeMap::new(),
+            bytes: 0,
+            checkpoint: None,
         }))
+    }
+
+    fn keyspace(&self, name: &str) -> Result<Keyspace> {
+        self.checked(self.database.keyspace(name, KeyspaceCreateOptions::default))
     }
 
     /// The names of all engines.
@@ -83,8 +97,7 @@ impl StateDir {
     /// Removes an engine that nobody has open.
     pub(crate) fn remove(&self, name: &str) -> Result {
         self.floors.set(name, None);
-        let keyspace = self.checked(self.database.keyspace(name, KeyspaceCreateOptions::default))?;
-        self.checked(self.database.delete_keyspace(keyspace))
+        self.checked(self.database.delete_keyspace(self.keyspace(name)?))
     }
 
     fn checked<T>(&self, result: fjall::Result<T>) -> Result<T> {
@@ -103,6 +116,11 @@ struct DiskEngine {
     keyspace: Keyspace,
     name: String,
     dir: StateDir,
+    /// Committed, and newer than the keyspace; `None` deletes.
+    gathered: BTreeMap<Box<[u8]>, Option<Vec<u8>>>,
+    bytes: usize,
+    /// Where it is newer than the keyspace's.
+    checkpoint: Option<Vec<u8>>,
 }
 
 fn entry(key: &[u8]) -> Slice {
@@ -117,15 +135,31 @@ fn entry(key: &[u8]) -> Slice {
     }
 }
 
-impl Engine for DiskEngine {
-    fn get(&self, key: &[u8], visit: &mut dyn FnMut(&[u8])) -> Result {
-        if let Some(value) = self.dir.checked(self.keyspace.get(entry(key)))? {
-            visit(&value);
-        }
-        Ok(())
+impl DiskEngine {
+    fn set_bytes(&mut self, bytes: usize) {
+        let (all, _) = &self.dir.gathered;
+        all.fetch_add(bytes, Ordering::Relaxed);
+        all.fetch_sub(std::mem::replace(&mut self.bytes, bytes), Ordering::Relaxed);
     }
 
-    fn scan(&self, (first, last): Bounds<'_>, order: Order, visit: Visit<'_>) -> Result {
+    fn forget_gathered(&mut self) {
+        (self.gathered, self.checkpoint) = (BTreeMap::new(), None);
+        self.set_bytes(0);
+    }
+
+    fn write_table(&self, checkpoint: &[u8]) -> fjall::Result<()> {
+        let mut table = self.keyspace.start_ingestion()?;
+        table.write(CHECKPOINT, checkpoint)?;
+        for (key, value) in &self.gathered {
+            match value {
+                Some(value) => table.write(entry(key), value)?,
+                None => table.write_tombstone(entry(key))?,
+            }
+        }
+        table.finish()
+    }
+
+    fn scan_keyspace(&self, (first, last): Bounds<'_>, order: Order, visit: Visit<'_>) -> Result {
         let first = match first {
             Bound::Unbounded => Bound::Included(entry(&[])),
             first => first.map(entry),
@@ -139,20 +173,71 @@ impl Engine for DiskEngine {
         }
         Ok(())
     }
+}
+
+impl Engine for DiskEngine {
+    fn get(&self, key: &[u8], visit: &mut dyn FnMut(&[u8])) -> Result {
+        if let Some(value) = self.gathered.get(key) {
+            value.as_deref().into_iter().for_each(visit);
+        } else if let Some(value) = self.dir.checked(self.keyspace.get(entry(key)))? {
+            visit(&value);
+        }
+        Ok(())
+    }
+
+    fn scan(&self, bounds: Bounds<'_>, order: Order, visit: Visit<'_>) -> Result {
+        let gathered = self.gathered.range::<[u8], _>(bounds);
+        let gathered = gathered.map(|(key, value)| (&**key, value.as_deref()));
+        scan_over(
+            gathered,
+            order,
+            |older| self.scan_keyspace(bounds, order, older),
+            visit,
+        )
+    }
 
     fn apply(&mut self, writes: Writes<'_>, checkpoint: &[u8]) -> Result {
-        let mut batch = self.dir.database.batch().durability(Some(PersistMode::Buffer));
-        for (key, value) in writes {
-            match value {
-                Some(value) => batch.insert(&self.keyspace, entry(&key), value),
-                None => batch.remove(&self.keyspace, entry(&key)),
+        let size = |value: &Option<Vec<u8>>| value.as_ref().map_or(0, Vec::capacity);
+        let mut bytes = self.bytes;
+        if self.gathered.is_empty() {
+            // Built at once, without a search for each key.
+            let counted = writes.inspect(|(key, value)| bytes += ENTRY_BYTES + key.len() + size(value));
+            self.gathered = counted.collect();
+        } else {
+            for (key, value) in writes {
+                let beside = ENTRY_BYTES + key.len();
+                bytes += beside + size(&value);
+                bytes -= self
+                    .gathered
+                    .insert(key, value)
+                    .map_or(0, |old| beside + size(&old));
             }
         }
-        batch.insert(&self.keyspace, CHECKPOINT, checkpoint);
-        self.dir.checked(batch.commit())
+        self.set_bytes(bytes);
+        self.checkpoint = Some(checkpoint.to_vec());
+        let (all, limit) = &self.dir.gathered;
+        if bytes >= TABLE_BYTES_MIN && all.load(Ordering::Relaxed) > *limit {
+            self.persist()?;
+        }
+        Ok(())
+    }
+
+    fn persist(&mut self) -> Result {
+        let Some(checkpoint) = &self.checkpoint else {
+            return Ok(());
+        };
+        for _ in (0..100).take_while(|_| self.keyspace.l0_table_count() >= TABLES_MAX) {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        self.dir.checked(self.write_table(checkpoint))?;
+        self.forget_gathered();
+        Ok(())
     }
 
     fn checkpoint(&self) -> Result<Vec<u8>> {
+        if let Some(checkpoint) = &self.checkpoint {
+            return Ok(checkpoint.clone());
+        }
         let found = self.dir.checked(self.keyspace.get(CHECKPOINT))?;
         Ok(found.map(|bytes| bytes.to_vec()).unwrap_or_default())
     }
@@ -162,8 +247,23 @@ impl Engine for DiskEngine {
     }
 
     fn clear(&mut self) -> Result {
-        self.dir.floors.set(&self.name, None);
-        self.dir.checked(self.keyspace.clear())
+        self.forget_gathered();
+        // Not by `Keyspace::clear`, whose record in the journal would stand before all later tables at every start.
+        self.dir.remove(&self.name)?;
+        self.keyspace = self.dir.keyspace(&self.name)?;
+        Ok(())
+    }
+}
+
+impl Drop for DiskEngine {
+    fn drop(&mut self) {
+        if let Err(error) = self.persist() {
+            tracing::warn!(
+                "the last commits of `{}` are left to its changelog: {error}",
+                self.name
+            );
+        }
+        self.set_bytes(0);
     }
 }
 

@@ -23,6 +23,9 @@ pub(crate) type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> ControlFlow<()>;
 /// Keys with their new values; `None` deletes.
 pub(crate) type Writes<'a> = &'a mut dyn ExactSizeIterator<Item = (Box<[u8]>, Option<Vec<u8>>)>;
 
+/// About what an entry of a map takes in memory beside its key and its value.
+pub(super) const ENTRY_BYTES: usize = 96;
+
 /// The committed part of one store of one task.
 pub(crate) trait Engine: Send + Sync {
     /// Shows the value of a key, where there is one.
@@ -39,6 +42,11 @@ pub(crate) trait Engine: Send + Sync {
     /// Writes all or nothing. The keys ascend.
     fn apply(&mut self, writes: Writes<'_>, checkpoint: &[u8]) -> Result;
 
+    /// Brings what was applied to its disk, where it has one.
+    fn persist(&mut self) -> Result {
+        Ok(())
+    }
+
     /// What came with the last writes; empty before the first.
     fn checkpoint(&self) -> Result<Vec<u8>>;
 
@@ -47,6 +55,40 @@ pub(crate) trait Engine: Send + Sync {
 
     /// Forgets everything.
     fn clear(&mut self) -> Result;
+}
+
+/// Shows what `below` shows, with newer entries in their places. `newer` ascends; `None` is a deletion.
+pub(super) fn scan_over<'a>(
+    mut newer: impl DoubleEndedIterator<Item = (&'a [u8], Option<&'a [u8]>)>,
+    order: Order,
+    below: impl FnOnce(Visit<'_>) -> Result,
+    mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
+) -> Result {
+    let mut next = order.next(&mut newer);
+    let mut flow = ControlFlow::Continue(());
+    // Shows the newer entries before an older key, and then what that key has now.
+    let mut merge = |older: Option<(&[u8], &[u8])>| {
+        while let Some((key, value)) = next
+            && older.is_none_or(|(other, _)| !order.precedes(other, key))
+        {
+            next = order.next(&mut newer);
+            if let Some(value) = value {
+                visit(key, value)?;
+            }
+            if older.is_some_and(|(other, _)| other == key) {
+                return ControlFlow::Continue(());
+            }
+        }
+        older.map_or(ControlFlow::Continue(()), |(key, value)| visit(key, value))
+    };
+    below(&mut |key, value| {
+        flow = merge(Some((key, value)));
+        flow
+    })?;
+    if flow.is_continue() {
+        let _ = merge(None);
+    }
+    Ok(())
 }
 
 /// An engine that a restart leaves empty.

@@ -8,15 +8,13 @@ use client::{Part, Resources, SerdeContext};
 use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::Layout;
-use super::engine::{Bounds, Engine, Order};
+use super::engine::{Bounds, ENTRY_BYTES, Engine, Order, scan_over};
 use super::segments::{MARKS, Shape, Slot, Timeline, index_of};
 use crate::error::{Result, StreamsError};
 use crate::record::Stamped;
 
 /// fjall takes keys of up to 65,535 bytes, and a layout adds some.
 const KEY_BYTES_MAX: usize = 65_000;
-/// About what an entry takes in memory beside its key and its value.
-const ENTRY_BYTES: usize = 96;
 /// A value lies behind its timestamp.
 const TIMESTAMP_BYTES: usize = 8;
 /// How many entries an iterator reads at a time.
@@ -298,34 +296,13 @@ impl Store {
         if is_empty(bounds) {
             return Ok(());
         }
-        let mut changes = self.changes.range::<[u8], _>(bounds);
-        let mut next = order.next(&mut changes);
-        let mut flow = ControlFlow::Continue(());
-        // Shows the changes before a committed key, and then what that key has now.
-        let mut merge = |committed: Option<(&[u8], &[u8])>| {
-            while let Some((key, change)) = next
-                && committed.is_none_or(|(other, _)| !order.precedes(other, key))
-            {
-                next = order.next(&mut changes);
-                if let Some(value) = change.value() {
-                    visit(key, value)?;
-                }
-                if committed.is_some_and(|(other, _)| other == &**key) {
-                    return ControlFlow::Continue(());
-                }
-            }
-            committed.map_or(ControlFlow::Continue(()), |(key, bytes)| {
-                visit(key, stamped(bytes))
-            })
-        };
-        self.engine.scan(bounds, order, &mut |key, bytes| {
-            flow = merge(Some((key, bytes)));
-            flow
-        })?;
-        if flow.is_continue() {
-            let _ = merge(None);
-        }
-        Ok(())
+        let changes = self.changes.range::<[u8], _>(bounds);
+        scan_over(
+            changes.map(|(key, change)| (&**key, (!change.is_deleted).then_some(&*change.bytes))),
+            order,
+            |committed| self.engine.scan(bounds, order, committed),
+            |key, bytes| visit(key, stamped(bytes)),
+        )
     }
 
     /// What it has without the changes.
@@ -379,6 +356,11 @@ impl Store {
         let changes = std::mem::take(&mut self.changes).into_iter();
         let mut writes = changes.map(|(key, change)| (key, (!change.is_deleted).then_some(change.bytes)));
         self.engine.apply(&mut writes, checkpoint)
+    }
+
+    /// Brings what is committed to the disk, so that a crash leaves less to be restored.
+    pub(crate) fn persist(&mut self) -> Result {
+        self.engine.persist()
     }
 
     /// The changes never were.

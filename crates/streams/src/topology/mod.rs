@@ -190,7 +190,8 @@ impl Topology {
         self.change_store(store, |spec| spec.is_in_memory = true);
     }
 
-    /// Has a store do without a changelog: what it holds is lost when its task moves.
+    /// Has a store do without a changelog: what it holds is lost when its task moves, and the last 30 s of it in a
+    /// crash.
     pub fn keep_without_changelog(&mut self, store: StoreId) {
         self.change_store(store, |spec| spec.changelog = None);
     }

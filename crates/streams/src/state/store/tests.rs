@@ -1,5 +1,7 @@
 //! Both engines under a store, against a map.
 
+use std::path::Path;
+
 use proptest::prelude::*;
 
 use super::*;
@@ -24,6 +26,7 @@ fn all(
 enum Step {
     Put(Vec<u8>, Option<Vec<u8>>),
     Commit,
+    Persist,
     Abort,
     Scan(Bound<Vec<u8>>, Bound<Vec<u8>>),
 }
@@ -40,6 +43,7 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         8 => (bytes(), prop::option::of(bytes())).prop_map(|(key, value)| Step::Put(key, value)),
         2 => Just(Step::Commit),
+        1 => Just(Step::Persist),
         1 => Just(Step::Abort),
         4 => (bound(), bound()).prop_map(|(first, last)| Step::Scan(first, last)),
     ]
@@ -62,6 +66,7 @@ fn follow(store: &SharedStore, steps: Vec<Step>) {
                 store.write().commit(b"c").unwrap();
                 committed = now.clone();
             }
+            Step::Persist => store.write().persist().unwrap(),
             Step::Abort => {
                 store.write().abort();
                 now = committed.clone();
@@ -123,6 +128,44 @@ fn a_disk_keeps_what_was_committed_with_its_checkpoint_and_nothing_else() {
     for order in [Order::Ascending, Order::Descending] {
         assert_eq!(all(&store, Bound::Unbounded, Bound::Unbounded, order).len(), 600);
     }
+}
+
+/// What fjall removes meanwhile is not needed.
+fn copy(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).unwrap();
+    for entry in std::fs::read_dir(from).into_iter().flatten().flatten() {
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        match from.is_dir() {
+            true => copy(&from, &to),
+            false => drop(std::fs::copy(from, to)),
+        }
+    }
+}
+
+#[test]
+fn a_crash_leaves_the_last_table_with_its_checkpoint_also_after_a_clearing() {
+    let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let open = |path: &Path| store_on(StateDir::open(path, 1 << 20).unwrap().engine("s").unwrap());
+    let store = open(folder.path());
+    let commit = |key: &[u8], bytes: usize| {
+        store.write().put(key, Some(&vec![0; bytes]), 1).unwrap();
+        store.write().commit(key).unwrap();
+    };
+    commit(b"cleared", 2 << 20);
+    store.write().clear().unwrap();
+    commit(b"small", 1);
+    commit(b"too much for the memory", 2 << 20);
+    commit(b"gathered", 1);
+    // No engine is dropped, as in a crash; the copy has no lock.
+    copy(folder.path(), crashed.path());
+    let store = open(crashed.path());
+    assert_eq!(store.read().checkpoint().unwrap(), b"too much for the memory");
+    let keys = all(&store, Bound::Unbounded, Bound::Unbounded, Order::Ascending);
+    assert!(
+        keys.iter()
+            .map(|(key, _)| &key[..])
+            .eq([&b"small"[..], b"too much for the memory"])
+    );
 }
 
 #[test]
