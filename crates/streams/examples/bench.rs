@@ -9,6 +9,10 @@ use std::time::Duration;
 
 use gracchus_streams::{JoinWindows, State, Streams, StreamsBuilder, StreamsConfig, Topology};
 
+/// Keys and values are owned and short-lived, which suits it better than the system's.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// So often it looks whether the application has failed.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
