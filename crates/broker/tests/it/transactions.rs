@@ -376,6 +376,29 @@ fn committed(client: &mut Client) -> (i16, i64) {
 }
 
 #[test]
+fn offsets_join_a_transaction_before_anybody_has_looked_for_a_group() {
+    let node = Node::start(&[
+        ("offsets.topic.replication.factor", "1"),
+        ("transaction.state.log.replication.factor", "1"),
+        ("transaction.state.log.min.isr", "1"),
+    ]);
+    let request = FindCoordinatorRequest {
+        key: "w".into(),
+        key_type: 1,
+        ..FindCoordinatorRequest::default()
+    };
+    assert_eq!(node.connect().call(3, &request).error_code, 0);
+    let mut writer = Writer::new(&node, Uuid::default(), "w");
+    let request = AddOffsetsToTxnRequest {
+        transactional_id: "w".into(),
+        producer_id: writer.producer_id,
+        producer_epoch: writer.epoch,
+        group_id: "g".into(),
+    };
+    assert_eq!(writer.client.call(3, &request).error_code, 0);
+}
+
+#[test]
 fn offsets_take_effect_with_their_transaction() {
     let (node, mut client, topic) = start();
     let mut writer = Writer::new(&node, topic, "w");

@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use coordinator::{AddPartitions, TransactionVersion};
-use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
+use model::{CONSUMER_OFFSETS, ErrorCode};
 use wire::messages::add_offsets_to_txn::{
     AddOffsetsToTxnRequest as Request, AddOffsetsToTxnResponse as Response,
 };
 
 use super::{ask, identity, may_commit, offsets_partition};
+use crate::cluster::auto_create;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::Refusable;
 
@@ -33,17 +34,21 @@ impl Handler for AddOffsetsToTxn {
         if request.transactional_id.is_empty() {
             return Reply::refused(ErrorCode::InvalidRequest);
         }
-        let Some(partition) = offsets_partition(node, &request.group_id) else {
-            return Reply::refused(ErrorCode::CoordinatorNotAvailable);
-        };
-        let add = AddPartitions {
-            id: (&*request.transactional_id).into(),
-            producer: identity(request.producer_id, request.producer_epoch),
-            partitions: vec![partition],
-            version: TransactionVersion::V0,
-        };
         let (node, version) = (node.clone(), context.api_version);
         let added = async move {
+            // A producer looks for the group's coordinator only after this: nobody else may ever have the topic made.
+            if offsets_partition(&node, &request.group_id).is_none() {
+                auto_create(&node, None, &[CONSUMER_OFFSETS.into()]).await;
+            }
+            let Some(partition) = offsets_partition(&node, &request.group_id) else {
+                return Reply::refused(ErrorCode::CoordinatorNotAvailable);
+            };
+            let add = AddPartitions {
+                id: (&*request.transactional_id).into(),
+                producer: identity(request.producer_id, request.producer_epoch),
+                partitions: vec![partition],
+                version: TransactionVersion::V0,
+            };
             let id = add.id.clone();
             let added = ask(&node, &id, move |shard, now, waiter| shard.add(now, &add, waiter)).await;
             let outcome = added.map(drop).map_err(|refused| refused.code(version, 2));
