@@ -1,8 +1,8 @@
 //! Produces, consumes or measures latency, as fast as this client can: ours among the clients of `cargo xtask bench client`.
 //!
-//! `load [--poll] [--threads] WORK BOOTSTRAP TOPIC PARTITIONS SIZE LINGER_MS BATCH_BYTES BUFFER_BYTES FETCH_BYTES` does a
+//! `load [--poll] [--one-thread] WORK BOOTSTRAP TOPIC PARTITIONS SIZE LINGER_MS BATCH_BYTES BUFFER_BYTES FETCH_BYTES` does a
 //! round for each line `RECORDS RATE` of its input; `bench/README.md` explains both. With `--poll` records are taken by
-//! `poll`, with `--threads` the client's tasks have worker threads.
+//! `poll`, with `--one-thread` the client's tasks have no worker threads.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -71,10 +71,10 @@ fn main() -> Result<()> {
         },
         takes_records: flags.iter().any(|flag| flag == "--poll"),
     };
-    let mut runtime = if flags.iter().any(|flag| flag == "--threads") {
-        Builder::new_multi_thread()
-    } else {
+    let mut runtime = if flags.iter().any(|flag| flag == "--one-thread") {
         Builder::new_current_thread()
+    } else {
+        Builder::new_multi_thread()
     };
     runtime.enable_all().build()?.block_on(load.rounds(work))
 }

@@ -71,12 +71,12 @@ pub(crate) struct Options {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Client {
-    /// Ours on one thread, by `send_view` and `poll_batches`.
+    /// Ours on the runtime of `#[tokio::main]`, by `send_view` and `poll_batches`.
     Gracchus,
     /// Ours by `poll`; only in the rows that consume.
     GracchusPoll,
-    /// Ours with its tasks on the worker threads of a runtime.
-    GracchusThreads,
+    /// Ours on a runtime of one thread.
+    GracchusOneThread,
     /// librdkafka by its C functions.
     Librdkafka,
     /// The crate `rdkafka`.
@@ -237,7 +237,7 @@ impl Trial<'_> {
         let (program, words): (&Path, &[&str]) = match client {
             Client::Gracchus => (&self.choice.ours, &[]),
             Client::GracchusPoll => (&self.choice.ours, &["--poll"]),
-            Client::GracchusThreads => (&self.choice.ours, &["--threads"]),
+            Client::GracchusOneThread => (&self.choice.ours, &["--one-thread"]),
             Client::Librdkafka => (&load, &["librdkafka"]),
             Client::Rdkafka => (&load, &["rdkafka"]),
             Client::FranzGo => (&franz, &[]),
