@@ -27,7 +27,6 @@ use storage::{Disk, SimDisk};
 /// What differs from a server's defaults, since a test is short and small.
 const FOR_TESTS: &[(&str, &str)] = &[
     ("controller.listener.names", "CONTROLLER"),
-    ("log.dirs", "/data"),
     ("num.network.threads", "1"),
     ("num.io.threads", "2"),
     ("group.initial.rebalance.delay.ms", "0"),
@@ -160,7 +159,11 @@ impl Node {
             _ => ("broker", "PLAINTEXT", InitialControllers::None),
         };
         let (id_text, listeners) = (id.to_string(), format!("{listener}://{}", port.address));
+        // Only a name on the disk in memory. The real file system is asked how much room it has, and nothing is compacted
+        // where that is not known.
+        let folder = std::env::temp_dir().display().to_string();
         let own = [
+            ("log.dirs", &*folder),
             ("process.roles", role),
             ("node.id", &id_text),
             ("listeners", &listeners),

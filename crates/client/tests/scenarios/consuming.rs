@@ -161,7 +161,6 @@ async fn records_larger_than_a_fetch_come_all_the_same() {
 
 /// librdkafka's 0077-compaction.
 #[tokio::test]
-#[ignore = "brokers on disks in memory do not compact; the campaign runs it"]
 async fn a_compacted_topic_gives_the_last_record_of_each_key() {
     let configs = [
         ("cleanup.policy", "compact"),
