@@ -82,6 +82,7 @@ class Package(unittest.TestCase):
     def test_settings_that_nobody_knows_are_refused(self):
         for wrong in ({"lingre.ms": 1}, {"ssl.ca.locaton": "x"}, {"acks": 2}, {"enable.ssl.certificate.verification": False}):
             self.assertFails(KafkaError._INVALID_ARG, Producer, {**NOWHERE, **wrong})
+        self.assertFails(KafkaError._INVALID_ARG, Producer, {**NOWHERE, "connections.max.idle.ms": "soon"})
 
     def test_keys_go_where_librdkafka_puts_them_in_order_and_past_a_missing_topic(self):
         topic, reports, errors = self.topic(5), [], []

@@ -52,7 +52,7 @@ OWN = {
 WITHOUT_EFFECT = frozenset("""
     api.version.fallback.ms api.version.request api.version.request.timeout.ms batch.num.messages broker.address.family
     broker.address.ttl broker.version.fallback client.dns.lookup client.software.name client.software.version
-    connections.max.idle.ms coordinator.query.interval.ms debug enable.metrics.push error_cb fetch.error.backoff.ms
+    coordinator.query.interval.ms debug enable.metrics.push error_cb fetch.error.backoff.ms
     fetch.queue.backoff.ms log.connection.close log.queue log.thread.name log_level logger
     queue.buffering.backpressure.threshold queued.max.messages.kbytes queued.min.messages receive.message.max.bytes
     reconnect.backoff.max.ms reconnect.backoff.ms sasl.oauthbearer.method socket.keepalive.enable socket.max.fails
