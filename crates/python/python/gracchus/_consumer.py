@@ -101,6 +101,9 @@ class Consumer(Client):
             self._commit_when_due()
             if self._opened is None:
                 return True
+        elif self._change:
+            # Another thread met a rebalance, which discarded records: the positions are past them and must not be stored.
+            return True
         self._look_at_ends(consumer)
         if not self._events:
             messages += consumer.take(count - len(messages))
