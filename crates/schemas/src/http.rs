@@ -132,6 +132,12 @@ impl Endpoint {
             return Err(malformed());
         }
         let (authority, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+        // A password with a bare `/` would be taken for host and path, be sent there, and be shown in errors.
+        if prefix.contains('@') {
+            return Err(wrong(
+                "in schema.registry.url, write `/` in a password as %2F and `@` in a path as %40",
+            ));
+        }
         let (user, authority) = authority.rsplit_once('@').unwrap_or(("", authority));
         let (host, port) = match authority.rsplit_once(':').filter(|_| !authority.ends_with(']')) {
             Some((host, port)) => (host, port.parse::<u16>().map_err(|_| malformed())?),

@@ -178,7 +178,14 @@ fn logins_are_sent_and_chunks_are_read() {
         );
     }
     assert!(Registry::new(server.config().bearer_auth_token("a\r\nb: c")).is_err());
-    for url in ["", "localhost:8081", "ftp://a", "http://a:b", "http://a/b c"] {
+    for url in [
+        "",
+        "localhost:8081",
+        "ftp://a",
+        "http://a:b",
+        "http://a/b c",
+        "http://u:1/2@a",
+    ] {
         assert!(
             matches!(Registry::of(url), Err(RegistryError::Config(_))),
             "{url}"
