@@ -177,16 +177,16 @@ impl Consumer {
         record.map(|record| Message::read(py, record)).transpose()
     }
 
-    /// The same for up to `count`.
-    fn take(&self, py: Python<'_>, count: usize) -> PyResult<Vec<Message>> {
+    /// The same until a list has `count`. Not returned: Ctrl-C may come between a call and the use of its result.
+    fn take(&self, py: Python<'_>, into: &Bound<'_, pyo3::types::PyList>, count: usize) -> PyResult<()> {
+        let count = count.saturating_sub(into.len());
         let mut ready = self.ready.lock();
         let count = if Instant::now() < ready.due { count } else { 0 };
         let records: Vec<_> = std::iter::from_fn(|| ready.pop()).take(count).collect();
         drop(ready);
         records
             .into_iter()
-            .map(|record| Message::read(py, record))
-            .collect()
+            .try_for_each(|record| into.append(Message::read(py, record)?))
     }
 
     /// Waits a short while for records, or for partitions that are `assigned`, `revoking` or `lost`.

@@ -209,6 +209,21 @@ class Package(unittest.TestCase):
         consumer.close()
         self.assertEqual(self.committed(topic), 1)
 
+    def test_a_handler_that_closes_and_exits_commits_no_record_that_was_being_gathered(self):
+        topic, consumer = self.topic(records=3), self.consumer()
+        consumer.assign([TopicPartition(topic, 0)])
+        self.assertEqual(consumer.poll(PATIENCE).offset(), 0)
+
+        def leave(*_):
+            consumer.close()
+            raise SystemExit
+
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, leave))
+        with self.assertRaises(SystemExit):
+            signal.setitimer(signal.ITIMER_REAL, 0.15)
+            consumer.consume(9)
+        self.assertEqual(self.committed(topic), 1)
+
     def test_the_interpreter_ends_while_threads_wait(self):
         ran = python(f"""if True:
             import threading, time, gracchus, gracchus.admin

@@ -154,7 +154,7 @@ settings! {
     "max.schemas.per.subject" cache_capacity: u32 = 1000;
     /// How long connecting may take; a minute by default.
     "http.connect.timeout.ms" connect_timeout: Duration = Duration::from_secs(60);
-    /// How long a whole answer may take; a minute by default. No call takes longer than both timeouts together, with all
+    /// How long a whole answer may take; a minute by default. But for the look-up of names, no call takes longer than both timeouts together, with all
     /// its requests, URLs and retries.
     "http.read.timeout.ms" read_timeout: Duration = Duration::from_secs(60);
     /// How often the URLs are gone through again when none answers; 3 by default.

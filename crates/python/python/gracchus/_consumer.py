@@ -28,6 +28,7 @@ class Consumer(Client):
         self._opened = _native.Consumer(self._cluster)
         # Held from a rebalance's event until its callback has returned: the next `fill` lets the rebalance go on.
         self._polling = threading.RLock()
+        self._gathering: dict[int, list[Message]] = {}
         # Guards what follows. Never held while waiting for records or while a callback runs.
         self._lock = threading.RLock()
         self._assigned: set[tuple[str, int]] = set()
@@ -67,6 +68,7 @@ class Consumer(Client):
         consumer, deadline = self._consumer, Deadline(timeout)
         messages: list[Message] = []
         try:
+            self._gathering[id(messages)] = messages
             while True:
                 if self._polling.acquire(timeout=min(deadline.left(), 0.1)):
                     try:
@@ -79,6 +81,8 @@ class Consumer(Client):
         except BaseException:
             self._take_back(messages)
             raise
+        finally:
+            self._gathering.pop(id(messages), None)
 
     def _take_back(self, messages: list[Message]) -> None:
         """Records that the caller never gets, as after Ctrl-C, must not be committed."""
@@ -106,7 +110,7 @@ class Consumer(Client):
             return True
         self._look_at_ends(consumer)
         if not self._events:
-            messages += consumer.take(count - len(messages))
+            consumer.take(messages, count)
         if not self._events and len(messages) < count:
             try:
                 kind, places = consumer.fill(deadline.left())
@@ -119,7 +123,7 @@ class Consumer(Client):
                     if not messages:
                         self._rebalance()
                     return bool(messages)
-                messages += consumer.take(count - len(messages))
+                consumer.take(messages, count)
         with self._lock:
             if self._events and len(messages) < count:
                 messages.append(self._events.popleft())
@@ -231,6 +235,9 @@ class Consumer(Client):
         self._is_closing = True
         with self._polling:
             try:
+                # A handler of a signal that closes and exits leaves `consume` no way to hand these out.
+                for messages in list(self._gathering.values()):
+                    self._take_back(messages)
                 self.unsubscribe()
             finally:
                 self._opened = self._cluster = None
