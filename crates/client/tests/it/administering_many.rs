@@ -28,7 +28,11 @@ async fn topics_are_found_grown_and_deleted_by_id() {
     assert_eq!(described[&stranger], Err(ErrorCode::UnknownTopicId.into()));
     until(async || {
         let dirs = client.describe_replica_log_dirs(1, &[t(0), t(5)]).await.unwrap();
-        dirs[&t(0)].current == Some(("/data".to_owned(), 0)) && dirs[&t(5)].current.is_none()
+        dirs[&t(0)]
+            .current
+            .as_ref()
+            .is_some_and(|(dir, lag)| *lag == 0 && std::env::temp_dir() == std::path::Path::new(dir))
+            && dirs[&t(5)].current.is_none()
     })
     .await;
     let deleted = client.delete_topics_by_id(&[id, stranger]).await.unwrap();

@@ -98,6 +98,7 @@ fn a_store_on_the_disk_knows_its_time_and_its_sequence_after_a_restart() {
     store.put(&7, 9 * MINUTE, &0, 0).unwrap();
     shared.write().abort();
     assert_eq!(values(&store), [2]);
+    drop((shared, store));
 
     let (shared, mut store) = open(&kind, dir.engine("s").unwrap());
     assert_eq!(values(&store), [2]);
@@ -111,6 +112,7 @@ fn a_store_on_the_disk_knows_its_time_and_its_sequence_after_a_restart() {
         [[7, 0, 0, 0, 0, 0, 0, 0xea, 0x60, 0, 0, 0, 3]]
     );
     assert_eq!(shared.read().checkpoint().unwrap(), b"here");
+    drop((shared, store));
 
     // Other segments: nothing would be found where it lies.
     let (shared, store) = open(
