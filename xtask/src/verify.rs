@@ -76,7 +76,10 @@ fn python() -> Result<()> {
         return skipped_without("python3", is_ci());
     }
     // With a test among the targets, features are those of the step `tests`: only the module is left to be built.
-    run(&mut cargo("build --quiet --locked --workspace --lib --tests"))?;
+    // A macro that is asked for by itself has another profile, and all that uses it would be built again.
+    run(&mut cargo(
+        "build --quiet --locked --workspace --exclude gracchus-wire-derive --lib --tests",
+    ))?;
     run(Command::new("python3")
         .arg(root().join("crates/python/tests/test_package.py"))
         .env("GRACCHUS_BUILT", campaign::target_dir().join("debug")))
