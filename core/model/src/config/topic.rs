@@ -35,6 +35,10 @@ resource_keys! {
         "The codec batches are stored with: producer keeps what was sent. Where the broker compresses with lz4 it uses the fast compressor, as Apache Kafka does at the default of compression.lz4.level; other levels are accepted and change nothing.";
     "compression.zstd.level" Int "3", between(-131_072, 22), same("compression.zstd.level"),
         "The level when the broker compresses with zstd.";
+    "confluent.key.schema.validation" Boolean "false", ANY, ALONE,
+        "Whether a record is refused unless its key is null or names a schema of the subject TOPIC-key in the schema registry. Not Apache Kafka's; the name is that of Confluent's broker.";
+    "confluent.value.schema.validation" Boolean "false", ANY, ALONE,
+        "The same for values, and the subject TOPIC-value.";
     "delete.retention.ms" Long "86400000", at_least(0), same("log.cleaner.delete.retention.ms"),
         "In a compacted topic, how long a record without a value stays once what it deletes is gone: a consumer that reads from the start within this time hears of the deletion.";
     "durability" String "fsync", ONE_OF(&["fsync", "pagecache"]), same("log.durability"),

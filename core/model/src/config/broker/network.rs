@@ -17,6 +17,20 @@ broker_keys! {
     "fetch.max.bytes" Int "57671680", at_least(1_024), ReadOnly,
         "The most bytes a fetch is answered with, whatever the client asks for.";
     "fetch.purgatory.purge.interval.requests" Int "1000", ANY, ReadOnly, LATER;
+    "console.listener" String "", ANY, ReadOnly,
+        "Where the web console is served, such as `http://localhost:8080` or `https://0.0.0.0:8443`; nowhere when empty. Beyond loopback it has to be `https`, with the node's certificate, and people have to sign in. The console, the schema registry and the REST proxy may share one address. Gracchus's own.";
+    "console.masks" List "", ANY, ReadOnly,
+        "What the console and its queries never show, each as `TOPIC:FIELD`, where `*` stands for any text: `payments-*:value.card.number`, `*:header.authorization`, `secrets:value`. Gracchus's own.";
+    "rest.listener" String "", ANY, ReadOnly,
+        "Where records are produced and consumed and the cluster is administered over HTTP, written like console.listener. Gracchus's own.";
+    "schema.registry.listener" String "", ANY, ReadOnly,
+        "Where the schema registry is served, written like console.listener. Gracchus's own.";
+    "web.hosts" List "", ANY, ReadOnly,
+        "Names by which those three are reached, beyond `localhost`, addresses and the hosts of the listeners. Without a sign-in, a request for another name is refused: it may come from a page that has turned its own name into this address. Gracchus's own.";
+    "web.insecure" Boolean "false", ANY, ReadOnly,
+        "Serves those three beyond loopback without TLS or without a sign-in: for a container's network, or behind a proxy that sees to both. Gracchus's own.";
+    "web.listener.name" String "", ANY, ReadOnly,
+        "The listener through which those three reach the cluster in the name of who has signed in. When empty: the first with SASL that clients are told, or else the first. Gracchus's own.";
     "http.listener" String "", ANY, ReadOnly,
         "Where HTTP is answered, as host:port: /livez says whether the node lives, /readyz whether clients may be sent to it, or what it waits for, /can-restart whether it may be restarted, /metrics is for Prometheus. Nowhere when empty. Gracchus's own.";
     "inter.broker.listener.name" String NONE, ANY, ReadOnly,

@@ -1,0 +1,1 @@
+//! The schema registry, in the protocol of Confluent's clients and on its topic.

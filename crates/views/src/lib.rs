@@ -1,0 +1,1 @@
+//! What the tools and the console show of a cluster, and the changes that they plan, as types.
