@@ -5,6 +5,8 @@
 #[cfg(feature = "avro")]
 mod avro;
 mod config;
+#[cfg(feature = "dynamic")]
+pub mod dynamic;
 mod error;
 #[cfg(any(feature = "avro", feature = "json-schema", feature = "protobuf"))]
 mod formats;
