@@ -1,0 +1,2 @@
+// Jumps to any topic, group or page.
+export const Palette = () => null;

@@ -1,0 +1,2 @@
+// Which page an address names.
+export const Routes = () => null;

@@ -1,0 +1,8 @@
+// What pages are made of.
+export * from "./Dialog";
+export * from "./fields";
+export * from "./hooks";
+export * from "./parts";
+export * from "./Plan";
+export * from "./Table";
+export * from "./toast";
