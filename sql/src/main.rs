@@ -1,0 +1,58 @@
+//! `gracchus-sql`: runs one query, and ends. `gracchus sql` and the console start it; people do not.
+//!
+//! It knows neither brokers nor passwords. Records come through its standard input, read, decoded and masked in the name of
+//! who asks, so that a query can see no more than they can, and cannot take a broker's memory with it (ADR 0065).
+
+mod columns;
+mod pipe;
+mod pushdown;
+mod query;
+mod topic;
+
+use std::io::{self, BufReader};
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use rustix::process::{Resource, Rlimit, setrlimit};
+
+use crate::pipe::{Pipe, Query, Said};
+
+/// What is needed beyond the memory that operators account for: the program, its stack, batches on their way.
+const SLACK_BYTES: u64 = 768 << 20;
+
+fn main() -> ExitCode {
+    if std::env::args().nth(1).is_some() {
+        eprintln!(
+            "this is the engine behind `gracchus sql \"select ..\"`; keep it beside `gracchus`, or in the PATH"
+        );
+        return ExitCode::from(2);
+    }
+    let pipe = Arc::new(Pipe::new(BufReader::new(io::stdin()), io::stdout()));
+    match serve(&pipe) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            // Where that fails too, nobody listens any more.
+            let _ = pipe.say(&Said::Error(error.strip_backtrace()));
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn serve(pipe: &Arc<Pipe>) -> datafusion::error::Result<()> {
+    let query: Query = pipe.hear()?;
+    confine(query.memory_bytes)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().build()?;
+    runtime.block_on(query::run(&query, pipe))
+}
+
+/// Functions such as `repeat` allocate past DataFusion's own account, and a broker on the same machine comes first.
+fn confine(memory_bytes: u64) -> io::Result<()> {
+    let at_most = |resource, most| {
+        let (current, maximum) = (Some(most), Some(most));
+        setrlimit(resource, Rlimit { current, maximum })
+    };
+    at_most(Resource::Data, memory_bytes.saturating_add(SLACK_BYTES))?;
+    at_most(Resource::Core, 0)?;
+    rustix::process::nice(10)?;
+    Ok(())
+}
