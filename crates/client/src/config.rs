@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use security::SecurityProtocol;
-use wire::records::Codec;
+use wire::records::{Codec, DecompressionLimit};
 
 pub use crate::offset_reset::OffsetReset;
 use crate::secured::SecuritySettings;
@@ -127,6 +127,8 @@ settings! {
         isolation_level: IsolationLevel = IsolationLevel::ReadUncommitted, "isolation.level";
         /// Whether each batch's checksum is compared.
         check_crcs: bool = true, "check.crcs";
+        /// A batch that decompresses to more is an error: a few bytes from a stranger may stand for gigabytes. Not Kafka's.
+        max_decompressed_bytes: usize = 1 << 30, "max.decompressed.batch.bytes";
         /// Whether subscribing to a topic that does not exist makes it, where the broker allows that.
         allow_auto_create_topics: bool = true, "allow.auto.create.topics";
     }
@@ -154,9 +156,16 @@ settings! {
         fetch_max_wait: Duration = Duration::from_millis(500), "fetch.max.wait.ms";
         /// Whether each batch's checksum is compared.
         check_crcs: bool = true, "check.crcs";
+        /// A batch that decompresses to more is an error: a few bytes from a stranger may stand for gigabytes. Not Kafka's.
+        max_decompressed_bytes: usize = 1 << 30, "max.decompressed.batch.bytes";
         /// Whether subscribing to a topic that does not exist makes it, where the broker allows that.
         allow_auto_create_topics: bool = true, "allow.auto.create.topics";
     }
+}
+
+/// No record is larger than its batch.
+pub(crate) fn decompression_limit(batch: usize) -> DecompressionLimit {
+    DecompressionLimit { record: batch, batch }
 }
 
 /// Applies settings by name to several structs: the first that knows a name takes it. Returns the names that none

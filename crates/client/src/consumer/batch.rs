@@ -42,8 +42,9 @@ impl ConsumerBatch {
         partition: &TopicPartition,
         entry: Entry,
         from: i64,
+        limit: DecompressionLimit,
     ) -> Result<Option<ConsumerBatch>, RecordError> {
-        let (timestamp_type, limit) = (entry.timestamp_type(), DecompressionLimit::default());
+        let timestamp_type = entry.timestamp_type();
         let batch = match entry {
             Entry::Batch(batch) => batch,
             Entry::Message(message) => message.to_batch(limit)?,

@@ -10,7 +10,7 @@ use wire::records::{
     Batch, BatchError, ControlRecordType, DecompressionLimit, Entries, Entry, EntryRecords, entries,
 };
 
-use crate::config::ConsumerConfig;
+use crate::config::{ConsumerConfig, decompression_limit};
 use crate::consumer::batch::ConsumerBatch;
 use crate::consumer::record::ConsumerRecord;
 use crate::error::ClientError;
@@ -34,6 +34,7 @@ pub(crate) struct Fetched {
     /// The epoch of the batch that has the offset before `next_offset`, given out or not: brokers compare it.
     leader_epoch: i32,
     checks_crc: bool,
+    limit: DecompressionLimit,
     /// Aborted transactions not yet begun, the last to begin first; `None` for `read_uncommitted`.
     to_begin: Option<Vec<AbortedTransaction>>,
     /// The producers whose transaction at this point is an aborted one.
@@ -64,6 +65,7 @@ impl Fetched {
             next_offset: position,
             leader_epoch: -1,
             checks_crc: config.check_crcs,
+            limit: decompression_limit(config.max_decompressed_bytes),
             to_begin: None,
             aborting: BTreeSet::new(),
             failure: None,
@@ -113,8 +115,13 @@ impl Fetched {
     pub(crate) fn next_batch(&mut self) -> Result<Option<ConsumerBatch>, ClientError> {
         self.unless_failed(|fetched| {
             while let Some(entry) = fetched.open()? {
-                let batch = ConsumerBatch::of(&fetched.partition, entry.clone(), fetched.next_offset)
-                    .map_err(|error| fetched.corrupt(&error.to_string()))?;
+                let batch = ConsumerBatch::of(
+                    &fetched.partition,
+                    entry.clone(),
+                    fetched.next_offset,
+                    fetched.limit,
+                )
+                .map_err(|error| fetched.corrupt(&error.to_string()))?;
                 fetched.pass(&entry);
                 if batch.is_some() {
                     return Ok(batch);
@@ -141,7 +148,7 @@ impl Fetched {
                 let Some(entry) = self.open()? else {
                     return Ok(true);
                 };
-                let records = entry.records(DecompressionLimit::FORMAT);
+                let records = entry.records(self.limit);
                 self.records = Some(records.map_err(|error| self.corrupt(&error.to_string()))?);
                 self.entry = Some(entry);
                 continue;
@@ -230,7 +237,7 @@ impl Fetched {
 
     fn ends_in_abort(&self, batch: &Batch) -> Result<bool, ClientError> {
         let records = batch
-            .records(DecompressionLimit::FORMAT)
+            .records(self.limit)
             .map_err(|error| self.corrupt(&error.to_string()))?;
         let kinds = records
             .filter_map(Result::ok)

@@ -19,8 +19,8 @@ impl Consumer {
     ///
     /// Batches are added until there are `max.poll.records` records or 64 MiB, so the last one may go beyond that.
     /// Positions, and so commits, are behind all of them when this returns. Markers, aborted transactions under
-    /// `read_committed` and records before the position are left out. A batch that decompresses to more than 1 GiB is an
-    /// error.
+    /// `read_committed` and records before the position are left out. A batch that decompresses to more than
+    /// `max.decompressed.batch.bytes` is an error.
     ///
     /// ```no_run
     /// # async fn count(consumer: &mut gracchus_client::Consumer) -> Result<(), gracchus_client::ClientError> {

@@ -3,11 +3,11 @@
 
 use model::{TopicPartition, Uuid};
 use wire::messages::share_fetch::{AcquiredRecords, PartitionData};
-use wire::records::{DecompressionLimit, Entry, entries};
+use wire::records::{Entry, entries};
 
 use super::session::Outcome;
 use super::{Acknowledge, ShareRecord};
-use crate::config::ShareConsumerConfig;
+use crate::config::{ShareConsumerConfig, decompression_limit};
 use crate::consumer::ConsumerRecord;
 use crate::error::ClientError;
 
@@ -75,7 +75,7 @@ fn read(
             Entry::Message(_) => -1,
         };
         for record in entry
-            .records(DecompressionLimit::FORMAT)
+            .records(decompression_limit(config.max_decompressed_bytes))
             .map_err(|error| error.to_string())?
         {
             let record = record.map_err(|error| error.to_string())?;

@@ -1,7 +1,7 @@
 //! Fetched batches, as a broker would send them, and what a consumer gets of them.
 
 use model::{Offset, ProducerEpoch, ProducerId};
-use wire::records::{BatchBuilder, EndTransactionMarker, Producer};
+use wire::records::{BatchBuilder, Codec, Compression, EndTransactionMarker, Producer};
 
 use super::*;
 
@@ -201,4 +201,19 @@ fn the_epoch_of_a_position_behind_a_marker_is_the_markers() {
         (fetched.next_offset(), fetched.leader_epoch(), fetched.end_epoch()),
         (2, 4, 4)
     );
+}
+
+#[test]
+fn a_batch_that_decompresses_to_more_than_is_allowed_is_an_error_by_record_and_by_batch() {
+    let mut builder = BatchBuilder::new().with_compression(Compression::of(Codec::Zstd));
+    builder
+        .append_at(Offset(0), 1, None, Some(&[0; 100_000]), &[])
+        .unwrap();
+    let bytes = builder.build().unwrap();
+    for (most, fits) in [(50_000, false), (200_000, true)] {
+        let config = ConsumerConfig::default().max_decompressed_bytes(most);
+        let fetched = || Fetched::new(TopicPartition::new("t", 0), 1, 0, &bytes, &config);
+        assert_eq!(next_record(&mut fetched()).is_ok(), fits, "{most}");
+        assert_eq!(fetched().next_batch().is_ok(), fits, "{most}");
+    }
 }
