@@ -1,1 +1,29 @@
 //! What the services over HTTP share: listening, TLS, bounds, signing in, and the guard against other sites.
+//!
+//! The services are clients of the cluster, each request in the name of who sent it (ADR 0063). Nothing here decides
+//! what somebody may do: the cluster does.
+
+mod address;
+mod aside;
+mod body;
+mod cluster;
+mod guard;
+mod guesses;
+mod login;
+mod permit;
+mod refusal;
+mod server;
+mod session;
+mod stall;
+pub mod testing;
+mod user;
+
+pub use address::{Address, Listener};
+pub use aside::{THREAD_PREFIX, aside};
+pub use body::BODY_MAX;
+pub use cluster::{Cluster, Credentials, Mechanism, SignIn};
+pub use permit::{Costly, Permit};
+pub use refusal::Refusal;
+pub use server::{Certificate, Server, Service, Settings, Site, StartError};
+pub use session::session_router;
+pub use user::User;

@@ -1,0 +1,153 @@
+//! The bounds of what requests bring: each body's size and time, and the bytes of all bodies together.
+
+use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use hyper::body::{Body, Frame, Incoming, SizeHint};
+use tokio::time::{Instant, Sleep, sleep};
+
+use crate::Refusal;
+
+/// The largest body of a request.
+pub const BODY_MAX: usize = 16 << 20;
+const ALL_MAX: usize = 4 * BODY_MAX;
+/// Of each body, what is not counted: large ones do not keep out a sign-in. The bound of connections bounds the sum.
+const FREE: usize = 64 << 10;
+/// What a body may take in all, in pauses.
+const PAUSES: u32 = 10;
+
+/// One request's part of the bytes in flight, until it is answered and its body is dropped.
+pub(crate) struct Share {
+    all: Arc<AtomicUsize>,
+    read: AtomicUsize,
+    /// Why the body was cut off; a handler knows only that it was.
+    pub(crate) refusal: OnceLock<Refusal>,
+}
+
+pub(crate) fn too_large() -> Refusal {
+    let message = format!("a request may have {} MiB; send less at once", BODY_MAX >> 20);
+    Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, message)
+}
+
+impl Share {
+    pub(crate) fn of(all: Arc<AtomicUsize>) -> Arc<Share> {
+        let (read, refusal) = Default::default();
+        Arc::new(Share { all, read, refusal })
+    }
+
+    fn add(&self, bytes: usize) -> Result<(), Refusal> {
+        let before = self.read.fetch_add(bytes, Relaxed);
+        let counted = (before + bytes).saturating_sub(FREE) - before.saturating_sub(FREE);
+        let all = self.all.fetch_add(counted, Relaxed) + counted;
+        if before + bytes > BODY_MAX {
+            Err(too_large())
+        } else if counted > 0 && all > ALL_MAX {
+            Err(Refusal::unavailable(
+                "too many large requests are under way; try again later",
+            ))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl Drop for Share {
+    fn drop(&mut self) {
+        self.all
+            .fetch_sub(self.read.get_mut().saturating_sub(FREE), Relaxed);
+    }
+}
+
+pub(crate) struct Bounded {
+    body: Incoming,
+    share: Arc<Share>,
+    pause_max: Duration,
+    ends: Instant,
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+impl Bounded {
+    pub(crate) fn new(body: Incoming, share: Arc<Share>, pause_max: Duration) -> Bounded {
+        let ends = Instant::now() + pause_max * PAUSES;
+        Bounded {
+            body,
+            share,
+            pause_max,
+            ends,
+            pause: None,
+        }
+    }
+
+    fn next(&mut self, context: &mut Context<'_>) -> Poll<Result<Option<Frame<Bytes>>, Refusal>> {
+        let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(context) else {
+            let left = self
+                .ends
+                .saturating_duration_since(Instant::now())
+                .min(self.pause_max);
+            ready!(
+                self.pause
+                    .get_or_insert_with(|| Box::pin(sleep(left)))
+                    .as_mut()
+                    .poll(context)
+            );
+            let message = "the body of the request takes too long";
+            return Poll::Ready(Err(Refusal::new(StatusCode::REQUEST_TIMEOUT, message)));
+        };
+        self.pause = None;
+        let frame = frame.transpose();
+        let frame = frame.map_err(|_| Refusal::bad_request("the body of the request breaks off"))?;
+        self.share
+            .add(frame.as_ref().and_then(Frame::data_ref).map_or(0, Bytes::len))?;
+        Poll::Ready(Ok(frame))
+    }
+}
+
+impl Body for Bounded {
+    type Data = Bytes;
+    type Error = Refusal;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Refusal>>> {
+        // Nothing follows the error, or a reader that skips errors would spin.
+        if self.share.refusal.get().is_some() {
+            return Poll::Ready(None);
+        }
+        let next = ready!(self.next(context));
+        Poll::Ready(
+            next.map_err(|why| self.share.refusal.get_or_init(|| why).clone())
+                .transpose(),
+        )
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_bodies_share_a_bound_that_small_ones_pass() {
+        let all = Arc::<AtomicUsize>::default();
+        let shares: Vec<_> = (0..6).map(|_| Share::of(all.clone())).collect();
+        assert!(shares[..4].iter().all(|it| it.add(BODY_MAX).is_ok()));
+        assert_eq!(shares[4].add(1 << 20).unwrap_err().status, 503);
+        assert!(shares[5].add(1000).is_ok());
+        assert_eq!(shares[0].add(1).unwrap_err().status, 413);
+        drop(shares);
+        assert_eq!(all.load(Relaxed), 0);
+    }
+}

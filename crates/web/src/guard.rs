@@ -1,0 +1,107 @@
+//! What every request passes and every answer gets: no page of another site acts with a browser's reach or its cookie.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::http::header::{CACHE_CONTROL, HOST, ORIGIN, WWW_AUTHENTICATE};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, StatusCode};
+use axum::response::Response;
+
+use crate::{Cluster, Mechanism, Refusal};
+
+const ALWAYS: [(&str, &str); 6] = [
+    (
+        "content-security-policy",
+        "default-src 'self'; img-src 'self' data:; object-src 'none'; base-uri 'none'; form-action 'self'; \
+         frame-ancestors 'none'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    ("x-frame-options", "DENY"),
+    ("referrer-policy", "no-referrer"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("cross-origin-opener-policy", "same-origin"),
+];
+
+/// How a request came; among its extensions.
+#[derive(Clone)]
+pub(crate) struct Arrival {
+    pub(crate) cluster: Cluster,
+    /// The names that are this server's, in lower case.
+    pub(crate) hosts: Arc<[String]>,
+    pub(crate) peer: IpAddr,
+    pub(crate) port: u16,
+    pub(crate) has_tls: bool,
+}
+
+impl Arrival {
+    pub(crate) fn of(parts: &Parts) -> Result<&Arrival, Refusal> {
+        let missing = || Refusal::internal("this router is not behind a server");
+        parts.extensions.get().ok_or_else(missing)
+    }
+
+    pub(crate) fn check(&self, request: &Parts) -> Result<(), Refusal> {
+        let header = |name: &str| request.headers.get(name).map(|it| it.to_str().unwrap_or("?"));
+        let host = header(HOST.as_str());
+        // Who signs in has a secret which a page that borrowed this address has not.
+        if !self.cluster.needs_sign_in() && host.is_some_and(|host| !self.is_own(host)) {
+            return Err(Refusal::forbidden(
+                "this server does not go by the name in the header Host; add that name to web.hosts",
+            ));
+        }
+        let is_from_here = match (header("sec-fetch-site"), header(ORIGIN.as_str())) {
+            (Some(site), _) => matches!(site, "same-origin" | "none"),
+            (None, Some(origin)) => {
+                let both = origin.split_once("://").zip(host);
+                both.is_some_and(|((_, origin), host)| origin.eq_ignore_ascii_case(host))
+            }
+            (None, None) => true,
+        };
+        let path = request.uri.path();
+        let is_link = request.method == Method::GET
+            && header("sec-fetch-mode") == Some("navigate")
+            && header("sec-fetch-dest") == Some("document")
+            && (matches!(path, "/" | "/ui") || path.starts_with("/ui/"));
+        match is_from_here || is_link {
+            true => Ok(()),
+            false => Err(Refusal::forbidden(
+                "requests from pages of other sites are not served",
+            )),
+        }
+    }
+
+    /// Nobody else's page has an address or `localhost` for its name and reaches this server by it.
+    fn is_own(&self, host: &str) -> bool {
+        let name = match host.strip_prefix('[') {
+            Some(rest) => rest.split(']').next(),
+            None => host.split(':').next(),
+        };
+        let name = name
+            .unwrap_or_default()
+            .trim_end_matches('.')
+            .to_ascii_lowercase();
+        name == "localhost"
+            || name.parse::<IpAddr>().is_ok()
+            || self.hosts.iter().any(|own| *own == name || own == "*")
+    }
+
+    /// `is_for_pages`: a browser would put its own dialog over the console's.
+    pub(crate) fn finish(&self, response: &mut Response, is_for_pages: bool) {
+        let asks = response.status() == StatusCode::UNAUTHORIZED && !is_for_pages;
+        let headers = response.headers_mut();
+        for (name, value) in ALWAYS {
+            headers.insert(name, HeaderValue::from_static(value));
+        }
+        headers
+            .entry(CACHE_CONTROL)
+            .or_insert(HeaderValue::from_static("no-store"));
+        headers.remove(WWW_AUTHENTICATE);
+        for mechanism in self.cluster.mechanisms().into_iter().filter(|_| asks) {
+            let challenge = match mechanism {
+                Mechanism::Password => "Basic realm=\"gracchus\", charset=\"UTF-8\"",
+                Mechanism::Token => "Bearer realm=\"gracchus\"",
+            };
+            headers.append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! A browser signs in once and then shows a cookie, which no script can read. Sessions are in this process's memory alone.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::extract::DefaultBodyLimit;
+use axum::http::header::{COOKIE, SET_COOKIE};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use axum::{Json, Router};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+use crate::cluster::{Digest, random};
+use crate::guard::Arrival;
+use crate::login::Login;
+use crate::{Cluster, Credentials, Refusal, User};
+
+const LIFE: Duration = Duration::from_secs(12 * 3600);
+const OF_ONE_MAX: usize = 16;
+const SESSIONS_MAX: usize = 1024;
+
+pub(crate) struct Session {
+    pub(crate) login: Arc<Login>,
+    begun: Instant,
+}
+
+impl Session {
+    fn lasts(&self) -> bool {
+        self.begun.elapsed() < LIFE && !self.login.is_refused()
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Sessions(HashMap<Digest, Arc<Session>>);
+
+impl Sessions {
+    fn begin(&mut self, digest: Digest, login: Arc<Login>) {
+        let own = || self.0.iter().filter(|(_, it)| it.login.name == login.name);
+        let ending = if own().count() >= OF_ONE_MAX {
+            own().min_by_key(|(_, it)| it.begun)
+        } else if self.0.len() >= SESSIONS_MAX {
+            self.0.iter().min_by_key(|(_, it)| it.login.used())
+        } else {
+            None
+        };
+        if let Some((&ending, _)) = ending {
+            self.0.remove(&ending);
+        }
+        let begun = Instant::now();
+        self.0.insert(digest, Arc::new(Session { login, begun }));
+    }
+
+    pub(crate) fn expire(&mut self) {
+        self.0.retain(|_, session| session.lasts());
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+impl Arrival {
+    /// Browsers keep cookies by host, and several nodes may share one.
+    fn cookie_name(&self) -> String {
+        let prefix = if self.has_tls { "__Host-" } else { "" };
+        format!("{prefix}gracchus-{}", self.port)
+    }
+
+    fn cookie(&self, value: &str, life: Duration) -> String {
+        let (name, life) = (self.cookie_name(), life.as_secs());
+        let secure = if self.has_tls { "; Secure" } else { "" };
+        format!("{name}={value}; Path=/; Max-Age={life}; HttpOnly; SameSite=Strict{secure}")
+    }
+
+    fn cookie_shown(&self, headers: &HeaderMap) -> Option<Digest> {
+        let lines = headers.get_all(COOKIE).iter().filter_map(|it| it.to_str().ok());
+        let mut pairs = lines
+            .flat_map(|it| it.split(';'))
+            .filter_map(|it| it.trim().split_once('='));
+        let own = self.cookie_name();
+        let (_, value) = pairs.find(|(name, _)| *name == own)?;
+        self.cluster.digest(value).ok()
+    }
+
+    pub(crate) fn session(&self, headers: &HeaderMap) -> Option<Arc<Session>> {
+        let digest = self.cookie_shown(headers)?;
+        let known = self.cluster.inner.known.lock();
+        known.sessions.0.get(&digest).filter(|it| it.lasts()).cloned()
+    }
+
+    fn end_session(&self, headers: &HeaderMap) {
+        if let Some(digest) = self.cookie_shown(headers) {
+            self.cluster.inner.known.lock().sessions.0.remove(&digest);
+        }
+    }
+}
+
+/// `/api/session`: `GET` says who is signed in, `POST` signs in with `{user, password}` or `{token}`, `DELETE` signs out.
+/// Each answers `{user, mechanisms, needs_sign_in}`; the last says whether this cluster has a sign-in at all, and
+/// `user` is null where it has none. A server adds it to the console by itself.
+pub fn session_router() -> Router {
+    let methods = get(show).post(sign_in).delete(sign_out);
+    Router::new().route("/api/session", methods.layer(DefaultBodyLimit::max(64 << 10)))
+}
+
+fn shown(cluster: &Cluster, user: Option<&str>) -> Json<Value> {
+    let needs_sign_in = cluster.needs_sign_in();
+    let user = user.filter(|_| needs_sign_in);
+    Json(json!({"user": user, "mechanisms": cluster.mechanisms(), "needs_sign_in": needs_sign_in}))
+}
+
+async fn show(parts: Parts) -> Result<Json<Value>, Refusal> {
+    let user = match User::of(&parts).await {
+        Err(refusal) if refusal.status != StatusCode::UNAUTHORIZED => return Err(refusal),
+        user => user.ok(),
+    };
+    Ok(shown(
+        &Arrival::of(&parts)?.cluster,
+        user.as_ref().map(User::name),
+    ))
+}
+
+async fn sign_in(parts: Parts, body: Bytes) -> Result<Response, Refusal> {
+    let arrival = Arrival::of(&parts)?;
+    let cluster = &arrival.cluster;
+    if !cluster.needs_sign_in() {
+        return Ok(shown(cluster, None).into_response());
+    }
+    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let text = |name: &str| body[name].as_str().map(str::to_owned);
+    let credentials = match (text("user"), text("password"), text("token")) {
+        (Some(user), Some(password), None) => Credentials::Password { user, password },
+        (None, None, Some(token)) => Credentials::Token(token.trim().to_owned()),
+        _ => {
+            return Err(Refusal::bad_request(
+                "send JSON with `user` and `password`, or with `token`",
+            ));
+        }
+    };
+    let login = cluster.log_in(&credentials, Some(arrival.peer)).await?;
+    let secret = URL_SAFE_NO_PAD.encode(random()?);
+    let (digest, answer) = (cluster.digest(&secret)?, shown(cluster, Some(&login.name)));
+    arrival.end_session(&parts.headers);
+    cluster.inner.known.lock().sessions.begin(digest, login);
+    Ok(([(SET_COOKIE, arrival.cookie(&secret, LIFE))], answer).into_response())
+}
+
+async fn sign_out(parts: Parts) -> Result<Response, Refusal> {
+    let arrival = Arrival::of(&parts)?;
+    arrival.end_session(&parts.headers);
+    let cookie = arrival.cookie("", Duration::ZERO);
+    Ok(([(SET_COOKIE, cookie)], shown(&arrival.cluster, None)).into_response())
+}
