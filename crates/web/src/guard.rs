@@ -34,6 +34,11 @@ pub(crate) struct Arrival {
     pub(crate) has_tls: bool,
 }
 
+/// Whether a request came over TLS, for links in its answer.
+pub fn has_tls(request: &Parts) -> bool {
+    Arrival::of(request).is_ok_and(|it| it.has_tls)
+}
+
 impl Arrival {
     pub(crate) fn of(parts: &Parts) -> Result<&Arrival, Refusal> {
         let missing = || Refusal::internal("this router is not behind a server");

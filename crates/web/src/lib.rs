@@ -22,6 +22,7 @@ pub use address::{Address, Listener};
 pub use aside::{THREAD_PREFIX, aside};
 pub use body::BODY_MAX;
 pub use cluster::{Cluster, Credentials, Mechanism, SignIn};
+pub use guard::has_tls;
 pub use permit::{Costly, Permit};
 pub use refusal::Refusal;
 pub use server::{Certificate, Server, Service, Settings, Site, StartError};
