@@ -4,8 +4,12 @@
 //! them through `web::aside`.
 
 mod avro;
+mod document;
 mod json;
 mod protobuf;
+#[cfg(test)]
+mod tests;
+mod walk;
 
 use schemas::SchemaType;
 use schemas::dynamic::Resolved;
