@@ -1,1 +1,16 @@
 //! The web console: its pages, and the API behind them.
+
+pub mod pages;
+
+use std::sync::Arc;
+
+/// How a console is set up.
+#[derive(Clone, Default)]
+pub struct Settings {
+    /// What of messages is not shown.
+    pub masks: Vec<String>,
+    /// What the node that serves knows of itself; `None` outside a node.
+    pub node: Option<Arc<dyn Fn() -> views::NodeReport + Send + Sync>>,
+    /// Where the schema registry is served, for the command lines of plans.
+    pub registry_url: Option<String>,
+}
