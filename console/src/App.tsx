@@ -2,6 +2,7 @@
 import { Component, type ReactNode, useEffect, useRef } from "react";
 import { Link, useLocation } from "wouter";
 import { send, useGet } from "./api";
+import { Proposals } from "./changes";
 import { Keys } from "./Keys";
 import { Routes } from "./pages/Routes";
 import { Palette } from "./Palette";
@@ -85,6 +86,7 @@ function Frame({ session }: { session: Session }) {
         </Contained>
         <Toasts />
       </main>
+      <Proposals />
     </div>
   );
 }

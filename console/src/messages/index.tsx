@@ -1,0 +1,2 @@
+// The messages of a topic.
+export const Messages = (_: { topic: string }) => null;

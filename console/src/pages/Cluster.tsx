@@ -1,0 +1,245 @@
+// The nodes: brokers, the quorum, disks, what moves between them, and what this node knows of itself.
+import { Link } from "wouter";
+import type { Broker, ClusterPage as View, Fact, LogDir, Move, Quorum, QuorumReplica, Throttle } from "../api/views";
+import { Proposes } from "../changes";
+import { ago, byteRate, bytes, count, sum, time } from "../format";
+import { TopicLink } from "../links";
+import { Badge, type Column, Empty, Facts, Loaded, Page, Section, Table, Tabs, buttons, numbers } from "../ui";
+import { useView } from "../views";
+import { BY_UNIT } from "./Chart";
+import { Meter, Missing } from "./lists";
+import { Settings } from "./Settings";
+
+export function ClusterPage() {
+  const page = useView("/api/cluster", undefined);
+  return (
+    <Page
+      title="Cluster"
+      actions={<Proposes label="Elect preferred leaders" change={{ kind: "elect_leaders", topics: [] }} />}
+    >
+      <Loaded query={page}>
+        {(view) => (
+          <>
+            <Missing parts={view.left_out} />
+            <Tabs
+              tabs={{
+                Brokers: <Brokers view={view} />,
+                Quorum: view.quorum ? <Voters quorum={view.quorum} /> : <Empty>The quorum is not known.</Empty>,
+                Disks: (
+                  <Table
+                    fill
+                    label="Disks"
+                    rows={view.log_dirs}
+                    columns={DISKS}
+                    rowKey={(dir) => `${dir.broker} ${dir.path}`}
+                    empty="No disk is known."
+                  />
+                ),
+                Moves: <Moves view={view} />,
+                Configuration: <Settings owner={{ kind: "cluster", name: "" }} />,
+                "This node": <ThisNode />,
+              }}
+            />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+export function BrokerPage({ id }: { id: string }) {
+  return (
+    <Page title={`Broker ${id}`} parent={["Cluster", "/cluster"]}>
+      <Settings owner={{ kind: "broker", name: id }} />
+    </Page>
+  );
+}
+
+function Brokers({ view: { cluster, quorum, log_dirs } }: { view: View }) {
+  const state = ({ id, fenced }: Broker) => (
+    <>
+      <Badge tone={fenced ? "bad" : "good"}>{fenced ? "fenced" : "up"}</Badge>
+      {quorum?.leader === id && <Badge>active controller</Badge>}
+    </>
+  );
+  const size = ({ id }: Broker) => {
+    const dirs = log_dirs.filter((dir) => dir.broker === id);
+    return dirs.length ? sum(dirs.map((dir) => dir.bytes)) : null;
+  };
+  const columns: Column<Broker>[] = [
+    {
+      title: "Broker",
+      width: 130,
+      value: (row) => row.id,
+      cell: (row) => <Link href={`/cluster/${row.id}`}>Broker {row.id}</Link>,
+    },
+    { title: "State", width: 210, value: (row) => +row.fenced, cell: state },
+    { title: "Address", value: (row) => row.address },
+    { title: "Rack", width: 120, value: (row) => row.rack },
+    numbers("Leads", (row) => row.leads),
+    numbers("Copies", (row) => row.copies),
+    numbers("Size", size, bytes),
+  ];
+  return (
+    <>
+      <Table label="Brokers" rows={cluster.brokers} columns={columns} rowKey={(row) => String(row.id)} />
+      <Section title="Features">
+        <Facts facts={cluster.features} />
+      </Section>
+    </>
+  );
+}
+
+const VOTERS: Column<QuorumReplica>[] = [
+  { title: "Node", width: 80, value: (row) => row.node },
+  {
+    title: "Role",
+    width: 110,
+    value: (row) => row.role,
+    cell: (row) => <Badge tone={row.role === "leader" ? "good" : "plain"}>{row.role}</Badge>,
+  },
+  { title: "Endpoints", value: (row) => row.endpoints.join(", ") },
+  numbers("Log end offset", (row) => row.log_end_offset, count, 140),
+  numbers("Lag", (row) => row.lag),
+  numbers("Last fetched", (row) => row.last_fetch_ms, ago, 140),
+  numbers("Last caught up", (row) => row.last_caught_up_ms, ago, 140),
+];
+
+function Voters({ quorum }: { quorum: Quorum }) {
+  return (
+    <>
+      <Facts
+        facts={{
+          Leader: quorum.leader,
+          "Leader epoch": count(quorum.leader_epoch),
+          "High watermark": count(quorum.high_watermark),
+        }}
+      />
+      <Table
+        fill
+        label="Quorum"
+        rows={quorum.replicas}
+        columns={VOTERS}
+        rowKey={(row) => `${row.node} ${row.directory}`}
+      />
+    </>
+  );
+}
+
+function Fullness({ dir: { total_bytes: total, usable_bytes: free } }: { dir: LogDir }) {
+  if (!total || free == null) return null;
+  return (
+    <Meter part={total - free} of={total} tone={free < total * 0.1 ? "bad" : free < total * 0.2 ? "warn" : "good"} />
+  );
+}
+
+const DISKS: Column<LogDir>[] = [
+  { title: "Broker", width: 85, value: (dir) => dir.broker },
+  { title: "Directory", value: (dir) => dir.path },
+  {
+    title: "State",
+    value: (dir) => dir.trouble ?? "",
+    cell: (dir) => (
+      <Badge tone={dir.trouble ? "bad" : dir.cordoned ? "warn" : "good"}>
+        {dir.trouble ?? (dir.cordoned ? "cordoned" : "in use")}
+      </Badge>
+    ),
+  },
+  numbers("Partitions", (dir) => dir.partitions),
+  numbers("Size", (dir) => dir.bytes, bytes),
+  numbers("Free", (dir) => dir.usable_bytes, bytes),
+  { title: "Disk used", width: 160, cell: (dir) => <Fullness dir={dir} /> },
+];
+
+function route({ adding_replicas: adding, removing_replicas: removing, log_dirs }: Move): string {
+  const dirs = log_dirs.map(({ broker, from, to }) => `on ${broker} from ${from} to ${to}`);
+  return [adding.length && `to ${adding.join(", ")}`, removing.length && `off ${removing.join(", ")}`, ...dirs]
+    .filter(Boolean)
+    .join("; ");
+}
+
+const MOVES: Column<Move>[] = [
+  { title: "Topic", value: (move) => move.topic, cell: (move) => <TopicLink name={move.topic} /> },
+  numbers("Partition", (move) => move.partition, count, 100),
+  { title: "Brokers", value: route },
+  numbers("Size", (move) => move.bytes, bytes, 100),
+  { title: "Copied", width: 160, cell: (move) => <Meter part={move.bytes_copied} of={move.bytes} /> },
+  { title: "Held up by", value: (move) => move.held_up_by },
+  buttons(95, (move) => (
+    <Proposes
+      label="Cancel"
+      title="Cancel a move"
+      change={{ kind: "cancel_moves", topics: [`${move.topic}:${move.partition}`] }}
+    />
+  )),
+];
+
+const THROTTLES: Column<Throttle>[] = [
+  {
+    title: "Broker",
+    width: 130,
+    value: (row) => row.broker,
+    cell: (row) => <Link href={`/cluster/${row.broker}?q=${row.name}`}>Broker {row.broker}</Link>,
+  },
+  { title: "Setting", value: (row) => row.name },
+  numbers("Limit", (row) => Number(row.value), byteRate),
+  { title: "From", value: (row) => row.from },
+];
+
+function Moves({ view: { moves, throttles } }: { view: View }) {
+  return (
+    <>
+      <Section
+        title="Partitions on the move"
+        actions={
+          moves.length > 0 && <Proposes label="Cancel all moves" change={{ kind: "cancel_moves", topics: [] }} />
+        }
+      >
+        <Table
+          label="Moves"
+          rows={moves}
+          columns={MOVES}
+          rowKey={(move) => `${move.topic}-${move.partition}`}
+          empty="Nothing moves. A move begins on the page of its topic."
+        />
+      </Section>
+      <Section title="Throttles">
+        <Table
+          label="Throttles"
+          rows={throttles}
+          columns={THROTTLES}
+          rowKey={(row) => `${row.broker} ${row.name}`}
+          empty="No throttle is set."
+        />
+      </Section>
+    </>
+  );
+}
+
+function told({ value, unit, text, is_trouble }: Fact) {
+  const said = [(value != null || !text) && BY_UNIT[unit](value), text].filter(Boolean).join(" ");
+  return is_trouble ? <Badge tone="bad">{said}</Badge> : said;
+}
+
+function ThisNode() {
+  return (
+    <Loaded query={useView("/api/node", undefined)}>
+      {(report) =>
+        report ? (
+          <>
+            <Facts facts={{ Node: report.node, Version: report.version, Started: time(report.started_ms) }} />
+            {report.facts.map(({ title, facts }) => (
+              <Section key={title} title={title}>
+                <Facts facts={Object.fromEntries(facts.map((fact) => [fact.name, told(fact)]))} />
+              </Section>
+            ))}
+          </>
+        ) : (
+          <Empty>
+            This console runs outside the cluster. One that a node serves shows its journals and recovery here.
+          </Empty>
+        )
+      }
+    </Loaded>
+  );
+}

@@ -1,0 +1,291 @@
+// One group: how far it is, who is in it, and moving its offsets.
+import { useState } from "react";
+import { useLocation } from "wouter";
+import type { Group, GroupPartition, Member, ResetTo, Subtopology } from "../api/views";
+import { ChangeForm, type Closes, Opens, Proposes } from "../changes";
+import { NONE, count, plural, sum, time } from "../format";
+import { TopicLink } from "../links";
+import {
+  Badge,
+  type Column,
+  Facts,
+  Loaded,
+  Notice,
+  Page,
+  Search,
+  Select,
+  Table,
+  Tabs,
+  TextField,
+  buttons,
+  numbers,
+} from "../ui";
+import { useView } from "../views";
+import { Acls } from "./Acls";
+import { HistoryChart } from "./Chart";
+import { State, useSearched, useSelection } from "./lists";
+import { Settings } from "./Settings";
+
+export function GroupPage({ name }: { name: string }) {
+  const [, navigate] = useLocation();
+  const page = useView("/api/group", { name });
+  const { data: group } = page;
+  const actions = group && (
+    <>
+      <Opens label="Reset offsets" form={(close) => <Reset group={group} onClose={close} />} />
+      <Proposes
+        danger
+        label="Delete"
+        title={`Delete ${name}`}
+        change={{ kind: "delete_groups", groups: [name] }}
+        onDone={() => navigate("/groups")}
+      />
+    </>
+  );
+  return (
+    <Page
+      title={name || "(no name)"}
+      parent={["Groups", "/groups"]}
+      badges={
+        group && (
+          <>
+            <Badge>{group.type}</Badge>
+            <State state={group.state} />
+          </>
+        )
+      }
+      actions={actions}
+    >
+      <Loaded query={page}>
+        {(group) => (
+          <>
+            <Facts
+              facts={{
+                Lag: count(group.lag),
+                Members: count(group.members.length),
+                Topics: count(topicsOf(group).length),
+                Partitions: count(group.partitions.length),
+                Assignor: group.assignor || NONE,
+                Coordinator: group.coordinator,
+              }}
+            />
+            {group.not_ready && <Notice tone="warn">{group.not_ready}</Notice>}
+            <Tabs
+              tabs={{
+                Offsets: <Offsets group={group} />,
+                Topics: <Topics group={group} />,
+                Members: <Members group={group} />,
+                ...(group.subtopologies && {
+                  Topology: (
+                    <Table
+                      fill
+                      label="Topology"
+                      rows={Object.entries(group.subtopologies)}
+                      columns={TOPOLOGY}
+                      rowKey={([id]) => id}
+                    />
+                  ),
+                }),
+                Configuration: <Settings owner={{ kind: "group", name }} />,
+                ACLs: <Acls about={{ resource: "group", name }} />,
+              }}
+            />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+const topicsOf = (group: Group) => [...new Set(group.partitions.map((row) => row.topic))];
+const keyOf = (row: GroupPartition) => `${row.topic}:${row.partition}`;
+const readersOf = (row: GroupPartition) => row.member ?? row.members?.join(", ");
+
+/** `a:0`, `a:1` as `a:0,1`. */
+function joined(keys: string[]): string[] {
+  const topics = new Map<string, string>();
+  for (const [topic = "", partition] of keys.map((key) => key.split(":"))) {
+    topics.set(topic, topics.has(topic) ? `${topics.get(topic)},${partition}` : `${topic}:${partition}`);
+  }
+  return [...topics.values()];
+}
+
+const OFFSETS: Column<GroupPartition>[] = [
+  { title: "Topic", value: (row) => row.topic, cell: (row) => <TopicLink name={row.topic} /> },
+  numbers("Partition", (row) => row.partition, count, 100),
+  numbers("Offset", (row) => row.offset),
+  numbers("End", (row) => row.end),
+  numbers("Lag", (row) => row.lag),
+  { title: "Read by", value: readersOf },
+];
+
+function Offsets({ group }: { group: Group }) {
+  const { found, search, nothing } = useSearched(group.partitions, (row) => `${row.topic} ${readersOf(row) ?? ""}`);
+  const { chosen, clear, selection } = useSelection(found.map(keyOf));
+  return (
+    <>
+      <HistoryChart of="group" name={group.group} />
+      <div className="row">
+        <Search label="Search topics and members" {...search} />
+        {chosen.length > 0 && (
+          <div className="row end">
+            <Opens
+              label={`Reset ${plural(chosen.length, "partition")}`}
+              form={(close) => <Reset group={group} only={joined(chosen)} onClose={close} />}
+            />
+            <Proposes
+              danger
+              label={`Delete ${plural(chosen.length, "offset")}`}
+              change={{ kind: "delete_offsets", group: group.group, topics: joined(chosen) }}
+              onDone={clear}
+            />
+          </div>
+        )}
+      </div>
+      <Table
+        fill
+        label="Offsets"
+        rows={found}
+        columns={OFFSETS}
+        rowKey={keyOf}
+        {...selection}
+        empty={nothing ?? "It has no offsets and reads nothing."}
+      />
+    </>
+  );
+}
+
+function Topics({ group }: { group: Group }) {
+  const of = (topic: string) => group.partitions.filter((row) => row.topic === topic);
+  const columns: Column<string>[] = [
+    { title: "Topic", value: (topic) => topic, cell: (topic) => <TopicLink name={topic} /> },
+    numbers("Partitions", (topic) => of(topic).length),
+    numbers("Lag", (topic) => (of(topic).some((row) => row.lag != null) ? sum(of(topic).map((row) => row.lag)) : null)),
+    buttons(150, (topic) => (
+      <Proposes
+        danger
+        label="Delete offsets"
+        change={{ kind: "delete_offsets", group: group.group, topics: [topic] }}
+      />
+    )),
+  ];
+  return (
+    <Table
+      fill
+      label="Topics"
+      rows={topicsOf(group)}
+      columns={columns}
+      rowKey={(topic) => topic}
+      empty="It reads nothing."
+    />
+  );
+}
+
+function Members({ group }: { group: Group }) {
+  const lags = new Map(group.partitions.map((row) => [`${row.topic}-${row.partition}`, row.lag]));
+  const tasks = ({ tasks }: Member) =>
+    Object.entries(tasks ?? {})
+      .filter(([, ids]) => ids.length)
+      .map(([role, ids]) => `${role} ${ids.join(", ")}`)
+      .join("; ");
+  const columns: Column<Member>[] = [
+    { title: "Member", value: (row) => row.member },
+    { title: "Instance", width: 130, value: (row) => row.instance },
+    { title: "Client", width: 160, value: (row) => row.client },
+    { title: "Host", width: 140, value: (row) => row.host },
+    group.type === "streams"
+      ? { title: "Tasks", value: tasks }
+      : { title: "Partitions", value: (row) => row.partitions.join(", ") },
+    numbers("Lag", (row) => sum(row.partitions.map((name) => lags.get(name)))),
+  ];
+  return (
+    <Table
+      fill
+      label="Members"
+      rows={group.members}
+      columns={columns}
+      rowKey={(row) => row.member}
+      empty="It has no members now."
+    />
+  );
+}
+
+const TOPOLOGY: Column<[string, Subtopology | undefined]>[] = [
+  { title: "Subtopology", width: 130, value: ([id]) => id },
+  { title: "Reads", value: ([, part]) => part?.reads.join(", ") },
+  { title: "Changelogs", value: ([, part]) => part?.changelogs.join(", ") },
+];
+
+const TARGETS = [
+  ["earliest", "The earliest offset"],
+  ["latest", "The latest offset"],
+  ["time", "A time"],
+  ["offset", "An offset"],
+  ["shift", "So many records on or back"],
+] as const;
+
+function Reset({ group, only, onClose }: Closes & { group: Group; only?: string[] }) {
+  const [kind, setKind] = useState<(typeof TARGETS)[number][0]>("earliest");
+  const [topics, setTopics] = useState(only?.join(" ") ?? "");
+  const [moment, setMoment] = useState(() => time(Date.now() - 3_600_000).replace(" ", "T"));
+  const [number, setNumber] = useState("");
+  const to: ResetTo =
+    kind === "time"
+      ? { kind, ms: new Date(moment).getTime() }
+      : kind === "offset"
+        ? { kind, offset: Number(number) }
+        : kind === "shift"
+          ? { kind, by: Number(number) }
+          : { kind };
+  return (
+    <ChangeForm
+      title={`Reset offsets of ${group.group}`}
+      change={{ kind: "reset_offsets", group: group.group, topics: topics.split(" ").filter(Boolean), to }}
+      onClose={onClose}
+    >
+      {group.members.length > 0 && (
+        <Notice tone="warn">
+          It has {plural(group.members.length, "member")}. Stop them first: only an empty group can be reset.
+        </Notice>
+      )}
+      <Select label="To" options={TARGETS} value={kind} onChange={setKind} />
+      {kind === "time" && (
+        <TextField
+          label="Time"
+          type="datetime-local"
+          step={1}
+          required
+          hint="In this browser's time zone"
+          value={moment}
+          onChange={setMoment}
+        />
+      )}
+      {kind === "offset" && (
+        <TextField label="Offset" type="number" min={0} required value={number} onChange={setNumber} />
+      )}
+      {kind === "shift" && (
+        <TextField
+          label="Records"
+          type="number"
+          required
+          hint="Negative goes back"
+          value={number}
+          onChange={setNumber}
+        />
+      )}
+      <TextField
+        label="Topics"
+        list="topics-read"
+        placeholder="All that it reads"
+        hint="As orders or orders:0,1, with spaces between them"
+        value={topics}
+        onChange={setTopics}
+      />
+      <datalist id="topics-read">
+        {topicsOf(group).map((topic) => (
+          <option key={topic} value={topic} />
+        ))}
+      </datalist>
+    </ChangeForm>
+  );
+}

@@ -1,0 +1,97 @@
+// All groups, of every kind.
+import { useMemo } from "react";
+import { useLocation } from "wouter";
+import type { GroupRow } from "../api/views";
+import { Proposes } from "../changes";
+import { count, plural, words } from "../format";
+import { GroupLink, groupAddress } from "../links";
+import { type Column, Loaded, Page, Search, Select, Table, numbers, useParameter } from "../ui";
+import { ask, useView } from "../views";
+import { Counted, State, useFigures, useSearched, useSelection } from "./lists";
+
+export function GroupsPage() {
+  const groups = useView("/api/groups", undefined);
+  return (
+    <Page title="Groups">
+      <Loaded query={groups}>{(groups) => <Groups groups={groups} />}</Loaded>
+    </Page>
+  );
+}
+
+const nameOf = (row: GroupRow) => row.group;
+
+const BARE: Column<GroupRow>[] = [
+  { title: "Group", value: nameOf, cell: (row) => <GroupLink name={row.group} /> },
+  { title: "Kind", width: 110, value: (row) => row.type },
+  { title: "Protocol", width: 110, value: (row) => row.protocol_type },
+  { title: "State", width: 190, value: (row) => row.state, cell: (row) => <State state={row.state} /> },
+];
+
+function Groups({ groups }: { groups: GroupRow[] }) {
+  const [, navigate] = useLocation();
+  const [kind, setKind] = useParameter("kind");
+  const [state, setState] = useParameter("state");
+  const states = useMemo(
+    () => [...new Set([state, ...groups.map((row) => words(row.state))])].filter(Boolean).sort(),
+    [groups, state],
+  );
+  const rows = useMemo(
+    () => groups.filter((row) => (!kind || row.type === kind) && (!state || words(row.state) === state)),
+    [groups, kind, state],
+  );
+  const { found, search, nothing } = useSearched(rows, nameOf);
+  const names = useMemo(() => found.map(nameOf), [found]);
+  const { chosen, clear, selection } = useSelection(names);
+  const { figures, onVisible, notice } = useFigures<GroupRow>({
+    kind: "groups",
+    names,
+    bare: BARE.map((column) => column.title),
+    fetch: async (names, signal) =>
+      (await ask("/api/groups/figures", { names }, signal)).map((row) => [row.group, row]),
+  });
+  const columns = useMemo(
+    () => [
+      ...BARE,
+      numbers<GroupRow>("Members", (row) => figures.get(row.group)?.members),
+      numbers<GroupRow>("Lag", (row) => figures.get(row.group)?.lag, count, 150),
+    ],
+    [figures],
+  );
+  return (
+    <>
+      <div className="row">
+        <Search label="Search groups" {...search} />
+        <Select
+          label="Kind"
+          options={[["", "all"], "classic", "consumer", "share", "streams"]}
+          value={kind}
+          onChange={setKind}
+        />
+        <Select label="State" options={[["", "all"], ...states]} value={state} onChange={setState} />
+        <div className="row end">
+          {chosen.length > 0 && (
+            <Proposes
+              danger
+              label={`Delete ${plural(chosen.length, "group")}`}
+              change={{ kind: "delete_groups", groups: chosen }}
+              onDone={clear}
+            />
+          )}
+          <Counted found={found.length} of={groups.length} kind="group" />
+        </div>
+      </div>
+      {notice}
+      <Table
+        fill
+        label="Groups"
+        rows={found}
+        columns={columns}
+        rowKey={nameOf}
+        {...selection}
+        onVisible={(rows) => onVisible(rows.map(nameOf))}
+        onOpen={(row) => navigate(groupAddress(row.group))}
+        empty={nothing ?? "There are no such groups. One appears when a consumer joins it."}
+      />
+    </>
+  );
+}

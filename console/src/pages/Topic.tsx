@@ -1,0 +1,224 @@
+// One topic, and all that can be done to it.
+import { useMemo, useState } from "react";
+import { useLocation } from "wouter";
+import type { GroupRow, Partition, Producer, Replica, Topic, TopicPage as View } from "../api/views";
+import { Opens, Proposes } from "../changes";
+import { NONE, ago, bytes, count, rate, sum } from "../format";
+import { GroupLink } from "../links";
+import { Messages } from "../messages";
+import { Badge, type Column, Facts, Loaded, Page, Table, Tabs, buttons, numbers } from "../ui";
+import { SELDOM, useView } from "../views";
+import { Acls } from "./Acls";
+import { HistoryChart } from "./Chart";
+import { Missing, State } from "./lists";
+import { TopicSchemas } from "./Schemas";
+import { Settings } from "./Settings";
+import { AddPartitions, CloneTopic, MovePartition, MoveTopic } from "./topicForms";
+
+export function TopicPage({ name }: { name: string }) {
+  const page = useView("/api/topic", { name });
+  const topic = page.data?.topic;
+  return (
+    <Page
+      title={name}
+      parent={["Topics", "/topics"]}
+      badges={topic?.internal && <Badge>internal</Badge>}
+      actions={page.data && <Actions view={page.data} />}
+    >
+      <Loaded query={page}>
+        {(view) => (
+          <>
+            <Summary view={view} />
+            <Tabs
+              tabs={{
+                Messages: <Messages topic={name} />,
+                Partitions: <Partitions view={view} />,
+                Consumers: <Readers name={name} />,
+                Producers: (
+                  <Table
+                    fill
+                    label="Producers"
+                    rows={view.producers}
+                    columns={PRODUCERS}
+                    rowKey={(row) => `${row.partition} ${row.producer_id}`}
+                    empty="No idempotent producer is remembered."
+                  />
+                ),
+                Configuration: <Settings owner={{ kind: "topic", name }} />,
+                Schemas: <TopicSchemas topic={name} />,
+                ACLs: <Acls about={{ resource: "topic", name }} />,
+              }}
+            />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function Actions({ view: { topic, operations } }: { view: View }) {
+  const [, navigate] = useLocation();
+  const may = (operation: string) => !operations || operations.includes(operation) || operations.includes("all");
+  const name = topic.topic;
+  return (
+    <>
+      <Opens label="Clone" form={(close) => <CloneTopic topic={topic} onClose={close} />} />
+      {may("alter") && (
+        <Opens label="Add partitions" form={(close) => <AddPartitions topic={topic} onClose={close} />} />
+      )}
+      <Opens label="Move" form={(close) => <MoveTopic topic={topic} onClose={close} />} />
+      <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: [name] }} />
+      {may("delete") && (
+        <>
+          <Proposes danger label="Empty" title={`Empty ${name}`} change={{ kind: "empty_topic", topic: name }} />
+          <Proposes
+            danger
+            label="Delete"
+            title={`Delete ${name}`}
+            change={{ kind: "delete_topics", topics: [name] }}
+            onDone={() => navigate("/topics")}
+          />
+        </>
+      )}
+    </>
+  );
+}
+
+/** A sum is not known if a part of it is not. */
+function total({ partitions }: Topic, figure: "records" | "bytes") {
+  const parts = partitions.map((partition) => partition[figure]);
+  return parts.includes(null) ? null : sum(parts);
+}
+
+function Summary({ view }: { view: View }) {
+  const { partitions, settings } = view.topic;
+  const [inSync, copies] = [
+    sum(partitions.map((row) => row.isr.length)),
+    sum(partitions.map((row) => row.replicas.length)),
+  ];
+  const share = `${count(inSync)} of ${count(copies)}`;
+  return (
+    <Facts
+      facts={{
+        Partitions: count(partitions.length),
+        "Replication factor": count(partitions[0]?.replicas.length),
+        "In sync": inSync < copies ? <Badge tone="warn">{share}</Badge> : share,
+        Records: count(total(view.topic, "records")),
+        Size: bytes(total(view.topic, "bytes")),
+        Written: rate(view.rate),
+        Cleanup: settings["cleanup.policy"] ?? undefined,
+      }}
+    />
+  );
+}
+
+function Copies({ of, replicas }: { of: Partition; replicas: ReadonlyMap<string, Replica> }) {
+  const badges = of.replicas.map((id) => {
+    const lag = replicas.get(`${of.partition} ${id}`)?.lag;
+    const [offline, inSync] = [of.offline_replicas?.includes(id), of.isr.includes(id)];
+    const notes = [
+      offline ? "offline" : of.adding_replicas.includes(id) ? "joining" : !inSync && "out of sync",
+      of.removing_replicas.includes(id) && "leaving",
+      of.eligible_leader_replicas?.includes(id) && "may lead",
+      !!lag && `${count(lag)} behind`,
+    ];
+    return (
+      <Badge key={id} tone={offline ? "bad" : inSync ? "good" : "warn"}>
+        {[String(id), ...notes].filter(Boolean).join(" · ")}
+      </Badge>
+    );
+  });
+  return <div className="badges">{badges}</div>;
+}
+
+function Leader({ of: { leader, replicas } }: { of: Partition }) {
+  if (leader == null) return <Badge tone="bad">none</Badge>;
+  return (
+    <>
+      <span>{leader}</span>
+      {leader !== replicas[0] && <Badge>not preferred</Badge>}
+    </>
+  );
+}
+
+function Partitions({ view }: { view: View }) {
+  const { topic, partitions } = view.topic;
+  const [moved, setMoved] = useState<Partition>();
+  const replicas = useMemo(
+    () => new Map(view.replicas.map((row) => [`${row.partition} ${row.broker}`, row])),
+    [view.replicas],
+  );
+  const columns: Column<Partition>[] = [
+    { title: "Partition", width: 95, value: (row) => row.partition },
+    { title: "Leader", width: 145, value: (row) => row.leader, cell: (row) => <Leader of={row} /> },
+    {
+      title: "Replicas",
+      value: (row) => row.isr.length - row.replicas.length,
+      cell: (row) => <Copies of={row} replicas={replicas} />,
+    },
+    numbers("Start", (row) => row.start),
+    numbers("End", (row) => row.end),
+    numbers("Records", (row) => row.records),
+    numbers("Size", (row) => row.bytes, bytes, 95),
+    buttons(145, (row) => (
+      <>
+        <button onClick={() => setMoved(row)}>Move</button>
+        <Proposes
+          danger
+          label="Empty"
+          title={`Empty ${topic}-${row.partition}`}
+          change={{ kind: "empty_topic", topic, partitions: [row.partition] }}
+        />
+      </>
+    )),
+  ];
+  return (
+    <>
+      <HistoryChart of="topic" name={topic} />
+      <Missing parts={view.left_out} />
+      <Table fill label="Partitions" rows={partitions} columns={columns} rowKey={(row) => String(row.partition)} />
+      {moved && <MovePartition topic={topic} of={moved} onClose={() => setMoved(undefined)} />}
+    </>
+  );
+}
+
+const PRODUCERS: Column<Producer>[] = [
+  { title: "Producer id", value: (row) => row.producer_id },
+  { title: "Host", value: (row) => row.host },
+  numbers("Epoch", (row) => row.producer_epoch),
+  numbers("Partition", (row) => row.partition),
+  numbers("Last wrote", (row) => row.last_timestamp, ago, 140),
+  numbers("Transaction open from", (row) => row.start_offset, count, 190),
+];
+
+const READERS: Column<GroupRow>[] = [
+  { title: "Group", value: (row) => row.group, cell: (row) => <GroupLink name={row.group} /> },
+  { title: "Kind", width: 120, value: (row) => row.type },
+  {
+    title: "State",
+    width: 190,
+    value: (row) => row.state,
+    cell: (row) => (row.state ? <State state={row.state} /> : NONE),
+  },
+  numbers("Lag in this topic", (row) => row.lag, count, 160),
+];
+
+function Readers({ name }: { name: string }) {
+  return (
+    <Loaded query={useView("/api/topic/readers", { name }, SELDOM)}>
+      {({ groups, left_out }) => (
+        <>
+          <Missing parts={left_out} />
+          <Table
+            fill
+            label="Consumers"
+            rows={groups}
+            columns={READERS}
+            rowKey={(row) => row.group}
+            empty="No group reads this topic."
+          />
+        </>
+      )}
+    </Loaded>
+  );
+}

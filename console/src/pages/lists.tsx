@@ -1,0 +1,127 @@
+// What the lists share: searching, figures for the rows in sight, and saying what is missing.
+import { useQuery } from "@tanstack/react-query";
+import { useDeferredValue, useMemo, useState } from "react";
+import type { LeftOut } from "../api/views";
+import { count, plural, words } from "../format";
+import { Badge, Notice, type Tone, useParameter, useSettled } from "../ui";
+import { OFTEN, SELDOM } from "../views";
+
+/** The rows whose text holds each word of `?q=`. For many rows, keep `text` the same from one rendering to the next. */
+export function useSearched<T>(rows: readonly T[], text: (row: T) => string) {
+  const [value, onChange] = useParameter("q");
+  const deferred = useDeferredValue(value);
+  const found = useMemo(() => {
+    const wanted = deferred.toLowerCase().split(" ").filter(Boolean);
+    return wanted.length ? rows.filter((row) => wanted.every((word) => text(row).toLowerCase().includes(word))) : rows;
+  }, [rows, text, deferred]);
+  return { found, search: { value, onChange }, nothing: value ? `Nothing matches “${value}”.` : undefined };
+}
+
+export const itself = (name: string) => name;
+
+export function Counted({ found, of, kind }: { found: number; of: number; kind: string }) {
+  return (
+    <span className="muted" role="status">
+      {found < of && `${count(found)} of `}
+      {plural(of, kind)}
+    </span>
+  );
+}
+
+const AT_ONCE = 200;
+const MOST_SORTED = 5000;
+
+interface Wanted<T> {
+  kind: string;
+  /** All that the list shows. */
+  names: readonly string[];
+  /** The columns that can be sorted without figures. */
+  bare: string[];
+  fetch: (names: string[], signal: AbortSignal) => Promise<[string, T][]>;
+}
+
+/** Figures cost the cluster something, so they are asked for the rows in sight, and for all only to sort by them. */
+export function useFigures<T>({ kind, names, bare, fetch }: Wanted<T>) {
+  const [figures, setFigures] = useState<ReadonlyMap<string, T>>(new Map());
+  const [inSight, setInSight] = useState<string[]>([]);
+  const visible = useSettled(inSight, 80);
+  const [order] = useParameter("sort");
+  const needsAll = order !== "" && !bare.includes(order.replace(/^-/, ""));
+  const all = useSettled(needsAll && names.length <= MOST_SORTED ? names : null, 200);
+  const load = async (names: readonly string[], signal: AbortSignal) => {
+    const rows: [string, T][] = [];
+    for (let at = 0; at < names.length; at += AT_ONCE)
+      rows.push(...(await fetch(names.slice(at, at + AT_ONCE), signal)));
+    setFigures((known) => new Map([...known, ...rows]));
+    return null;
+  };
+  const seen = useQuery({
+    queryKey: [kind, visible],
+    queryFn: ({ signal }) => load(visible, signal),
+    refetchInterval: OFTEN,
+    gcTime: 0,
+  });
+  const rest = useQuery({
+    queryKey: [kind, "all", all],
+    queryFn: ({ signal }) => load(all ?? [], signal),
+    refetchInterval: SELDOM,
+    gcTime: 0,
+  });
+  const onVisible = (names: string[]) =>
+    setInSight((before) => {
+      const next = names.toSorted();
+      return next.join() === before.join() ? before : next;
+    });
+  const error = seen.error ?? rest.error;
+  const notice = error ? (
+    <Notice tone="warn">Figures are missing: {error.message}</Notice>
+  ) : (
+    needsAll &&
+    names.length > MOST_SORTED && (
+      <Notice tone="warn">
+        Only rows that were in sight are sorted. Search for {count(MOST_SORTED)} {kind} or fewer to sort them all.
+      </Notice>
+    )
+  );
+  return { figures, onVisible, notice };
+}
+
+/** What is selected and still listed: nothing that a search hides is acted on. */
+export function useSelection(names: readonly string[]) {
+  const [selected, onSelect] = useState<ReadonlySet<string>>(new Set());
+  const chosen = useMemo(() => (selected.size ? names.filter((name) => selected.has(name)) : []), [names, selected]);
+  return { chosen, clear: () => onSelect(new Set()), selection: { selected, onSelect } };
+}
+
+export function Missing({ parts }: { parts: LeftOut[] }) {
+  return parts.map(({ part, reason }) => (
+    <Notice key={part + reason} tone="warn">
+      Shown without {words(part)}: {reason}
+    </Notice>
+  ));
+}
+
+const TONES: Record<string, Tone> = {
+  stable: "good",
+  empty: "plain",
+  dead: "plain",
+  "complete commit": "good",
+  "complete abort": "plain",
+};
+
+/** The state of a group or of a transaction. */
+export const State = ({ state }: { state: string }) => (
+  <Badge tone={TONES[words(state)] ?? "warn"}>{words(state)}</Badge>
+);
+
+export function Meter({ part, of, tone = "good" }: { part: number; of: number; tone?: Tone }) {
+  const percent = Math.min(100, Math.round((100 * part) / Math.max(1, of)));
+  return (
+    <>
+      <span className={`meter ${tone}`}>
+        <span style={{ width: `${percent}%` }} />
+      </span>
+      {percent} %
+    </>
+  );
+}

@@ -1,0 +1,137 @@
+// Daily work on a real cluster, each change through its plan.
+import assert from "node:assert/strict";
+import { apply, change, dialog, drive, fill, follow, look, press, row, unique } from "./drive.mjs";
+
+const tab = (page, name) => follow(page.getByRole("navigation", { name: "Tabs" }), name);
+
+drive("a topic is created, altered, cloned and deleted", async (page) => {
+  const topic = unique("parcels");
+  await page.goto("topics");
+  await look(page, "topics");
+  await press(page, "Create topic");
+  await fill(page, { Name: topic, Partitions: "2", Retention: "1 day" });
+  await look(page, "create-topic");
+  assert.match(await apply(page), /gracchus topic create/);
+
+  await tab(page, "Configuration");
+  await row(page, "86400000")
+    .filter({ hasText: /^retention\.ms/ })
+    .waitFor();
+  await look(page, "configuration");
+  await press(page, "Edit retention.ms");
+  await fill(page, { Value: "7200000" });
+  await apply(page);
+  await row(page, "2 h").waitFor();
+
+  await press(page, "Add partitions");
+  await apply(page);
+  await tab(page, "Partitions");
+  await page.locator('table[aria-rowcount="4"]').waitFor();
+  await look(page, "partitions");
+
+  await press(page, "Clone");
+  await apply(page);
+  await page.getByRole("heading", { name: `${topic}-copy` }).waitFor();
+  await page.goto(`topics?q=${topic}`);
+  await page.getByLabel("Select all").check();
+  await press(page, "Delete 2 topics");
+  await look(page, "plan");
+  await apply(page, "2 topics");
+  await page.getByText("Nothing matches").waitFor();
+});
+
+drive("a group of any name is found, reset and deleted", async (page) => {
+  const [topic, group] = [unique("visits"), unique("a/../100% <b>")];
+  await change({ kind: "create_topic", topic, partitions: 2 });
+  await change({ kind: "reset_offsets", group, topics: [topic], to: { kind: "earliest" } });
+  await page.goto("groups");
+  await look(page, "groups");
+  await page.keyboard.press("Control+k");
+  await page.keyboard.type(group);
+  await page.getByRole("option", { name: group }).waitFor();
+  await look(page, "palette");
+  await page.keyboard.press("Enter");
+  await page.getByRole("heading", { name: group }).waitFor();
+  await page.reload();
+  await page.getByLabel(`Select ${topic}:1`).check();
+  await look(page, "group");
+  await press(page, "Reset 1 partition");
+  await fill(page, { To: "latest" });
+  const plan = await apply(page);
+  assert(plan.includes(`${topic}-1`) && !plan.includes(`${topic}-0`), plan);
+  await press(page, "Delete");
+  await apply(page, group);
+  await page.getByRole("heading", { name: "Groups" }).waitFor();
+});
+
+drive("a subject gets versions, which are checked and compared", async (page) => {
+  const subject = unique("parcel");
+  const record = (...fields) =>
+    JSON.stringify({ type: "record", name: "Parcel", fields: [{ name: "id", type: "long" }, ...fields] });
+  await page.goto("schemas");
+  await press(page, "Create subject");
+  await fill(page, { Subject: subject, Schema: record() });
+  await apply(page);
+  await press(page, "New version");
+  await fill(page, { Schema: record({ name: "weight", type: "int" }) });
+  await press(page, "Check compatibility");
+  await page.getByText("It is not compatible").waitFor();
+  await look(page, "new-version");
+  await fill(page, { Schema: record({ name: "weight", type: "int", default: 0 }) });
+  await apply(page);
+  await page.getByRole("button", { name: "Delete version 2" }).waitFor();
+  await page.getByLabel("Compare with").selectOption("1");
+  await page.locator("ins", { hasText: "weight" }).waitFor();
+  await look(page, "subject");
+  await page.getByLabel("Compatibility").selectOption("FULL");
+  await apply(page);
+  await page.goto(`schemas?q=${subject}`);
+  await row(page, "FULL").waitFor();
+  await look(page, "schemas");
+});
+
+drive("a user gets a password and a quota", async (page) => {
+  const user = unique("carol");
+  await page.goto("security");
+  await press(page, "Create user");
+  await fill(page, { Name: user, Password: "a long secret" });
+  assert.doesNotMatch(await apply(page), /a long secret/);
+  await row(page, user).waitFor();
+  await look(page, "users");
+  await tab(page, "Quotas");
+  await press(page, "Create quota");
+  await fill(page, { User: user, "Produce, in bytes a second": "1048576" });
+  await apply(page);
+  await row(page, user).getByText("1 MiB/s").waitFor();
+  await look(page, "quotas");
+  await press(row(page, user), "Delete");
+  await apply(page);
+  await row(page, user).waitFor({ state: "detached" });
+});
+
+drive("a plan that is cancelled leads back to its form", async (page) => {
+  await page.goto("topics");
+  await press(page, "Create topic");
+  await fill(page, { Name: "never-made" });
+  await page.keyboard.press("Enter");
+  await page.getByText("What will happen").waitFor();
+  await page.keyboard.press("Escape");
+  assert.equal(await dialog(page).getByLabel("Name", { exact: true }).inputValue(), "never-made");
+});
+
+drive("the cluster's pages are accessible, also on a small screen", async (page) => {
+  await page.goto("");
+  await page.getByText("All is well").waitFor();
+  await look(page, "overview");
+  await follow(page, "Transactions");
+  await look(page, "transactions");
+  await follow(page, "Cluster");
+  for (const name of ["Brokers", "Quorum", "Disks", "Moves", "This node"]) {
+    await tab(page, name);
+    await look(page, name.toLowerCase().replace(" ", "-"));
+  }
+  await page.setViewportSize({ width: 390, height: 760 });
+  await follow(page, "Topics");
+  await look(page, "small");
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+});
