@@ -1,5 +1,20 @@
 //! What the tools and the console show of a cluster, and the changes that they plan, as types.
+//!
+//! Everything is asked through the [`client::Client`] that is handed in, so it holds only what that client may see.
 
+pub mod access;
+mod asking;
+mod changes;
+pub mod cluster;
+pub mod groups;
+mod health;
+pub mod moves;
+pub mod partitions;
+pub mod settings;
+pub mod topics;
+pub mod transactions;
 mod types;
 
+pub use asking::ids;
+pub use changes::{apply, plan, quoted};
 pub use types::*;

@@ -1,0 +1,376 @@
+//! Groups of every kind: who is in them, and how far they are.
+
+pub mod reset;
+pub mod share;
+pub mod streams;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{Client, ClientError, CommittedOffset, GroupDescription, GroupMember, ListedGroup, OffsetSpec};
+use model::TopicPartition;
+
+use crate::asking::{in_time, kept, texts};
+use crate::{Group, GroupPartition, GroupRow, Member, Readers, partitions, topics};
+use share::Keeping;
+
+/// Groups that one request asks about.
+const AT_ONCE: usize = 500;
+
+/// A group without its figures.
+pub fn row(group: &ListedGroup) -> GroupRow {
+    GroupRow {
+        group: group.id.clone(),
+        kind: group.group_type.clone(),
+        state: group.state.clone(),
+        protocol_type: group.protocol_type.clone(),
+        lag: None,
+        members: None,
+    }
+}
+
+/// Groups with their lags.
+pub async fn rows(client: &Client, groups: &[ListedGroup]) -> Result<Vec<GroupRow>, ClientError> {
+    let mut lags = lags(client, groups).await?;
+    for group in groups.iter().filter(|group| group.group_type == "share") {
+        let lag = client
+            .share_offsets(&group.id)
+            .await
+            .ok()
+            .as_ref()
+            .and_then(share::lag);
+        lags.extend(lag.map(|lag| (group.id.clone(), lag)));
+    }
+    Ok(groups
+        .iter()
+        .map(|group| GroupRow {
+            lag: lags.get(&group.id).copied(),
+            ..row(group)
+        })
+        .collect())
+}
+
+/// Those of some groups that are there, with their lags and how many members they have.
+pub async fn figures(client: &Client, names: &[String]) -> Result<Vec<GroupRow>, ClientError> {
+    let mut groups = client.list_groups(&[], &[]).await?;
+    groups.retain(|group| names.contains(&group.id));
+    let described = with_members(client, &groups).await?;
+    let mut rows = rows(client, &groups).await?;
+    for row in &mut rows {
+        row.members = members_of(&described, row);
+    }
+    Ok(rows)
+}
+
+fn members_of(described: &BTreeMap<String, GroupDescription>, row: &GroupRow) -> Option<usize> {
+    described
+        .get(&row.group)
+        .map(|it| it.members.len())
+        .or((row.state == "Empty").then_some(0))
+}
+
+/// Those groups that have members and may be described.
+async fn with_members(
+    client: &Client,
+    groups: &[ListedGroup],
+) -> Result<BTreeMap<String, GroupDescription>, ClientError> {
+    let ids = |is_meant: fn(&str) -> bool| -> Vec<String> {
+        let meant = groups
+            .iter()
+            .filter(|it| it.state != "Empty" && is_meant(&it.group_type));
+        meant.map(|it| it.id.clone()).collect()
+    };
+    let mut found = Vec::new();
+    for some in ids(|kind| kind == "share").chunks(AT_ONCE) {
+        found.extend(client.describe_share_groups(some).await?);
+    }
+    for some in ids(|kind| kind == "streams").chunks(AT_ONCE) {
+        let described = client.describe_streams_groups(some).await?;
+        found.extend(described.into_iter().map(|(id, it)| (id, it.map(|it| it.group))));
+    }
+    for some in ids(|kind| kind != "share" && kind != "streams").chunks(AT_ONCE) {
+        found.extend(client.describe_groups(some).await?);
+    }
+    Ok(found
+        .into_iter()
+        .filter_map(|(id, it)| Some((id, it.ok()?)))
+        .collect())
+}
+
+/// The groups that have offsets of a topic, or members that read it.
+pub async fn readers(client: &Client, topic: &str) -> Result<Readers, ClientError> {
+    let all = topics::keys(&topics::one(client, topic).await?);
+    let mut left_out = Vec::new();
+    let groups = in_time(reading(client, topic, &all)).await;
+    Ok(Readers {
+        groups: kept(&mut left_out, "groups", groups).unwrap_or_default(),
+        left_out,
+    })
+}
+
+async fn reading(client: &Client, topic: &str, all: &[TopicPartition]) -> Result<Vec<GroupRow>, ClientError> {
+    let bounds = partitions::bounds(client, all).await?;
+    let mut rows = Vec::new();
+    for groups in client.list_groups(&[], &[]).await?.chunks(AT_ONCE) {
+        let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
+        let committed = client.committed_offsets_of(&ids).await?;
+        let described = with_members(client, groups).await?;
+        for group in groups {
+            let lag = if group.group_type == "share" {
+                let mut offsets = client.share_offsets(&group.id).await.unwrap_or_default();
+                offsets.retain(|it, _| &*it.topic == topic);
+                (!offsets.is_empty()).then(|| share::lag(&offsets))
+            } else {
+                let offsets = committed
+                    .get(&group.id)
+                    .filter(|all| all.keys().any(|it| &*it.topic == topic));
+                offsets.map(|offsets| {
+                    let lags = bounds.iter().map(|(it, (start, end))| {
+                        end.saturating_sub(offsets.get(it).map_or(*start, |it| it.offset))
+                    });
+                    lags.reduce(i64::saturating_add)
+                })
+            };
+            let members = described.get(&group.id).into_iter().flat_map(|it| &it.members);
+            let is_assigned = members
+                .flat_map(|it| &it.assignment.partitions)
+                .any(|it| &*it.topic == topic);
+            if lag.is_some() || is_assigned {
+                let row = row(group);
+                rows.push(GroupRow {
+                    lag: lag.flatten(),
+                    members: members_of(&described, &row),
+                    ..row
+                });
+            }
+        }
+    }
+    Ok(rows)
+}
+
+/// How many records each group has still to read, of the topics that it committed an offset of or that its topology reads:
+/// of a partition without an offset, all there are. The ends of all partitions are asked for once, however many groups read
+/// them.
+pub async fn lags(client: &Client, groups: &[ListedGroup]) -> Result<BTreeMap<String, i64>, ClientError> {
+    let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
+    let mut committed = client.committed_offsets_of(&ids).await?;
+    let mut inputs = BTreeMap::new();
+    for group in groups.iter().filter(|group| group.group_type == "streams") {
+        if let Some(streams) = streams::find(client, &group.id).await? {
+            inputs.insert(&group.id, streams::inputs(client, &streams).await?);
+        }
+    }
+    committed.retain(|group, offsets| !offsets.is_empty() || inputs.contains_key(group));
+    let read: BTreeSet<&TopicPartition> = committed.values().flat_map(BTreeMap::keys).collect();
+    let read: Vec<TopicPartition> = read.into_iter().cloned().collect();
+    let ends = partitions::offsets(client, &read, OffsetSpec::Latest).await?;
+    let lag = |(partition, committed): (&TopicPartition, &CommittedOffset)| {
+        Some(partitions::offset(&ends, partition)?.saturating_sub(committed.offset))
+    };
+    let mut unread = Vec::new();
+    for (group, offsets) in &committed {
+        let inputs = inputs.remove(group).unwrap_or_default();
+        unread.push(without_offset(client, offsets.keys().collect(), inputs).await?);
+    }
+    let bounds = partitions::bounds(client, &Vec::from_iter(BTreeSet::from_iter(unread.concat()))).await?;
+    let held = |partition: &TopicPartition| bounds.get(partition).map(|(start, end)| end - start);
+    let lags = committed.iter().zip(&unread).map(|((group, offsets), unread)| {
+        let lags = offsets
+            .iter()
+            .filter_map(lag)
+            .chain(unread.iter().filter_map(held));
+        (group.clone(), lags.fold(0, i64::saturating_add))
+    });
+    Ok(lags.collect())
+}
+
+/// The partitions that a group has no offset of: among its inputs, and in the topics that it has others of.
+async fn without_offset(
+    client: &Client,
+    read: BTreeSet<&TopicPartition>,
+    inputs: Vec<TopicPartition>,
+) -> Result<Vec<TopicPartition>, ClientError> {
+    let mut unread = BTreeSet::from_iter(partitions::others(client, read.iter().copied()).await?);
+    unread.extend(inputs.into_iter().filter(|partition| !read.contains(partition)));
+    Ok(Vec::from_iter(unread))
+}
+
+/// A group of any kind: as its coordinator describes it, and as it is shown.
+pub async fn describe(client: &Client, id: &str) -> Result<(GroupDescription, Group), ClientError> {
+    let (described, keeping) = find(client, id).await?;
+    let members = described.members.iter().map(|it| Member {
+        member: it.id.clone(),
+        instance: it.instance_id.clone(),
+        client: it.client_id.clone(),
+        host: it.host.clone(),
+        partitions: texts(&it.assignment.partitions),
+        ..Member::default()
+    });
+    let kind = match keeping {
+        Keeping::Shared => "share",
+        _ if described.protocol_type == "streams" => "streams",
+        _ if described.epochs.is_some() => "consumer",
+        _ => "classic",
+    };
+    let mut group = Group {
+        group: described.id.clone(),
+        kind: kind.to_owned(),
+        state: described.state.clone(),
+        assignor: described.assignor.clone(),
+        coordinator: described.coordinator.id,
+        members: members.collect(),
+        ..Group::default()
+    };
+    let mut inputs = Vec::new();
+    if kind == "streams" {
+        let streams = client.describe_streams_group(id).await?;
+        inputs = streams::inputs(client, &streams).await?;
+        streams::add_tasks(&streams, &mut group);
+        streams::add_hindrance(client, &streams, &mut group).await?;
+    }
+    group.partitions = match keeping {
+        Keeping::Shared => share::progress(client, &described).await?,
+        Keeping::Committed => {
+            let mut states = partition_states(client, &described).await?;
+            add_unread(client, &mut states, inputs).await?;
+            states.iter().map(PartitionState::view).collect()
+        }
+    };
+    group.lag = group
+        .partitions
+        .iter()
+        .filter_map(|it| it.lag)
+        .reduce(i64::saturating_add);
+    Ok((described, group))
+}
+
+/// A group of any kind.
+pub async fn find(client: &Client, id: &str) -> Result<(GroupDescription, Keeping), ClientError> {
+    Ok(match share::find(client, id).await? {
+        Some(group) => (group, Keeping::Shared),
+        None => (
+            client.describe_group(id).await.and_then(existing)?,
+            Keeping::Committed,
+        ),
+    })
+}
+
+/// Adds the partitions without an offset: of its inputs, and of the topics that a group has offsets of, such as a topic got
+/// since.
+async fn add_unread(
+    client: &Client,
+    states: &mut Vec<PartitionState>,
+    inputs: Vec<TopicPartition>,
+) -> Result<(), ClientError> {
+    let read = states.iter().filter(|state| state.committed.is_some());
+    let unread = without_offset(client, read.map(|state| &state.partition).collect(), inputs).await?;
+    let bounds = partitions::bounds(client, &unread).await?;
+    let assigned: BTreeSet<TopicPartition> = states.iter().map(|state| state.partition.clone()).collect();
+    for partition in unread
+        .into_iter()
+        .filter(|partition| !assigned.contains(partition))
+    {
+        states.push(PartitionState::new(partition, None, None));
+    }
+    for state in states {
+        if let Some((start, end)) = bounds.get(&state.partition) {
+            (state.start, state.end) = (Some(*start), Some(*end));
+        }
+    }
+    Ok(())
+}
+
+/// A classic group that does not exist is answered as a dead one.
+pub fn existing(group: GroupDescription) -> Result<GroupDescription, ClientError> {
+    if group.state != "Dead" {
+        return Ok(group);
+    }
+    Err(ClientError::Broker {
+        what: format!("group `{}`", group.id).into(),
+        error: model::ErrorCode::GroupIdNotFound.into(),
+    })
+}
+
+/// How far a group is in a partition, and who reads it.
+#[derive(Clone, Debug)]
+pub struct PartitionState {
+    pub partition: TopicPartition,
+    pub committed: Option<CommittedOffset>,
+    /// The first offset of a partition without a committed one, where its records count as unread.
+    pub start: Option<i64>,
+    /// The end of the partition; `None` where it could not be found out.
+    pub end: Option<i64>,
+    pub member: Option<GroupMember>,
+}
+
+impl PartitionState {
+    fn new(
+        partition: TopicPartition,
+        committed: Option<CommittedOffset>,
+        member: Option<GroupMember>,
+    ) -> Self {
+        PartitionState {
+            partition,
+            committed,
+            start: None,
+            end: None,
+            member,
+        }
+    }
+
+    fn view(&self) -> GroupPartition {
+        GroupPartition {
+            topic: self.partition.topic.to_string(),
+            partition: self.partition.partition,
+            offset: self.offset(),
+            end: self.end,
+            lag: self.lag(),
+            member: self.member.as_ref().map(|member| member.id.clone()),
+            members: None,
+        }
+    }
+
+    /// The offset that is committed.
+    pub fn offset(&self) -> Option<i64> {
+        Some(self.committed.as_ref()?.offset)
+    }
+
+    /// The leader epoch that is committed with it.
+    pub fn leader_epoch(&self) -> Option<i32> {
+        Some(self.committed.as_ref()?.leader_epoch).filter(|epoch| *epoch >= 0)
+    }
+
+    /// How many records are still to be read.
+    pub fn lag(&self) -> Option<i64> {
+        Some(self.end?.saturating_sub(self.offset().or(self.start)?))
+    }
+}
+
+/// The partitions of a group: those of the members with the most first, then those that only have an offset.
+pub async fn partition_states(
+    client: &Client,
+    group: &GroupDescription,
+) -> Result<Vec<PartitionState>, ClientError> {
+    let mut committed = client.committed_offsets(&group.id).await?;
+    let mut members: Vec<&GroupMember> = group.members.iter().collect();
+    members.sort_by_key(|member| std::cmp::Reverse(member.assignment.partitions.len()));
+    let mut states = Vec::new();
+    for member in members {
+        for partition in &member.assignment.partitions {
+            let offset = committed.remove(partition);
+            states.push(PartitionState::new(
+                partition.clone(),
+                offset,
+                Some(member.clone()),
+            ));
+        }
+    }
+    for (partition, offset) in committed {
+        states.push(PartitionState::new(partition, Some(offset), None));
+    }
+    let all: Vec<_> = states.iter().map(|state| state.partition.clone()).collect();
+    let ends = partitions::offsets(client, &all, OffsetSpec::Latest).await?;
+    for state in &mut states {
+        state.end = partitions::offset(&ends, &state.partition);
+    }
+    Ok(states)
+}

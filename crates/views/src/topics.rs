@@ -1,0 +1,284 @@
+//! Topics: their names cheaply, figures for some of them, and all about one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{
+    BrokerError, Client, ClientError, ConfigDetail, ConfigEntry, ConfigResource, OffsetSpec,
+    PartitionDescription, TopicDescription,
+};
+use model::TopicPartition;
+use tokio::time::timeout;
+
+use crate::asking::{MOMENT, about, in_time, kept, refusal};
+use crate::moves::{Disks, Reassignments, copies, reassignments_if_told, serving};
+use crate::partitions::{self, Content, contents};
+use crate::{Partition, Replica, Topic, TopicNames, TopicPage, TopicRow, access, transactions};
+
+/// The most partitions whose producers a page shows, and the most producers.
+const PRODUCERS_MAX: usize = 1000;
+
+/// Partitions per answer when topics are described: the broker's own default.
+pub const PAGE: i32 = 2000;
+
+/// Describes topics, each of which must be there.
+pub async fn describe(
+    client: &Client,
+    names: &[String],
+    page: i32,
+) -> Result<Vec<TopicDescription>, ClientError> {
+    let mut described = Vec::new();
+    // No names at all would mean every topic.
+    if !names.is_empty() {
+        for (name, outcome) in client.describe_topics(names, page).await? {
+            described.push(outcome.map_err(|error| refused(&name, error))?);
+        }
+    }
+    Ok(described)
+}
+
+/// Describes topics that were listed; one that was deleted meanwhile is left out.
+pub async fn still_there(client: &Client, names: &[String]) -> Result<Vec<TopicDescription>, ClientError> {
+    // No names at all would mean every topic.
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let described = client.describe_topics(names, PAGE).await?;
+    Ok(described.into_iter().filter_map(|(_, it)| it.ok()).collect())
+}
+
+/// The settings of topics by the topics' names. Who may not see them sees none.
+pub async fn configs_of(
+    client: &Client,
+    topics: &[TopicDescription],
+) -> Result<BTreeMap<String, Vec<ConfigEntry>>, ClientError> {
+    if topics.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let resources: Vec<ConfigResource> = topics
+        .iter()
+        .map(|topic| ConfigResource::Topic(topic.name.clone()))
+        .collect();
+    let described = client.describe_configs(&resources, ConfigDetail::Values).await?;
+    Ok(described
+        .into_iter()
+        .filter_map(|(name, outcome)| Some((name, outcome.ok()?)))
+        .collect())
+}
+
+/// A broker's refusal of a topic.
+pub fn refused(name: &str, error: BrokerError) -> ClientError {
+    about(format!("topic {name}"), error)
+}
+
+/// The names of all topics, by one request.
+pub async fn names(client: &Client) -> Result<TopicNames, ClientError> {
+    let mut names = TopicNames::default();
+    for topic in client.refresh_all().await?.topics() {
+        let list = if topic.is_internal {
+            &mut names.internal
+        } else {
+            &mut names.topics
+        };
+        list.push(topic.name.to_string());
+    }
+    Ok(names)
+}
+
+/// One topic, which must be there.
+pub(crate) async fn one(client: &Client, name: &str) -> Result<TopicDescription, ClientError> {
+    let found = describe(client, &[name.to_owned()], PAGE).await?.pop();
+    found.ok_or_else(|| refusal(format!("the broker says nothing of topic {name}")))
+}
+
+/// The names of a topic's partitions.
+pub(crate) fn keys(topic: &TopicDescription) -> Vec<TopicPartition> {
+    topic.partitions.iter().map(|it| key(topic, it)).collect()
+}
+
+fn key(topic: &TopicDescription, partition: &PartitionDescription) -> TopicPartition {
+    TopicPartition::new(topic.name.as_str(), partition.index)
+}
+
+/// The figures of those topics that are there.
+pub async fn rows(client: &Client, names: &[String]) -> Result<Vec<TopicRow>, ClientError> {
+    let described = still_there(client, names).await?;
+    // A leader that does not answer costs the figures, not the list.
+    let contents = timeout(MOMENT, contents(client, &described)).await;
+    let contents = contents.ok().and_then(Result::ok).unwrap_or_default();
+    let lacks = |it: &PartitionDescription| it.isr.len() < it.replicas.len();
+    let moving = match described.iter().flat_map(|topic| &topic.partitions).any(lacks) {
+        true => reassignments_if_told(client).await,
+        false => Reassignments::new(),
+    };
+    let row = |topic: &TopicDescription| {
+        let keys = keys(topic);
+        let sum = |figure: fn(&Content) -> Option<i64>| -> Option<i64> {
+            keys.iter().map(|key| figure(contents.get(key)?)).sum()
+        };
+        let all = topic.partitions.iter().zip(&keys);
+        TopicRow {
+            topic: topic.name.clone(),
+            partitions: keys.len(),
+            replication_factor: topic.partitions.first().map_or(0, |it| it.replicas.len()),
+            records: sum(Content::records),
+            bytes: sum(|content| content.bytes),
+            internal: topic.is_internal,
+            under_replicated: all
+                .filter(|(it, key)| it.isr.len() < copies(it, moving.get(key)))
+                .count(),
+            written: sum(|content| content.end),
+            rate: None,
+        }
+    };
+    Ok(described.iter().map(row).collect())
+}
+
+/// The sum of the end offsets of each of these topics whose leaders all tell theirs.
+pub async fn written(client: &Client, names: &[String]) -> Result<BTreeMap<String, i64>, ClientError> {
+    let described = still_there(client, names).await?;
+    let all: Vec<TopicPartition> = described.iter().flat_map(keys).collect();
+    let ends = partitions::offsets(client, &all, OffsetSpec::Latest).await?;
+    let sum = |topic: &TopicDescription| {
+        let sum: Option<i64> = keys(topic).iter().map(|it| partitions::offset(&ends, it)).sum();
+        Some((topic.name.clone(), sum?))
+    };
+    Ok(described.iter().filter_map(sum).collect())
+}
+
+/// Topics with their settings and partitions; each must be there.
+pub async fn details(client: &Client, names: &[String]) -> Result<Vec<Topic>, ClientError> {
+    let described = describe(client, names, PAGE).await?;
+    let configs = configs_of(client, &described).await?;
+    let contents = contents(client, &described).await?;
+    let moving = reassignments_if_told(client).await;
+    Ok(described
+        .iter()
+        .map(|topic| view(topic, &configs, &contents, &moving))
+        .collect())
+}
+
+fn view(
+    topic: &TopicDescription,
+    configs: &BTreeMap<String, Vec<ConfigEntry>>,
+    contents: &BTreeMap<TopicPartition, Content>,
+    moving: &Reassignments,
+) -> Topic {
+    let partition = |it: &PartitionDescription| {
+        let content = contents.get(&key(topic, it)).copied().unwrap_or_default();
+        let its = moving.get(&key(topic, it)).cloned().unwrap_or_default();
+        Partition {
+            partition: it.index,
+            leader: it.leader,
+            replicas: it.replicas.clone(),
+            isr: it.isr.clone(),
+            adding_replicas: its.adding,
+            removing_replicas: its.removing,
+            eligible_leader_replicas: it.eligible_leaders.clone(),
+            last_known_eligible_leader_replicas: it.last_known_eligible_leaders.clone(),
+            offline_replicas: it.offline_replicas.clone(),
+            start: content.start,
+            end: content.end,
+            records: content.records(),
+            bytes: content.bytes,
+        }
+    };
+    let set = configs
+        .get(&topic.name)
+        .into_iter()
+        .flatten()
+        .filter(|it| !it.is_default());
+    Topic {
+        topic: topic.name.clone(),
+        id: topic.id.to_string(),
+        internal: topic.is_internal,
+        settings: set.map(|it| (it.name.clone(), it.value.clone())).collect(),
+        partitions: topic.partitions.iter().map(partition).collect(),
+    }
+}
+
+/// All about one topic.
+pub async fn page(client: &Client, name: &str) -> Result<TopicPage, ClientError> {
+    let described = [one(client, name).await?];
+    let [topic] = &described;
+    let led = topic.partitions.iter().filter(|it| it.leader.is_some());
+    let led: Vec<TopicPartition> = led.take(PRODUCERS_MAX).map(|it| key(topic, it)).collect();
+    let (configs, contents, moving, producers, operations) = tokio::join!(
+        in_time(configs_of(client, &described)),
+        in_time(contents(client, &described)),
+        reassignments_if_told(client),
+        in_time(client.describe_producers(&led, None)),
+        in_time(client.topic_operations(std::slice::from_ref(&topic.name))),
+    );
+    let mut left_out = Vec::new();
+    let configs = configs.and_then(|all| match all.is_empty() {
+        true => Err(refusal(
+            "the topic's settings are denied; they take the right describe-configs",
+        )),
+        false => Ok(all),
+    });
+    let configs = kept(&mut left_out, "settings", configs).unwrap_or_default();
+    let contents = kept(&mut left_out, "offsets", contents).unwrap_or_default();
+    let mut producers = kept(&mut left_out, "producers", producers).unwrap_or_default();
+    producers.sort_by_key(|it| (it.open_from.is_none(), std::cmp::Reverse(it.last_timestamp)));
+    let replicas = in_time(replicas(client, topic, &contents)).await;
+    Ok(TopicPage {
+        topic: view(topic, &configs, &contents, &moving),
+        replicas: kept(&mut left_out, "replicas", replicas).unwrap_or_default(),
+        producers: producers
+            .iter()
+            .take(PRODUCERS_MAX)
+            .map(transactions::producer)
+            .collect(),
+        operations: operations
+            .ok()
+            .and_then(|mut all| all.pop()?.1.ok())
+            .map(|all| access::words(&all)),
+        rate: None,
+        left_out,
+    })
+}
+
+/// Every copy that a broker tells of. One that is in sync has all that is committed; the others are asked how far they are.
+async fn replicas(
+    client: &Client,
+    topic: &TopicDescription,
+    contents: &BTreeMap<TopicPartition, Content>,
+) -> Result<Vec<Replica>, ClientError> {
+    let holding: BTreeSet<i32> = topic
+        .partitions
+        .iter()
+        .flat_map(|it| it.replicas.clone())
+        .collect();
+    let brokers = &holding & &serving(client).await?;
+    let disks = Disks::of(client, &brokers, Some(&keys(topic))).await?;
+    let mut replicas = Vec::new();
+    for broker in brokers {
+        let is_behind =
+            |it: &&PartitionDescription| it.replicas.contains(&broker) && !it.isr.contains(&broker);
+        let start = |key: TopicPartition| Some((key.clone(), contents.get(&key)?.start?));
+        let behind = topic.partitions.iter().filter(is_behind);
+        let behind: BTreeMap<_, _> = behind.filter_map(|it| start(key(topic, it))).collect();
+        let mut reached = BTreeMap::new();
+        if !behind.is_empty() {
+            let asked = timeout(MOMENT, client.fetch_from_replica(broker, &behind, 1)).await;
+            reached = asked.ok().and_then(Result::ok).unwrap_or_default();
+        }
+        for it in &topic.partitions {
+            let key = key(topic, it);
+            let Some((dir, log)) = disks.current(broker, &key) else {
+                continue;
+            };
+            let lag =
+                || Some((contents.get(&key)?.end? - reached.get(&key)?.as_ref().ok()?.high_watermark).max(0));
+            replicas.push(Replica {
+                partition: it.index,
+                broker,
+                log_dir: dir.path.clone(),
+                bytes: log.bytes,
+                lag: if it.isr.contains(&broker) { Some(0) } else { lag() },
+            });
+        }
+    }
+    replicas.sort_by_key(|it| (it.partition, it.broker));
+    Ok(replicas)
+}
