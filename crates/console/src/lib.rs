@@ -1,8 +1,13 @@
 //! The web console: its pages, and the API behind them.
 
+mod api;
 pub mod pages;
 
 use std::sync::Arc;
+
+use axum::Router;
+use registry::Registry;
+use web::Cluster;
 
 /// How a console is set up.
 #[derive(Clone, Default)]
@@ -13,4 +18,9 @@ pub struct Settings {
     pub node: Option<Arc<dyn Fn() -> views::NodeReport + Send + Sync>>,
     /// Where the schema registry is served, for the command lines of plans.
     pub registry_url: Option<String>,
+}
+
+/// The pages and their API. It asks the cluster through its users alone, whom the server signs in.
+pub fn router(settings: Settings, _cluster: Cluster, registry: Registry) -> Router {
+    pages::router().merge(api::router(settings, registry))
 }
