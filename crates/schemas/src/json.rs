@@ -82,19 +82,33 @@ struct References(Definition);
 
 impl Retrieve for References {
     fn retrieve(&self, uri: &Uri<String>) -> Result<Value, Box<dyn Error + Send + Sync>> {
-        // A relative name has been put behind the base of the schema that has it.
-        let is_meant = |name: &str| {
-            let before = uri
-                .as_str()
-                .strip_suffix(name.trim_end_matches('#').trim_start_matches(['.', '/']));
-            before.is_some_and(|before| before.is_empty() || before.ends_with(['/', '.']))
-        };
-        let meant = self.0.needs().into_iter().filter(|import| is_meant(&import.name));
-        let import = meant.max_by_key(|import| import.name.len());
-        let import =
-            import.ok_or("it is not among the references of the schema, and nothing else is fetched")?;
-        Ok(serde_json::from_str(import.definition.text())?)
+        let imports = self.0.needs().into_iter();
+        let text = referred(
+            uri,
+            imports.map(|import| (import.name.as_str(), import.definition.text())),
+        )?;
+        Ok(serde_json::from_str(text)?)
     }
+}
+
+/// The text of that one of the named schemas which a `$ref` means.
+pub(crate) fn referred<'a>(
+    uri: &Uri<String>,
+    imports: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Result<&'a str, &'static str> {
+    // A relative name has been put behind the base of the schema that has it.
+    let is_meant = |name: &str| {
+        let before = uri
+            .as_str()
+            .strip_suffix(name.trim_end_matches('#').trim_start_matches(['.', '/']));
+        before.is_some_and(|before| before.is_empty() || before.ends_with(['/', '.']))
+    };
+    let meant = imports
+        .filter(|(name, _)| is_meant(name))
+        .max_by_key(|(name, _)| name.len());
+    let (_, text) =
+        meant.ok_or("it is not among the references of the schema, and nothing else is fetched")?;
+    Ok(text)
 }
 
 impl<T: JsonSchemaType + Serialize> Encode for JsonSchema<T> {

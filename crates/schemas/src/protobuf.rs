@@ -99,7 +99,7 @@ fn add_file(pool: &mut DescriptorPool, name: Option<&str>, text: &str) -> Result
         .ok_or_else(|| format!("`{name}` is missing"))
 }
 
-fn copy_file(pool: &mut DescriptorPool, file: &FileDescriptor) -> Result<(), String> {
+pub(crate) fn copy_file(pool: &mut DescriptorPool, file: &FileDescriptor) -> Result<(), String> {
     if pool.get_file_by_name(file.name()).is_some() {
         return Ok(());
     }
@@ -156,7 +156,7 @@ fn define(file: &FileDescriptor, known: &mut HashMap<String, Definition>) -> Res
 
 /// Takes out the names for JSON that the compiler derived. The descriptors of Java and Python have none, and a registry
 /// would take the same file with them for another.
-fn forget_json_names(part: &mut DynamicMessage) {
+pub(crate) fn forget_json_names(part: &mut DynamicMessage) {
     let text = |field| Some(part.get_field_by_name(field)?.as_str()?.to_owned());
     if let (Some(name), Some(json_name)) = (text("name"), text("json_name")) {
         let mut words = name.split('_');
@@ -180,7 +180,7 @@ fn forget_json_names(part: &mut DynamicMessage) {
 }
 
 /// Their number, then the place of each enclosing message and of this one. The first of a file is a single zero.
-fn indexes_of(message: &MessageDescriptor) -> Vec<u8> {
+pub(crate) fn indexes_of(message: &MessageDescriptor) -> Vec<u8> {
     // The path has the number of a field before each index.
     let indexes: Vec<i32> = message.path().iter().skip(1).step_by(2).copied().collect();
     if indexes == [0] {

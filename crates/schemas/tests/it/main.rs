@@ -3,6 +3,8 @@
 
 mod asking;
 mod confluent;
+#[cfg(feature = "dynamic")]
+mod dynamic;
 mod formats;
 mod server;
 

@@ -1,0 +1,283 @@
+//! JSON with a schema. A validator cannot be stopped, so the most that it could do with a value is counted before it runs.
+
+use std::error::Error;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use jsonschema::{Draft, PatternOptions, Registry, Retrieve, Uri, Validator};
+use serde_json::{Map, Value};
+
+use super::{Budget, MEMBER_BYTES, OBJECT_BYTES, Resolved, TEXT_BYTES_MAX, VALUE_BYTES};
+
+const BASE: &str = "json-schema:///";
+/// About a second of a validator's work, and how deep it may recurse.
+const STEPS_MAX: usize = 10_000_000;
+const RECURSION_MAX: usize = 400;
+/// What all patterns of a schema share once they are compiled.
+const PATTERN_BYTES_MAX: usize = 32 << 20;
+
+pub(super) struct Rules {
+    resolved: Arc<Resolved>,
+    root: Value,
+    /// Made when it is first needed: reading does without.
+    compiled: OnceLock<Result<Compiled, String>>,
+}
+
+struct Compiled {
+    draft: Draft,
+    registry: Registry<'static>,
+    validator: Validator,
+}
+
+/// With the bytes that it gave so far: any number of URLs may mean the same import.
+struct Imports(Arc<Resolved>, AtomicUsize);
+
+impl Retrieve for Imports {
+    fn retrieve(&self, uri: &Uri<String>) -> Result<Value, Box<dyn Error + Send + Sync>> {
+        let imports = self
+            .0
+            .imports
+            .iter()
+            .map(|(name, text)| (name.as_str(), text.as_str()));
+        let text = crate::json::referred(uri, imports)?;
+        // A pattern is compiled anew under each URL, beyond the share that it was given.
+        let bytes = text.len() + 1000;
+        let once: usize = self.0.imports.iter().map(|(_, text)| text.len() + 1000).sum();
+        if self.1.fetch_add(bytes, Ordering::Relaxed) + bytes > (4 * once).min(2 * TEXT_BYTES_MAX) {
+            return Err("the references of the schema are meant by too many URLs".into());
+        }
+        Ok(decode(text.as_bytes())?)
+    }
+}
+
+pub(super) fn decode(bytes: &[u8]) -> Result<Value, String> {
+    let (mut cost, mut is_quoted, mut is_escaped) = (bytes.len(), false, false);
+    for byte in bytes {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = true,
+            b'"' => is_quoted = !is_quoted,
+            _ if is_quoted => {}
+            b'{' => cost += OBJECT_BYTES,
+            b':' | b'[' => cost += MEMBER_BYTES - VALUE_BYTES,
+            b',' => cost += VALUE_BYTES,
+            _ => {}
+        }
+    }
+    Budget(Budget::MOST).spend(cost)?;
+    serde_json::from_slice(bytes).map_err(|error| format!("it is not JSON: {error}"))
+}
+
+impl Rules {
+    pub(super) fn new(resolved: &Resolved) -> Result<Rules, String> {
+        Ok(Rules {
+            root: decode(resolved.text.as_bytes())?,
+            resolved: Arc::new(resolved.clone()),
+            compiled: OnceLock::new(),
+        })
+    }
+
+    fn compile(&self) -> Result<Compiled, Box<dyn Error>> {
+        let imports = || Imports(self.resolved.clone(), AtomicUsize::new(0));
+        let draft = Draft::Draft7.detect(&self.root);
+        let registry = Registry::new().retriever(imports()).draft(draft);
+        let registry = registry.add(BASE, self.root.clone())?.prepare()?;
+        let texts = self
+            .resolved
+            .imports
+            .iter()
+            .map(|(_, text)| text)
+            .chain([&self.resolved.text]);
+        let mut patterns = 1;
+        for text in texts {
+            patterns += count_patterns(&decode(text.as_bytes())?);
+        }
+        let share = (PATTERN_BYTES_MAX / patterns).min(1 << 20);
+        let patterns = PatternOptions::fancy_regex().backtrack_limit(20_000);
+        let options = jsonschema::options().with_retriever(imports()).with_draft(draft);
+        let options = options.with_pattern_options(patterns.size_limit(share).dfa_size_limit(share));
+        let validator = options.build(&self.root).map_err(|error| error.to_string())?;
+        Ok(Compiled {
+            draft,
+            registry,
+            validator,
+        })
+    }
+
+    pub(super) fn encode(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
+        let compiled = self
+            .compiled
+            .get_or_init(|| self.compile().map_err(|error| error.to_string()));
+        let compiled = compiled
+            .as_ref()
+            .map_err(|error| format!("its schema cannot be used: {error}"))?;
+        let steps = compiled
+            .steps(value)
+            .map_err(|error| format!("it cannot be validated: {error}"))?;
+        serde_json::to_writer(&mut *out, value).map_err(|error| error.to_string())?;
+        if compiled.validator.is_valid(value) {
+            return Ok(());
+        }
+        // An explanation may hold a copy of the value for each step.
+        let is_affordable = steps.saturating_mul(out.len()) < Budget::MOST / 4 && steps < 100_000;
+        Err(match is_affordable.then(|| compiled.validator.validate(value)) {
+            Some(Err(error)) => format!(
+                "it breaks its schema at `{}`: {}",
+                error.instance_path(),
+                error.masked()
+            ),
+            _ => "it breaks its schema; a smaller value is told where".to_owned(),
+        })
+    }
+}
+
+fn count_patterns(schema: &Value) -> usize {
+    match schema {
+        Value::Array(items) => items.iter().map(count_patterns).sum(),
+        Value::Object(members) => {
+            let own = usize::from(members.contains_key("pattern"))
+                + schema["patternProperties"].as_object().map_or(0, Map::len);
+            own + members.values().map(count_patterns).sum::<usize>()
+        }
+        _ => 0,
+    }
+}
+
+impl Compiled {
+    /// The steps that validation takes if it tries every branch.
+    fn steps(&self, value: &Value) -> Result<usize, Box<dyn Error>> {
+        let root = self
+            .registry
+            .resolver(jsonschema::uri::from_str(BASE)?)
+            .lookup("#")?;
+        let (schema, resolver, _) = root.into_inner();
+        let resolver = resolver.in_subresource(self.draft.create_resource_ref(schema))?;
+        // The name of a member stands in for all of them: `propertyNames` is applied to it as often as they weigh.
+        let name = Value::from("name");
+        let (mut open, mut steps) = (vec![(schema, value, resolver, self.draft, 0, 1_usize)], 0_usize);
+        while let Some((schema, value, resolver, draft, depth, mut times)) = open.pop() {
+            let Some(keywords) = schema.as_object() else {
+                continue;
+            };
+            if keywords.contains_key("unevaluatedProperties") || keywords.contains_key("unevaluatedItems") {
+                // What was evaluated is found out by validating again.
+                times = times.saturating_mul(3);
+            }
+            let mut own = 1;
+            for (keyword, argument) in keywords {
+                own += cost(keyword, argument, value);
+                let target = match (keyword.as_str(), argument.as_str()) {
+                    ("$ref", Some(to)) if !to.is_empty() => Some(resolver.lookup(to)?),
+                    ("$dynamicRef", Some(to)) => Some(resolver.lookup_dynamic_ref(to)?),
+                    ("$recursiveRef", Some(_)) => Some(resolver.lookup_recursive_ref()?),
+                    _ => None,
+                };
+                if let Some((target, resolver, draft)) = target.map(|target| target.into_inner()) {
+                    open.push((target, value, resolver, draft, depth + 1, times));
+                }
+                let mut applied = applied(keyword, argument, keywords, value);
+                let mut times = times;
+                if let ("propertyNames", Some(members)) = (keyword.as_str(), value.as_object()) {
+                    applied.push((argument, &name));
+                    times = times.saturating_mul(
+                        members
+                            .keys()
+                            .map(|name| 1 + name.len() / 4)
+                            .sum::<usize>()
+                            .max(1),
+                    );
+                }
+                own += applied.len();
+                for (schema, value) in applied {
+                    let draft = draft.detect(schema);
+                    let resolver = resolver.in_subresource(draft.create_resource_ref(schema))?;
+                    open.push((schema, value, resolver, draft, depth + 1, times));
+                }
+            }
+            steps = steps.saturating_add(own.saturating_mul(times));
+            if steps > STEPS_MAX || depth > RECURSION_MAX || open.len() > 1_000_000 {
+                return Err("its schema branches or refers too much for a value of this size".into());
+            }
+        }
+        Ok(steps)
+    }
+}
+
+/// The steps of a keyword itself.
+fn cost(keyword: &str, argument: &Value, value: &Value) -> usize {
+    let names = || {
+        value
+            .as_object()
+            .into_iter()
+            .flat_map(Map::keys)
+            .map(|name| 1 + name.len() / 8)
+            .sum::<usize>()
+    };
+    match keyword {
+        "$ref" | "$dynamicRef" | "$recursiveRef" | "$id" | "id" => 10 + weight(argument),
+        "enum" | "const" | "required" | "dependentRequired" => weight(argument),
+        "uniqueItems" => weight(value),
+        "pattern" | "format" | "minLength" | "maxLength" | "contentEncoding" | "contentMediaType" => {
+            1 + value.as_str().map_or(0, str::len) / 2
+        }
+        "patternProperties" => names()
+            .saturating_mul(argument.as_object().map_or(0, Map::len))
+            .min(STEPS_MAX),
+        "properties" | "additionalProperties" => names(),
+        "dependencies" | "dependentSchemas" => weight(argument),
+        _ => 1,
+    }
+}
+
+fn weight(value: &Value) -> usize {
+    1 + match value {
+        Value::String(text) => text.len() / 32,
+        Value::Array(items) => items.iter().map(weight).sum(),
+        Value::Object(members) => members.values().map(weight).sum(),
+        _ => 0,
+    }
+}
+
+/// The schemas that a keyword may apply, each with the value that it is applied to.
+fn applied<'s, 'v>(
+    keyword: &str,
+    argument: &'s Value,
+    beside: &Map<String, Value>,
+    value: &'v Value,
+) -> Vec<(&'s Value, &'v Value)> {
+    let members = value.as_object().into_iter().flatten();
+    let items = value.as_array().into_iter().flatten();
+    match (keyword, argument) {
+        ("allOf" | "anyOf" | "oneOf", Value::Array(all)) => {
+            all.iter().map(|schema| (schema, value)).collect()
+        }
+        ("not" | "if" | "then" | "else", _) => vec![(argument, value)],
+        ("dependencies" | "dependentSchemas", Value::Object(all)) => {
+            let present = all.iter().filter(|(name, _)| value.get(name).is_some());
+            present.map(|(_, schema)| (schema, value)).collect()
+        }
+        ("properties", Value::Object(all)) => members
+            .filter_map(|(name, member)| Some((all.get(name)?, member)))
+            .collect(),
+        ("patternProperties", Value::Object(all)) => {
+            let pairs = members.flat_map(|(_, member)| all.values().map(move |schema| (schema, member)));
+            pairs.take(1_000_001).collect()
+        }
+        ("additionalProperties" | "unevaluatedProperties", _) => {
+            let is_other = |name: &str| {
+                beside
+                    .get("properties")
+                    .is_none_or(|known| known.get(name).is_none())
+            };
+            members
+                .filter(|(name, _)| is_other(name))
+                .map(|(_, member)| (argument, member))
+                .collect()
+        }
+        ("items" | "prefixItems", Value::Array(all)) => all.iter().zip(items).collect(),
+        ("items" | "additionalItems" | "unevaluatedItems" | "contains", _) => {
+            items.map(|item| (argument, item)).collect()
+        }
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,99 @@
+//! The words of a `.proto` text, and what they must keep to before a parser that recurses and copies sees them.
+
+use crate::dynamic::NAME_BYTES_MAX;
+
+pub(super) const NESTING_MAX: usize = 32;
+const TOKENS_MAX: usize = 200_000;
+
+/// The words, numbers, quoted strings and signs of Protobuf's text, without its comments. A dot is part of a word.
+pub fn proto_tokens(text: &str) -> Result<Vec<&str>, String> {
+    let (mut tokens, mut rest) = (Vec::new(), text.trim_start_matches('\u{feff}').trim_start());
+    while let Some(first) = rest.chars().next() {
+        let is_word = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.');
+        let (length, is_token) = match first {
+            _ if first == '#' || rest.starts_with("//") => (rest.find('\n').unwrap_or(rest.len()), false),
+            _ if rest.starts_with("/*") => (rest[2..].find("*/").ok_or("a comment has no end")? + 4, false),
+            '"' | '\'' => (
+                quoted(rest.as_bytes()).ok_or("a string does not end in its line")?,
+                true,
+            ),
+            _ if is_word(first) => (rest.find(|letter| !is_word(letter)).unwrap_or(rest.len()), true),
+            _ => (first.len_utf8(), true),
+        };
+        tokens.extend(is_token.then_some(&rest[..length]));
+        if tokens.len() > TOKENS_MAX {
+            return Err(format!("a file has more than {TOKENS_MAX} words and signs"));
+        }
+        rest = rest[length..].trim_start();
+    }
+    Ok(tokens)
+}
+
+fn quoted(bytes: &[u8]) -> Option<usize> {
+    let mut is_escaped = false;
+    for (index, byte) in bytes.iter().enumerate().skip(1) {
+        match byte {
+            b'\n' | 0 => return None,
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = true,
+            _ if *byte == bytes[0] => return Some(index + 1),
+            _ => {}
+        }
+    }
+    None
+}
+
+/// The text with its comments blanked, so that the parser cannot take for code what was taken for a comment here.
+pub(super) fn screened(text: &str) -> Result<String, String> {
+    let tokens = proto_tokens(text)?;
+    let (mut blanked, mut depth, mut copied) = (String::with_capacity(text.len()), 0_usize, 0_usize);
+    for (index, token) in tokens.iter().enumerate() {
+        let start = token.as_ptr().addr() - text.as_ptr().addr();
+        blanked.extend(
+            text[blanked.len()..start]
+                .bytes()
+                .map(|byte| if byte == b'\n' { '\n' } else { ' ' }),
+        );
+        blanked.push_str(token);
+        match *token {
+            "{" => depth += 1,
+            "}" => depth = depth.saturating_sub(1),
+            "extensions" => copied = copied.saturating_add(copied_options(&tokens[index + 1..])),
+            // The parser copies this name for each field.
+            _ if token.split('.').next() == Some("extend") => {
+                let is_word = |word: &&&str| {
+                    word.starts_with(|first: char| first.is_alphabetic() || "._".contains(first))
+                };
+                let name = tokens[index..].iter().take_while(is_word).map(|word| word.len());
+                if name.sum::<usize>() > NAME_BYTES_MAX {
+                    return Err(format!("a name is longer than {NAME_BYTES_MAX} bytes"));
+                }
+            }
+            _ => {}
+        }
+        if depth > NESTING_MAX {
+            return Err(format!("the schema nests deeper than {NESTING_MAX}"));
+        }
+        if copied > 1 << 20 {
+            return Err("the schema has too many ranges of extensions that share their options".to_owned());
+        }
+    }
+    Ok(blanked)
+}
+
+/// About the bytes that the parser copies after `extensions`: the options for each further range.
+fn copied_options(tokens: &[&str]) -> usize {
+    let is_range =
+        |token: &&&str| matches!(**token, "," | "to" | "max" | "-") || token.as_bytes()[0].is_ascii_digit();
+    let (ranges, rest) = tokens.split_at(tokens.iter().take_while(is_range).count());
+    let further = ranges.iter().filter(|token| **token == ",").count();
+    if further == 0 || rest.first() != Some(&"[") {
+        return 0;
+    }
+    let mut depth = 0;
+    let options = rest.iter().take_while(|token| {
+        depth += i32::from(**token == "{") - i32::from(**token == "}");
+        depth > 0 || **token != ";"
+    });
+    further.saturating_mul(options.map(|token| 100 + 30 * token.len()).sum())
+}
