@@ -13,6 +13,8 @@ const BASE: &str = "json-schema:///";
 /// About a second of a validator's work, and how deep it may recurse.
 const STEPS_MAX: usize = 10_000_000;
 const RECURSION_MAX: usize = 400;
+/// Finding out why a value is invalid may copy it at each step: so many values in all.
+const COPIES_MAX: usize = 1_000_000;
 /// What all patterns of a schema share once they are compiled.
 const PATTERN_BYTES_MAX: usize = 32 << 20;
 
@@ -111,23 +113,23 @@ impl Rules {
         let compiled = compiled
             .as_ref()
             .map_err(|error| format!("its schema cannot be used: {error}"))?;
-        let steps = compiled
-            .steps(value)
+        let copies = compiled
+            .foresee(value)
             .map_err(|error| format!("it cannot be validated: {error}"))?;
         serde_json::to_writer(&mut *out, value).map_err(|error| error.to_string())?;
         if compiled.validator.is_valid(value) {
             return Ok(());
         }
-        // An explanation may hold a copy of the value for each step.
-        let is_affordable = steps.saturating_mul(out.len()) < Budget::MOST / 4 && steps < 100_000;
-        Err(match is_affordable.then(|| compiled.validator.validate(value)) {
-            Some(Err(error)) => format!(
-                "it breaks its schema at `{}`: {}",
-                error.instance_path(),
-                error.masked()
-            ),
-            _ => "it breaks its schema; a smaller value is told where".to_owned(),
-        })
+        Err(
+            match (copies < COPIES_MAX).then(|| compiled.validator.validate(value)) {
+                Some(Err(error)) => format!(
+                    "it breaks its schema at `{}`: {}",
+                    error.instance_path(),
+                    error.masked()
+                ),
+                _ => "it breaks its schema; a smaller value is told where".to_owned(),
+            },
+        )
     }
 }
 
@@ -144,8 +146,8 @@ fn count_patterns(schema: &Value) -> usize {
 }
 
 impl Compiled {
-    /// The steps that validation takes if it tries every branch.
-    fn steps(&self, value: &Value) -> Result<usize, Box<dyn Error>> {
+    /// Fails if validation takes too many steps when it tries every branch. Gives what an explanation may copy.
+    fn foresee(&self, value: &Value) -> Result<usize, Box<dyn Error>> {
         let root = self
             .registry
             .resolver(jsonschema::uri::from_str(BASE)?)
@@ -155,6 +157,7 @@ impl Compiled {
         // The name of a member stands in for all of them: `propertyNames` is applied to it as often as they weigh.
         let name = Value::from("name");
         let (mut open, mut steps) = (vec![(schema, value, resolver, self.draft, 0, 1_usize)], 0_usize);
+        let mut copies = 0_usize;
         while let Some((schema, value, resolver, draft, depth, mut times)) = open.pop() {
             let Some(keywords) = schema.as_object() else {
                 continue;
@@ -195,11 +198,14 @@ impl Compiled {
                 }
             }
             steps = steps.saturating_add(own.saturating_mul(times));
+            if copies < COPIES_MAX {
+                copies = copies.saturating_add(own.saturating_mul(2 + weight(value)));
+            }
             if steps > STEPS_MAX || depth > RECURSION_MAX || open.len() > 1_000_000 {
                 return Err("its schema branches or refers too much for a value of this size".into());
             }
         }
-        Ok(steps)
+        Ok(copies)
     }
 }
 
@@ -233,7 +239,10 @@ fn weight(value: &Value) -> usize {
     1 + match value {
         Value::String(text) => text.len() / 32,
         Value::Array(items) => items.iter().map(weight).sum(),
-        Value::Object(members) => members.values().map(weight).sum(),
+        Value::Object(members) => members
+            .iter()
+            .map(|(name, member)| name.len() / 32 + weight(member))
+            .sum(),
         _ => 0,
     }
 }

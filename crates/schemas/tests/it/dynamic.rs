@@ -87,7 +87,7 @@ fn what_confluents_serializers_wrote_is_read_and_written_again() {
             json!({"paidBy": "ada", "total": {"inCents": "250"}, "at": "1970-01-01T00:00:07Z"}),
         ),
         ("shelf", &bill, json!({"stock": {"tea": 4}})),
-        ("row", &bill, json!({"height": 9})),
+        ("row", &bill, json!({"h": 9})),
         ("person", &person, json!({"age": 36, "city": "Rome"})),
     ] {
         let bytes = STANDARD.decode(vectors[name]["bytes"].as_str().unwrap()).unwrap();
@@ -120,97 +120,28 @@ fn each_type_of_avro_has_both_styles_and_comes_back_the_same() {
         record("a.A", &[("x", json!("int"))]),
         record("a.B", &[("y", json!("int"))])
     ]);
+    #[rustfmt::skip]
     let cases: Vec<(Value, &[u8], Value, Value)> = vec![
         (json!(["null", "string"]), b"\0", json!(null), json!(null)),
-        (
-            json!(["null", "string"]),
-            b"\x02\x02a",
-            json!("a"),
-            json!({"string": "a"}),
-        ),
-        (
-            json!(["double", "long"]),
-            b"\x02\x0a",
-            json!(5),
-            json!({"long": 5}),
-        ),
-        (
-            json!(["long", "string"]),
-            b"\x02\x025",
-            json!("5"),
-            json!({"string": "5"}),
-        ),
+        (json!(["null", "string"]), b"\x02\x02a", json!("a"), json!({"string": "a"})),
+        (json!(["double", "long"]), b"\x02\x0a", json!(5), json!({"long": 5})),
+        (json!(["long", "string"]), b"\x02\x025", json!("5"), json!({"string": "5"})),
         (two, b"\x02\x02", json!({"y": 1}), json!({"a.B": {"y": 1}})),
         (json!("float"), b"\xcd\xcc\xcc\x3d", json!(0.1), json!(0.1)),
-        (
-            json!("float"),
-            b"\0\0\x80\xff",
-            json!("-Infinity"),
-            json!("-Infinity"),
-        ),
-        (
-            json!(["bytes"]),
-            b"\0\x02\xff",
-            json!("/w=="),
-            json!({"bytes": "ÿ"}),
-        ),
-        (
-            json!([decimal]),
-            b"\0\x04\0\x80",
-            json!("1.28"),
-            json!({"bytes": "\0\u{80}"}),
-        ),
-        (
-            json!([decimal]),
-            b"\0\x02\x80",
-            json!("-1.28"),
-            json!({"bytes": "\u{80}"}),
-        ),
-        (
-            json!([decimal]),
-            b"\0\x02\0",
-            json!("0.00"),
-            json!({"bytes": "\0"}),
-        ),
+        (json!("float"), b"\0\0\x80\xff", json!("-Infinity"), json!("-Infinity")),
+        (json!(["bytes"]), b"\0\x02\xff", json!("/w=="), json!({"bytes": "ÿ"})),
+        (json!([decimal]), b"\0\x04\0\x80", json!("1.28"), json!({"bytes": "\0\u{80}"})),
+        (json!([decimal]), b"\0\x02\x80", json!("-1.28"), json!({"bytes": "\u{80}"})),
+        (json!([decimal]), b"\0\x02\0", json!("0.00"), json!({"bytes": "\0"})),
         (fixed(3, "decimal"), b"\xff\xff\xfb", json!("-0.05"), json!("ÿÿû")),
-        (
-            fixed(16, "uuid"),
-            b"aaaabbccddeeeeee",
-            json!("61616161-6262-6363-6464-656565656565"),
-            json!("aaaabbccddeeeeee"),
-        ),
-        (
-            fixed(12, "duration"),
-            b"a\0\0\0b\0\0\0c\0\0\0",
-            json!({"months": 97, "days": 98, "milliseconds": 99}),
-            json!("a\0\0\0b\0\0\0c\0\0\0"),
-        ),
+        (fixed(16, "uuid"), b"aaaabbccddeeeeee", json!("61616161-6262-6363-6464-656565656565"), json!("aaaabbccddeeeeee")),
+        (fixed(12, "duration"), b"a\0\0\0b\0\0\0c\0\0\0", json!({"months": 97, "days": 98, "milliseconds": 99}), json!("a\0\0\0b\0\0\0c\0\0\0")),
         (logical("int", "date"), b"\x01", json!("1969-12-31"), json!(-1)),
-        (
-            logical("int", "time-millis"),
-            b"\x02",
-            json!("00:00:00.001"),
-            json!(1),
-        ),
+        (logical("int", "time-millis"), b"\x02", json!("00:00:00.001"), json!(1)),
         (logical("int", "time-millis"), b"\x01", json!(-1), json!(-1)),
-        (
-            logical("long", "timestamp-micros"),
-            b"\x01",
-            json!("1969-12-31T23:59:59.999999Z"),
-            json!(-1),
-        ),
-        (
-            logical("long", "local-timestamp-nanos"),
-            b"\x02",
-            json!("1970-01-01T00:00:00.000000001"),
-            json!(1),
-        ),
-        (
-            logical("long", "timestamp-millis"),
-            b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",
-            json!(i64::MIN),
-            json!(i64::MIN),
-        ),
+        (logical("long", "timestamp-micros"), b"\x01", json!("1969-12-31T23:59:59.999999Z"), json!(-1)),
+        (logical("long", "local-timestamp-nanos"), b"\x02", json!("1970-01-01T00:00:00.000000001"), json!(1)),
+        (logical("long", "timestamp-millis"), b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", json!(i64::MIN), json!(i64::MIN)),
     ];
     for (schema, bytes, plain, wrapped) in cases {
         let codec = avro(&schema);
@@ -428,6 +359,9 @@ fn no_protobuf_record_or_schema_unfolds_without_bound() {
     let codec = proto(&text).unwrap();
     let read = |bytes: &[u8]| codec.decode(&[&[0], bytes].concat(), Style::Plain);
     refused(read(&b"\x0a\0".repeat(10_000)), "unfolds");
+    let codec = proto(&text.replace(&wide, "")).unwrap();
+    let read = |bytes: &[u8]| codec.decode(&[&[0], bytes].concat(), Style::Plain);
+    read(&(0..60).fold(Vec::new(), |inner, _| sized(1, &inner))).unwrap();
     refused(
         read(&(0..2000).fold(Vec::new(), |inner, _| sized(1, &inner))),
         "deeper",
@@ -449,6 +383,9 @@ fn json_is_validated_within_bounds_and_nothing_is_fetched() {
         br#"{"kids":[{"n":"a"}]}"#
     );
     refused(write(&tree, &json!({"kids": [{"n": "b"}]})), "`/kids/0/n`");
+    let mut kids = vec![json!({"n": "a"}); 2000];
+    kids.push(json!({"n": "b"}));
+    refused(write(&tree, &json!({"kids": kids})), "`/kids/2000/n`");
     let modern = json!({"$schema": "https://json-schema.org/draft/2020-12/schema", "prefixItems": [{"$ref": "#n"}],
         "unevaluatedItems": false, "$defs": {"n": {"$anchor": "n", "type": "integer"}}});
     write(&rules(&modern), &json!([1])).unwrap();

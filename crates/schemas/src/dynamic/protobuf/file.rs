@@ -31,7 +31,7 @@ const DEFINITION_BYTES: usize = 1000;
 #[derive(Debug)]
 pub struct ProtoFile {
     /// As it was written. Of a text, the options are uninterpreted, and the entries of `map<..>` come after the other nested
-    /// messages, as Java's serializers count them.
+    /// messages, as Java's serializers count them. An option that is a list has the aggregate value `= [..]`.
     pub written: FileDescriptorProto,
     /// The same with its types resolved, and with no options but those that change the bytes of a message.
     pub linked: FileDescriptor,
@@ -105,7 +105,8 @@ fn parse(name: &str, text: &str) -> Result<(FileDescriptorProto, Option<Vec<u8>>
         file.source_code_info = None;
         return Ok((file, Some(bytes)));
     }
-    let mut file = protox_parse::parse(name, &screened(text)?).map_err(|error| {
+    let text = screened(text)?;
+    let mut file = protox_parse::parse(name, &text).map_err(|error| {
         let before = text.bytes().take(error.span().map_or(0, |span| span.start));
         format!(
             "line {}: {error}",

@@ -43,18 +43,36 @@ fn quoted(bytes: &[u8]) -> Option<usize> {
     None
 }
 
-/// The text with its comments blanked, so that the parser cannot take for code what was taken for a comment here.
-pub(super) fn screened(text: &str) -> Result<String, String> {
-    let tokens = proto_tokens(text)?;
-    let (mut blanked, mut depth, mut copied) = (String::with_capacity(text.len()), 0_usize, 0_usize);
-    for (index, token) in tokens.iter().enumerate() {
+/// The text with its comments blanked, so that the parser cannot take for code what was taken for a comment here. A list as
+/// the value of an option, which only Confluent's parser knows, is passed through as `{= [..]}`.
+fn blanked(text: &str) -> Result<String, String> {
+    let (mut blanked, mut end, mut last, mut lists) = (String::with_capacity(text.len()), 0, "", 0);
+    for token in proto_tokens(text)? {
         let start = token.as_ptr().addr() - text.as_ptr().addr();
         blanked.extend(
-            text[blanked.len()..start]
+            text[end..start]
                 .bytes()
                 .map(|byte| if byte == b'\n' { '\n' } else { ' ' }),
         );
-        blanked.push_str(token);
+        let (written, open) = match (token, lists) {
+            ("[", 0) if last == "=" => ("{=[", 1),
+            ("]", 1) => ("]}", 0),
+            ("[", 1..) => (token, lists + 1),
+            ("]", 2..) => (token, lists - 1),
+            _ => (token, lists),
+        };
+        blanked.push_str(written);
+        (end, last, lists) = (start + token.len(), token, open);
+    }
+    Ok(blanked)
+}
+
+/// The text as the parser may be given it, line for line.
+pub(super) fn screened(text: &str) -> Result<String, String> {
+    let blanked = blanked(text)?;
+    let tokens = proto_tokens(&blanked)?;
+    let (mut depth, mut copied) = (0_usize, 0_usize);
+    for (index, token) in tokens.iter().enumerate() {
         match *token {
             "{" => depth += 1,
             "}" => depth = depth.saturating_sub(1),
