@@ -163,6 +163,13 @@ impl Call<'_> {
         path: &str,
         body: Option<Value>,
     ) -> Result<T, RegistryError> {
+        // Without its subject a path means another thing, such as the setting of the whole registry.
+        let bare = path.split('?').next().unwrap_or_default();
+        if bare.contains("//") || bare.ends_with('/') {
+            return Err(RegistryError::Schema(
+                "the name of a subject cannot be empty".to_owned(),
+            ));
+        }
         let body = &body.map(|body| body.to_string()).unwrap_or_default();
         let request = Request { method, path, body };
         let answer = match self.backend {

@@ -1,6 +1,7 @@
 //! Avro: a type of serde's with its schema, or any value with the schema that it was written in.
 
 mod resolution;
+mod weight;
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -71,6 +72,7 @@ impl Parsed for Whole {
     const TYPE: SchemaType = SchemaType::Avro;
 
     fn parse(definition: Definition) -> Result<Whole, String> {
+        weight::check(&definition)?;
         let texts = definition
             .needs()
             .into_iter()

@@ -20,11 +20,15 @@ const REFUSAL_KEPT: Duration = Duration::from_secs(10);
 const OUTAGE_KEPT: Duration = Duration::from_secs(1);
 /// An answer has to outlive the way back to who waited for it.
 const CAPACITY_MIN: usize = 16;
+/// The texts of the schemas that one cache keeps, unless it has no more than `CAPACITY_MIN`.
+const BYTES_MAX: usize = 64 << 20;
 
 /// A map that forgets its oldest entry, so that a look changes nothing.
 pub(crate) struct Bounded<K, V> {
-    entries: HashMap<K, V>,
+    /// Each with its bytes.
+    entries: HashMap<K, (V, usize)>,
     order: VecDeque<K>,
+    bytes: usize,
 }
 
 impl<K, V> Default for Bounded<K, V> {
@@ -32,6 +36,7 @@ impl<K, V> Default for Bounded<K, V> {
         Bounded {
             entries: HashMap::new(),
             order: VecDeque::new(),
+            bytes: 0,
         }
     }
 }
@@ -41,17 +46,23 @@ impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.entries.get(key)
+        self.entries.get(key).map(|(value, _)| value)
     }
 
     pub(crate) fn insert(&mut self, key: K, value: V, capacity: usize) {
-        if self.entries.insert(key.clone(), value).is_none() {
-            self.order.push_back(key);
+        self.insert_weighed(key, value, 0, capacity);
+    }
+
+    fn insert_weighed(&mut self, key: K, value: V, bytes: usize, capacity: usize) {
+        self.bytes += bytes;
+        match self.entries.insert(key.clone(), (value, bytes)) {
+            Some((_, replaced)) => self.bytes -= replaced,
+            None => self.order.push_back(key),
         }
-        if self.order.len() > capacity
+        while (self.order.len() > capacity || self.bytes > BYTES_MAX && self.order.len() > CAPACITY_MIN)
             && let Some(oldest) = self.order.pop_front()
         {
-            self.entries.remove(&oldest);
+            self.bytes -= self.entries.remove(&oldest).map_or(0, |(_, bytes)| bytes);
         }
     }
 }
@@ -105,13 +116,13 @@ where
     }
 
     /// Has something fetched that was missing, unless that is under way or has failed lately. It is fetched and kept
-    /// whether or not anybody goes on waiting.
+    /// whether or not anybody goes on waiting. `work` also gives the bytes of the schemas that it holds.
     pub(crate) fn fetch(
         &self,
         registry: &Registry,
         key: K,
         keep: Option<Duration>,
-        work: impl FnOnce(&Call<'_>) -> Result<V, RegistryError> + Send + 'static,
+        work: impl FnOnce(&Call<'_>) -> Result<(V, usize), RegistryError> + Send + 'static,
     ) -> Result<V, SerdeError> {
         let mut state = self.0.write();
         if let Some(value) = state.fresh(&key) {
@@ -135,9 +146,11 @@ where
         registry.submit(work, move |outcome| {
             let (mut state, now) = (shared.write(), Instant::now());
             state.asked.remove(&asked);
-            let outcome = outcome.map(|value| {
+            let outcome = outcome.map(|(value, bytes)| {
                 let stale = keep.and_then(|keep| now.checked_add(keep.max(OUTAGE_KEPT)));
-                state.known.insert(asked.clone(), (value, stale), capacity);
+                state
+                    .known
+                    .insert_weighed(asked.clone(), (value, stale), bytes, capacity);
             });
             if let Err(error) = &outcome {
                 let kept = if error.is_lasting() {
@@ -182,5 +195,14 @@ mod tests {
             map.insert(key, (), 3);
         }
         assert_eq!((map.entries.len(), map.order), (3, [2, 3, 4].into()));
+    }
+
+    #[test]
+    fn large_entries_fill_a_map_sooner() {
+        let mut map = Bounded::default();
+        for key in 0..200 {
+            map.insert_weighed(key / 2, (), 2 << 20, 1000);
+        }
+        assert_eq!((map.entries.len(), map.bytes), (32, BYTES_MAX));
     }
 }

@@ -91,7 +91,8 @@ pub(super) struct Walk<'a> {
     versions: HashMap<(String, u128), i32>,
     fetched: HashMap<(String, i32), Definition>,
     count: usize,
-    bytes: usize,
+    /// Of all that was resolved.
+    pub(super) bytes: usize,
 }
 
 impl<'a> Walk<'a> {

@@ -95,7 +95,7 @@ pub(crate) fn read_header<'a, P: Parsed>(
         }
         let mut walk = Walk::new(call, P::TYPE);
         let schema = walk.get(&format!("/schemas/ids/{id}"), &[])?;
-        parse::<P>(walk.resolve(schema, 0)?)
+        Ok((parse::<P>(walk.resolve(schema, 0)?)?, walk.bytes))
     })?;
     Ok((downcast(fetched), payload))
 }
@@ -144,7 +144,8 @@ pub(crate) fn write_header<P: Parsed>(
                 .latest_cache_ttl
                 .filter(|_| config.use_latest_version && !config.auto_register_schemas);
             cache.fetch(registry, key.clone(), keep, move |call| {
-                identify::<P>(call, &subject, &definition)
+                let mut walk = Walk::new(call, P::TYPE);
+                Ok((identify::<P>(call, &mut walk, &subject, &definition)?, walk.bytes))
             })?
         }
     };
@@ -156,10 +157,10 @@ pub(crate) fn write_header<P: Parsed>(
 
 fn identify<P: Parsed>(
     call: &Call<'_>,
+    walk: &mut Walk<'_>,
     subject: &str,
     definition: &Definition,
 ) -> Result<(i32, Option<AnyParsed>), RegistryError> {
-    let mut walk = Walk::new(call, P::TYPE);
     if call.config.auto_register_schemas {
         Ok((call.register(subject, &walk.publish(definition)?)?, None))
     } else if call.config.use_latest_version {

@@ -240,3 +240,21 @@ async fn a_schema_that_is_not_compatible_is_told_and_refused() {
     assert_eq!((verdict.is_compatible, &*verdict.messages[0]), (false, "no long"));
     assert_invalid(encode(&registry, "t", Avro(1_i64)), "incompatible");
 }
+
+#[tokio::test]
+async fn an_empty_subject_is_refused_before_it_can_mean_the_whole_registry() {
+    let registry = Registry::in_memory();
+    for error in [
+        registry
+            .register("", &Schema::new(SchemaType::Avro, "\"int\""))
+            .await
+            .unwrap_err(),
+        registry
+            .set_compatibility(Some(""), Compatibility::None)
+            .await
+            .unwrap_err(),
+        registry.delete_subject("", Deletion::Soft).await.unwrap_err(),
+    ] {
+        assert!(error.to_string().contains("cannot be empty"), "{error}");
+    }
+}
