@@ -199,7 +199,8 @@ impl Compiled {
             }
             steps = steps.saturating_add(own.saturating_mul(times));
             if copies < COPIES_MAX {
-                copies = copies.saturating_add(own.saturating_mul(2 + weight(value)));
+                let errors: usize = keywords.iter().map(errors).sum();
+                copies = copies.saturating_add(errors.saturating_mul(2 + weight(value)));
             }
             if steps > STEPS_MAX || depth > RECURSION_MAX || open.len() > 1_000_000 {
                 return Err("its schema branches or refers too much for a value of this size".into());
@@ -231,6 +232,15 @@ fn cost(keyword: &str, argument: &Value, value: &Value) -> usize {
             .min(STEPS_MAX),
         "properties" | "additionalProperties" => names(),
         "dependencies" | "dependentSchemas" => weight(argument),
+        _ => 1,
+    }
+}
+
+/// How many errors about the value itself a keyword may make.
+fn errors((keyword, argument): (&String, &Value)) -> usize {
+    match keyword.as_str() {
+        "required" | "dependentRequired" | "dependencies" => weight(argument),
+        "allOf" | "anyOf" | "oneOf" => argument.as_array().map_or(0, Vec::len),
         _ => 1,
     }
 }

@@ -242,78 +242,30 @@ fn faults(writer: &Schema, reader: &Schema) -> String {
 #[test]
 fn changes_to_a_message_are_judged_as_confluent_does() {
     let both = "oneof o { int32 a = 1; int32 b = 2; }";
-    for (syntax, before, after, expected) in [
-        (
-            3,
-            "int32 a = 1; string s = 2; int32 gone = 3;",
-            "E b = 1; repeated bytes s = 2; A more = 4;",
-            "",
-        ),
+    #[rustfmt::skip]
+    let cases = [
+        (3, "int32 a = 1; string s = 2; int32 gone = 3;", "E b = 1; repeated bytes s = 2; A more = 4;", ""),
         (3, "int32 a = 1;", "sint32 a = 1;", "FIELD_SCALAR_KIND_CHANGED"),
         (3, "string a = 1;", "A a = 1;", "FIELD_KIND_CHANGED"),
         (3, "A a = 1;", "B a = 1;", "FIELD_NAMED_TYPE_CHANGED"),
-        (
-            3,
-            "A a = 1; int32 n = 2;",
-            "A a = 1; float n = 2;",
-            "FIELD_SCALAR_KIND_CHANGED",
-        ),
+        (3, "A a = 1; int32 n = 2;", "A a = 1; float n = 2;", "FIELD_SCALAR_KIND_CHANGED"),
         (3, "message N {}", "", "MESSAGE_REMOVED"),
         (3, "map<int32, A> a = 1;", "map<int64, A> b = 1;", ""),
-        (
-            3,
-            "map<int32, A> a = 1;",
-            "map<int32, B> a = 1;",
-            "FIELD_NAMED_TYPE_CHANGED",
-        ),
-        (
-            3,
-            "map<int32, A> a = 1;",
-            "repeated A a = 1;",
-            "FIELD_KIND_CHANGED",
-        ),
-        (
-            3,
-            "optional int32 a = 1;",
-            "repeated int32 a = 1;",
-            "FIELD_NUMERIC_LABEL_CHANGED",
-        ),
-        (
-            3,
-            "optional int32 a = 1; optional int32 b = 2;",
-            "int32 a = 1;",
-            "",
-        ),
-        (
-            2,
-            "optional int32 a = 1;",
-            "required int32 a = 1;",
-            "FIELD_NUMERIC_LABEL_CHANGED",
-        ),
-        (
-            2,
-            "required int32 a = 1;",
-            "required int32 a = 2;",
-            "REQUIRED_FIELD_REMOVED REQUIRED_FIELD_ADDED",
-        ),
+        (3, "map<int32, A> a = 1;", "map<int32, B> a = 1;", "FIELD_NAMED_TYPE_CHANGED"),
+        (3, "map<int32, A> a = 1;", "repeated A a = 1;", "FIELD_KIND_CHANGED"),
+        (3, "optional int32 a = 1;", "repeated int32 a = 1;", "FIELD_NUMERIC_LABEL_CHANGED"),
+        (3, "optional int32 a = 1; optional int32 b = 2;", "int32 a = 1;", ""),
+        (2, "optional int32 a = 1;", "required int32 a = 1;", "FIELD_NUMERIC_LABEL_CHANGED"),
+        (2, "required int32 a = 1;", "required int32 a = 2;", "REQUIRED_FIELD_REMOVED REQUIRED_FIELD_ADDED"),
         (3, both, "oneof o { int32 a = 1; }", "ONEOF_FIELD_REMOVED"),
         (3, both, "oneof renamed { int32 a = 1; }", "ONEOF_FIELD_REMOVED"),
         (3, both, "", ""),
         (3, both, "int32 a = 1; int32 b = 2;", ""),
         (3, "int32 a = 1;", both, ""),
-        (
-            3,
-            "int32 a = 1; int32 b = 2;",
-            both,
-            "MULTIPLE_FIELDS_MOVED_TO_ONEOF",
-        ),
-        (
-            3,
-            "int32 a = 1; oneof o { int32 b = 2; }",
-            both,
-            "FIELD_MOVED_TO_EXISTING_ONEOF",
-        ),
-    ] {
+        (3, "int32 a = 1; int32 b = 2;", both, "MULTIPLE_FIELDS_MOVED_TO_ONEOF"),
+        (3, "int32 a = 1; oneof o { int32 b = 2; }", both, "FIELD_MOVED_TO_EXISTING_ONEOF"),
+    ];
+    for (syntax, before, after, expected) in cases {
         let file = |body| {
             parsed(&format!(
                 "syntax = 'proto{syntax}'; message A {{ {body} }} message B {{}} enum E {{ Z = 0; }}"
