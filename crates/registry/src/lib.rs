@@ -39,7 +39,7 @@ use topic::Topic;
 
 /// For so long a schema that was found by its id is believed to be there still.
 const RECENT: Duration = Duration::from_secs(10);
-/// How long that is looked into; a cluster that is slower has its schemas served from memory.
+/// How long that is looked into; a topic that is slower has its schemas served from memory.
 const GLANCE: Duration = Duration::from_secs(2);
 /// How much text of schemas is kept parsed.
 const CODEC_BYTES_MAX: usize = 8 << 20;

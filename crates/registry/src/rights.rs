@@ -87,8 +87,7 @@ impl Rights {
                     Err(error) if error.code == ErrorCode::UnknownTopicOrPartition => Word::Missing,
                     Err(_) => Word::Operations(0),
                 };
-                // A topic is often made just before its subject.
-                if count < room && word != Word::Missing {
+                if count < room {
                     kept.words.insert(topic.clone(), word);
                 }
                 words.insert(topic, word);
@@ -97,7 +96,13 @@ impl Rights {
         Ok(words)
     }
 
+    /// That a topic is missing is asked anew: one is often made just before its subject.
     async fn word(&self, user: &User, topic: &str) -> Result<Word, Fault> {
+        if let Some(kept) = self.users.lock().get_mut(&address(user))
+            && kept.words.get(topic) == Some(&Word::Missing)
+        {
+            kept.words.remove(topic);
+        }
         let words = self.words(user, BTreeSet::from([topic])).await?;
         Ok(words.get(topic).copied().unwrap_or(Word::Operations(0)))
     }

@@ -1,0 +1,7 @@
+//! The registry on real brokers.
+
+mod bench;
+mod nodes;
+mod protocol;
+mod rights;
+mod topic;
