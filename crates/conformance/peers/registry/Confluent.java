@@ -121,7 +121,7 @@ public final class Confluent {
         // The serializer spells the reference out, and is told the version that has it.
         same(travel(topic, AVRO, value), value);
         same(client.getAllVersions(topic + "-value"), List.of(1));
-        same(client.getReferencedBy(topic + "-order", 1), List.of(id));
+        same(new RestService(url).getReferencedBy(topic + "-order", 1), List.of(id));
         refused(42206, () -> client.deleteSubject(topic + "-order"));
     }
 
