@@ -25,6 +25,7 @@ use crate::failure::{BAD_REQUEST, Failure, NOT_FOUND, TOO_LARGE, UNPROCESSABLE, 
 
 /// The most that is read as one piece of JSON.
 pub(crate) const JSON_BYTES_MAX: usize = 8 << 20;
+const HOST_BYTES_MAX: usize = 260;
 const V2: &str = "application/vnd.kafka.v2+json";
 
 pub(crate) type Answer = Result<Response, Failure>;
@@ -125,7 +126,9 @@ impl Call {
     pub(crate) fn origin(&self) -> String {
         let is_secure = self.header("x-forwarded-proto") == "https" || web::has_tls(&self.head);
         let scheme = if is_secure { "https" } else { "http" };
-        format!("{scheme}://{}", self.header("host"))
+        // It is repeated in every link.
+        let host = Some(self.header("host")).filter(|it| (1..=HOST_BYTES_MAX).contains(&it.len()));
+        format!("{scheme}://{}", host.unwrap_or("localhost"))
     }
 
     /// The address that was asked for.

@@ -151,7 +151,9 @@ pub(super) async fn defaults(call: &Call) -> Answer {
             it.synonyms.retain(|it| it.source != ConfigSource::Topic);
             let next = it.synonyms.first();
             it.source = next.map_or(ConfigSource::Default, |it| it.source);
-            it.value = next.and_then(in_milliseconds);
+            // Brokers do not name every default among the synonyms.
+            let built_in = || Some(model::config::topic_key(&it.name)?.default?.to_owned());
+            it.value = next.and_then(in_milliseconds).or_else(built_in);
         }
         entry(call, &owner, &it)
     });
