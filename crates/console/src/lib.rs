@@ -1,6 +1,7 @@
 //! The web console: its pages, and the API behind them.
 
 mod api;
+pub mod messages;
 pub mod pages;
 
 use std::sync::Arc;
@@ -22,5 +23,8 @@ pub struct Settings {
 
 /// The pages and their API. It asks the cluster through its users alone, whom the server signs in.
 pub fn router(settings: Settings, _cluster: Cluster, registry: Registry) -> Router {
-    pages::router().merge(api::router(settings, registry))
+    let messages = messages::router(registry.clone(), &settings.masks);
+    pages::router()
+        .merge(messages)
+        .merge(api::router(settings, registry))
 }

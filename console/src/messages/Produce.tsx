@@ -1,0 +1,343 @@
+// Writing messages: one, one a line, or an export again; or one that is there, edited. A plan comes before each.
+import { useId, useState } from "react";
+import { post, useGet } from "../api";
+import type { Account, Detail, Draft, DraftHeader, Encoding, Input, Shown, WritePlan } from "../api/messages";
+import { bytes, count, plural, sum } from "../format";
+import { Dialog, Field, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
+import { hasFields } from "./Pane";
+import { packed, pretty } from "./text";
+import { messagesOf } from "./view";
+
+const ENCODINGS: [Encoding, string][] = [
+  ["text", "Text"],
+  ["json", "JSON"],
+  ["schema", "By a schema"],
+  ["hex", "Hex"],
+  ["base64", "Base64"],
+  ["integer", "Integer, 64 bits"],
+  ["null", "Null"],
+];
+const AMOUNTS = [
+  ["one", "One"],
+  ["lines", "One for each line of the value"],
+  ["export", "Lines of JSON, as exported"],
+] as const;
+
+const input = (encoding: Encoding, text = ""): Input => ({ encoding, text, subject: "", schema_id: null, message: "" });
+
+/** A part of a message as it is edited. What cannot be is left as it is. */
+function editable(part: Shown | null): Input {
+  if (!part) return input("null");
+  if (part.cut || (part.masked && !hasFields(part))) return input("same");
+  if (part.schema_id != null) return { ...input("schema", pretty(part.text)), schema_id: part.schema_id };
+  if (part.format === "json") return input("json", pretty(part.text));
+  if (part.format === "text" || part.format === "hex") return input(part.format, part.text);
+  return part.hex?.length === part.size * 2 ? input("hex", part.hex) : input("same");
+}
+
+type Written = string | { base64: string } | null | undefined;
+type Line = { key?: Written; value?: Written; headers?: { key: string; value: Written }[] };
+
+/** Lines as the export and `gracchus consume -o json` write them. */
+function imported(text: string, like: Draft): Draft[] {
+  const read = (it: Written, like: Input): Input => {
+    if (it == null) return input("null");
+    if (typeof it === "string") return like.encoding === "schema" ? { ...like, text: it } : input("text", it);
+    if (typeof it.base64 === "string") return input("base64", it.base64);
+    throw new Error('a key or value is a text, null, or {"base64": ".."}');
+  };
+  return text.split("\n").flatMap((source, n) => {
+    if (!source.trim()) return [];
+    try {
+      const line = JSON.parse(source) as Line;
+      if (line.value === undefined) throw new Error("it has no `value`");
+      const headers = (line.headers ?? []).map((it) => ({ name: it.key, value: read(it.value, input("text")) }));
+      return [
+        {
+          ...like,
+          key: read(line.key, like.key),
+          value: read(line.value, like.value),
+          headers: [...headers, ...like.headers],
+        },
+      ];
+    } catch (error) {
+      throw new Error(`line ${n + 1}: ${(error as Error).message}`);
+    }
+  });
+}
+
+function accounted({ written, last, unwritten, failure }: Account): string {
+  const records = sum(written.map((it) => it.records));
+  if (!failure)
+    return records === 1
+      ? `Produced to partition ${last?.partition} at offset ${last?.offset}`
+      : `Produced ${plural(records, "message")}`;
+  const numbers = unwritten.slice(0, 200).map((it) => `${it.offset + 1}${it.unsure ? " (perhaps written)" : ""}`);
+  const others = unwritten.length > 200 ? ` and ${count(unwritten.length - 200)} more` : "";
+  throw new Error(`${failure}. Written: ${count(records)}. Not written: message ${numbers.join(", ")}${others}`);
+}
+
+interface Props {
+  topic: string;
+  /** The message that is edited. */
+  original?: Detail;
+  onClose: () => void;
+  onDone: () => void;
+}
+
+export function Produce({ topic, original, onClose, onDone }: Props) {
+  const [first] = useState<Draft>(() => ({
+    key: original ? editable(original.key) : input("text"),
+    value: original ? editable(original.value) : input("text"),
+    headers: (original?.headers ?? []).map(({ name }, n) => ({ name, value: input("same", String(n)) })),
+    partition: original?.partition ?? null,
+  }));
+  const [draft, setDraft] = useState(first);
+  const [target, setTarget] = useState(topic);
+  const [amount, setAmount] = useState<(typeof AMOUNTS)[number][0]>("one");
+  const [isPlanning, setPlanning] = useState(false);
+  const production = () => {
+    // What was not touched keeps its bytes; what was laid out for editing is packed again.
+    const sent = (now: Input, was: Input) =>
+      !original
+        ? now
+        : now === was
+          ? input("same")
+          : now.encoding === "json"
+            ? { ...now, text: packed(now.text) }
+            : now;
+    const key =
+      draft.key.encoding === "text" && !draft.key.text && amount !== "export" && !original
+        ? input("null")
+        : sent(draft.key, first.key);
+    const one = {
+      ...draft,
+      key,
+      value: sent(draft.value, first.value),
+      headers: draft.headers.filter((it) => it.name),
+    };
+    const lines = () => draft.value.text.split(/\r?\n/).filter((it) => it.trim());
+    const many = () =>
+      amount === "export"
+        ? imported(draft.value.text, { ...one, value: { ...one.value, text: "" } })
+        : lines().map((text) => ({ ...one, value: { ...one.value, text } }));
+    return {
+      records: amount === "one" ? [one] : many(),
+      original: original && { topic, partition: original.partition, offset: original.offset },
+    };
+  };
+  const plan = async () => {
+    const plan = await post<WritePlan>(`${messagesOf(target)}/produce/plan`, production());
+    const steps = plan.targets.map(
+      (it) => `Write ${plural(it.records, "message")} of ${bytes(plan.bytes)} to ${it.topic}.`,
+    );
+    const isTombstone = draft.value.encoding === "null" && amount !== "export";
+    return {
+      steps,
+      warnings: isTombstone ? ["In a compacted topic, a null value deletes its key."] : [],
+      command: plan.command,
+    };
+  };
+  const apply = async () => accounted(await post<Account>(`${messagesOf(target)}/produce`, production()));
+  const set = (changes: Partial<Draft>) => setDraft((draft) => ({ ...draft, ...changes }));
+  const actions = (
+    <button type="submit" className="primary">
+      Review
+    </button>
+  );
+  return (
+    <>
+      <Dialog
+        title={original ? "Edit and resend" : "Produce"}
+        wide
+        onClose={onClose}
+        onSubmit={() => setPlanning(true)}
+        actions={actions}
+      >
+        {(original?.key?.masked || original?.value?.masked) && (
+          <Notice>Stars that are left where they are stand for what was there: that is written, not the stars.</Notice>
+        )}
+        <PartField
+          name="Key"
+          rows={1}
+          topic={target}
+          value={draft.key}
+          hasOriginal={Boolean(original)}
+          onChange={(key) => set({ key })}
+        />
+        <PartField
+          name="Value"
+          rows={8}
+          topic={target}
+          value={draft.value}
+          hasOriginal={Boolean(original)}
+          onChange={(value) => set({ value })}
+        />
+        <Headers headers={draft.headers} original={original} onChange={(headers) => set({ headers })} />
+        <div className="row fields">
+          <TextField label="Topic" required value={target} onChange={setTarget} />
+          <TextField
+            label="Partition"
+            type="number"
+            min={0}
+            placeholder="by key"
+            value={String(draft.partition ?? "")}
+            onChange={(it) => set({ partition: it ? Number(it) : null })}
+          />
+          {!original && <Select label="Messages" value={amount} onChange={setAmount} options={AMOUNTS} />}
+        </div>
+        {!original && (
+          <Field label="Fill the value from a file">
+            {(link) => (
+              <input
+                {...link}
+                type="file"
+                onChange={(event) =>
+                  event.target.files?.[0]?.text().then((text) => set({ value: { ...draft.value, text } }))
+                }
+              />
+            )}
+          </Field>
+        )}
+      </Dialog>
+      {isPlanning && (
+        <PlanDialog
+          title={`Produce to ${target}`}
+          verb="Produce"
+          plan={plan}
+          apply={apply}
+          onClose={() => setPlanning(false)}
+          onDone={onDone}
+        />
+      )}
+    </>
+  );
+}
+
+interface PartProps {
+  name: string;
+  rows: number;
+  topic: string;
+  value: Input;
+  hasOriginal: boolean;
+  onChange: (value: Input) => void;
+}
+
+function PartField({ name, rows, topic, value, hasOriginal, onChange }: PartProps) {
+  const subjects = useGet<string[]>(value.encoding === "schema" ? `${messagesOf(topic)}/subjects` : null);
+  const list = useId();
+  const options: [Encoding, string][] = hasOriginal ? [...ENCODINGS, ["same", "As it is"]] : ENCODINGS;
+  const choose = (encoding: Encoding) =>
+    onChange({
+      ...value,
+      encoding,
+      subject: value.schema_id == null ? value.subject || `${topic}-${name.toLowerCase()}` : "",
+    });
+  return (
+    <>
+      {!["null", "same"].includes(value.encoding) && (
+        <TextArea
+          label={name}
+          rows={rows}
+          placeholder={name === "Key" && !hasOriginal ? "none" : undefined}
+          value={value.text}
+          onChange={(text) => onChange({ ...value, text })}
+        />
+      )}
+      <div className="row">
+        <Select label={`${name} encoding`} value={value.encoding} onChange={choose} options={options} />
+        {value.encoding === "schema" && (
+          <>
+            <TextField
+              label={`${name} subject`}
+              list={list}
+              placeholder={value.schema_id == null ? undefined : `schema ${value.schema_id}`}
+              value={value.subject}
+              onChange={(subject) => onChange({ ...value, subject, schema_id: null })}
+            />
+            <datalist id={list}>
+              {subjects.data?.map((it) => (
+                <option key={it} value={it} />
+              ))}
+            </datalist>
+            <TextField
+              label={`${name} Protobuf message`}
+              size={12}
+              placeholder="the first"
+              value={value.message}
+              onChange={(message) => onChange({ ...value, message })}
+            />
+          </>
+        )}
+      </div>
+    </>
+  );
+}
+
+function Headers({
+  headers,
+  original,
+  onChange,
+}: {
+  headers: DraftHeader[];
+  original?: Detail;
+  onChange: (headers: DraftHeader[]) => void;
+}) {
+  return (
+    <fieldset className="stack">
+      <legend>Headers</legend>
+      {headers.map((header, n) => {
+        const was = header.value.encoding === "same" ? original?.headers[Number(header.value.text)]?.value : undefined;
+        const value =
+          was === undefined ? header.value : input(!was ? "null" : was.format === "hex" ? "hex" : "text", was?.text);
+        const set = (changes: Partial<DraftHeader>) => onChange(headers.with(n, { ...header, value, ...changes }));
+        return (
+          <div key={n} className="row">
+            <input
+              aria-label={`Name of header ${n + 1}`}
+              placeholder="Name"
+              value={header.name}
+              onChange={(event) => set({ name: event.target.value })}
+            />
+            <input
+              className="grow"
+              aria-label={`Value of header ${n + 1}`}
+              placeholder="Value"
+              disabled={value.encoding === "null"}
+              value={value.text}
+              onChange={(event) => set({ value: { ...value, text: event.target.value } })}
+            />
+            <select
+              aria-label={`Encoding of header ${n + 1}`}
+              value={value.encoding}
+              onChange={(event) => set({ value: { ...value, encoding: event.target.value as Encoding } })}
+            >
+              {ENCODINGS.filter(([it]) => it !== "schema").map(([encoding, text]) => (
+                <option key={encoding} value={encoding}>
+                  {text}
+                </option>
+              ))}
+            </select>
+            <button
+              type="button"
+              className="quiet"
+              aria-label={`Remove header ${n + 1}`}
+              onClick={() => onChange(headers.toSpliced(n, 1))}
+            >
+              ✕
+            </button>
+          </div>
+        );
+      })}
+      <div>
+        <button
+          type="button"
+          className="small"
+          onClick={() => onChange([...headers, { name: "", value: input("text") }])}
+        >
+          Add a header
+        </button>
+      </div>
+    </fieldset>
+  );
+}
