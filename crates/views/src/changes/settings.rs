@@ -35,7 +35,10 @@ fn beneath(entry: &ConfigEntry, resource: &ConfigResource) -> Option<String> {
     let next = entry
         .synonyms
         .iter()
-        .find(|it| !is_own(entry, resource) || it.source != entry.source)?;
+        .find(|it| !is_own(entry, resource) || it.source != entry.source);
+    let Some(next) = next else {
+        return Some(format!("{} (built in)", key(resource, &entry.name)?.default?));
+    };
     let value = if entry.is_sensitive {
         SECRET
     } else {

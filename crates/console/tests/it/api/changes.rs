@@ -163,7 +163,7 @@ async fn settings_users_and_quotas_are_changed_and_no_secret_comes_back() {
     )
     .await;
     let unset = change(&served, set("topic", "t", json!({ "retention.ms": null }))).await;
-    assert_eq!(unset["steps"][0]["after"], "log.retention.hours=168 (built in)");
+    assert_eq!(unset["steps"][0]["after"], "604800000 (built in)");
     seen(
         &served,
         "/api/topic?name=t",
