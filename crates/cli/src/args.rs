@@ -14,7 +14,7 @@ use tracing_subscriber::EnvFilter;
 use crate::commands::balancing::brokers;
 use crate::commands::cluster::servers_here;
 use crate::commands::{
-    acl, cluster, config, consume, dev, group, log, partition, perf, produce, quorum, records, server,
+    acl, cluster, config, consume, dev, group, log, partition, perf, produce, quorum, quota, records, server,
     storage, token, top, topic, transaction, upgrade, user,
 };
 use crate::{exit, failure, reference};
@@ -79,6 +79,9 @@ enum Command {
     /// List, add and remove the rules of who may do what, and ask which one decides
     #[command(subcommand)]
     Acl(acl::AclCommand),
+    /// List, set and take back the limits of users, clients and addresses
+    #[command(subcommand)]
+    Quota(quota::QuotaCommand),
     /// Create, renew, end and list delegation tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
@@ -242,6 +245,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Txn(command) => with_runtime(transaction::run(command)),
         Command::User(command) => with_runtime(user::run(command)),
         Command::Acl(command) => with_runtime(acl::run(command)),
+        Command::Quota(command) => with_runtime(quota::run(command)),
         Command::Token(command) => with_runtime(token::run(command)),
         Command::Log(command) => log::run(&command),
         Command::Top(args) => with_runtime(top::run(args)),

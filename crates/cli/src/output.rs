@@ -41,6 +41,11 @@ pub(crate) fn listed(format: Format, columns: &[&str], objects: Vec<Value>) -> a
     }
 }
 
+/// Views as objects.
+pub(crate) fn values(views: &[impl serde::Serialize]) -> Vec<Value> {
+    views.iter().map(|view| serde_json::json!(view)).collect()
+}
+
 /// Prints a page for people, or `json`.
 pub(crate) fn either(format: Format, page: &str, json: &Value) -> anyhow::Result<()> {
     match format {

@@ -11,10 +11,10 @@ use client::{
 };
 use model::TopicPartition;
 use tokio::time::Instant;
+use views::partitions::{offset, offsets};
 
 use crate::args::Format;
 use crate::commands::consume_shared::{self, Repeats, Sharing};
-use crate::commands::partitions::{offset, offsets};
 use crate::commands::record_filter::FilterArgs;
 use crate::commands::record_format::{self, Template};
 use crate::commands::topic::ClusterArgs;

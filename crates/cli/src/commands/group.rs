@@ -5,18 +5,20 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use client::{Client, ClientError, CommittedOffset, GroupDescription, GroupMember, ListedGroup, OffsetSpec};
-use model::{TopicPartition, counted};
+use client::{GroupDescription, GroupMember};
+use model::counted;
 use serde_json::json;
+use views::groups::reset::{Target, of_group};
+use views::groups::share::Keeping;
+use views::groups::{self, find, streams};
+use views::{Group, GroupPartition};
 
-use super::partitions;
-use super::share_group::{self, Keeping};
-use super::streams_group;
 use crate::args::Format;
-use crate::commands::reset::{self, Target};
+use crate::commands::reset;
 use crate::commands::topic::ClusterArgs;
 use crate::failure::Usage;
 use crate::output::{self, dash};
+use crate::times::Moment;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupCommand {
@@ -120,78 +122,9 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
     if groups.is_empty() && args.cluster.output == Format::Table {
         return output::line("there are no such groups; `gracchus consume TOPIC --group NAME` makes one");
     }
-    let mut lags = lags(&client, &groups).await?;
-    for group in groups.iter().filter(|group| group.group_type == "share") {
-        let lag = client
-            .share_offsets(&group.id)
-            .await
-            .ok()
-            .as_ref()
-            .and_then(share_group::lag);
-        lags.extend(lag.map(|lag| (group.id.clone(), lag)));
-    }
-    let lag = |group: &ListedGroup| lags.get(&group.id).copied();
-    let values = groups.iter().map(|group| {
-        json!({
-            "group": group.id,
-            "type": group.group_type,
-            "state": group.state,
-            "protocol_type": group.protocol_type,
-            "lag": lag(group),
-        })
-    });
+    let rows = groups::rows(&client, &groups).await?;
     let columns = ["group", "type", "state", "lag"];
-    output::listed(args.cluster.output, &columns, values.collect())
-}
-
-/// How many records each group has still to read, of the topics that it committed an offset of or that its topology reads:
-/// of a partition without an offset, all there are. The ends of all partitions are asked for once, however many groups read
-/// them.
-pub(super) async fn lags(
-    client: &Client,
-    groups: &[ListedGroup],
-) -> Result<BTreeMap<String, i64>, ClientError> {
-    let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
-    let mut committed = client.committed_offsets_of(&ids).await?;
-    let mut inputs = BTreeMap::new();
-    for group in groups.iter().filter(|group| group.group_type == "streams") {
-        if let Some(streams) = streams_group::find(client, &group.id).await? {
-            inputs.insert(&group.id, streams_group::inputs(client, &streams).await?);
-        }
-    }
-    committed.retain(|group, offsets| !offsets.is_empty() || inputs.contains_key(group));
-    let read: BTreeSet<&TopicPartition> = committed.values().flat_map(BTreeMap::keys).collect();
-    let read: Vec<TopicPartition> = read.into_iter().cloned().collect();
-    let ends = partitions::offsets(client, &read, OffsetSpec::Latest).await?;
-    let lag = |(partition, committed): (&TopicPartition, &CommittedOffset)| {
-        Some(partitions::offset(&ends, partition)? - committed.offset)
-    };
-    let mut unread = Vec::new();
-    for (group, offsets) in &committed {
-        let inputs = inputs.remove(group).unwrap_or_default();
-        unread.push(without_offset(client, offsets.keys().collect(), inputs).await?);
-    }
-    let bounds = partitions::bounds(client, &Vec::from_iter(BTreeSet::from_iter(unread.concat()))).await?;
-    let held = |partition: &TopicPartition| bounds.get(partition).map(|(start, end)| end - start);
-    let lags = committed.iter().zip(&unread).map(|((group, offsets), unread)| {
-        let lags = offsets
-            .iter()
-            .filter_map(lag)
-            .chain(unread.iter().filter_map(held));
-        (group.clone(), lags.sum())
-    });
-    Ok(lags.collect())
-}
-
-/// The partitions that a group has no offset of: among its inputs, and in the topics that it has others of.
-async fn without_offset(
-    client: &Client,
-    read: BTreeSet<&TopicPartition>,
-    inputs: Vec<TopicPartition>,
-) -> Result<Vec<TopicPartition>, ClientError> {
-    let mut unread = BTreeSet::from_iter(partitions::others(client, read.iter().copied()).await?);
-    unread.extend(inputs.into_iter().filter(|partition| !read.contains(partition)));
-    Ok(Vec::from_iter(unread))
+    output::listed(args.cluster.output, &columns, output::values(&rows))
 }
 
 async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
@@ -200,10 +133,10 @@ async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let mut values = Vec::new();
     let mut failed = None;
     for id in &args.groups {
-        match describe_one(&client, id).await {
-            Ok((page, value)) => {
-                pages.push(page);
-                values.push(value);
+        match groups::describe(&client, id).await {
+            Ok((described, group)) => {
+                pages.push(page(&described, &group));
+                values.push(json!(group));
             }
             // The others are shown all the same.
             Err(error) => failed = failed.or(Some(error)),
@@ -211,77 +144,6 @@ async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     }
     output::either(args.cluster.output, &pages.join("\n"), &values.into())?;
     failed.map_or(Ok(()), |error| Err(error.into()))
-}
-
-/// A group as text and as JSON.
-async fn describe_one(client: &Client, id: &str) -> Result<(String, serde_json::Value), ClientError> {
-    let (group, keeping) = find(client, id).await?;
-    if keeping == Keeping::Shared {
-        return share_group::describe(client, &group).await;
-    }
-    let mut states = partition_states(client, &group).await?;
-    let (mut streams, mut inputs) = (None, Vec::new());
-    if group.protocol_type == "streams" {
-        inputs =
-            streams_group::inputs(client, streams.insert(client.describe_streams_group(id).await?)).await?;
-    }
-    add_unread(client, &mut states, inputs).await?;
-    let (mut page, mut value) = (
-        page(&group, &states),
-        group_json(&group, partitions_json(&states)),
-    );
-    if let Some(streams) = &streams {
-        streams_group::add_tasks(streams, &mut page, &mut value);
-        streams_group::add_hindrance(client, streams, &mut page, &mut value).await?;
-    }
-    Ok((page, value))
-}
-
-/// A group of any kind.
-async fn find(client: &Client, id: &str) -> Result<(GroupDescription, Keeping), ClientError> {
-    Ok(match share_group::find(client, id).await? {
-        Some(group) => (group, Keeping::Shared),
-        None => (
-            client.describe_group(id).await.and_then(existing)?,
-            Keeping::Committed,
-        ),
-    })
-}
-
-/// Adds the partitions without an offset: of its inputs, and of the topics that a group has offsets of, such as a topic got
-/// since.
-async fn add_unread(
-    client: &Client,
-    states: &mut Vec<PartitionState>,
-    inputs: Vec<TopicPartition>,
-) -> Result<(), ClientError> {
-    let read = states.iter().filter(|state| state.committed.is_some());
-    let unread = without_offset(client, read.map(|state| &state.partition).collect(), inputs).await?;
-    let bounds = partitions::bounds(client, &unread).await?;
-    let assigned: BTreeSet<TopicPartition> = states.iter().map(|state| state.partition.clone()).collect();
-    for partition in unread
-        .into_iter()
-        .filter(|partition| !assigned.contains(partition))
-    {
-        states.push(PartitionState::new(partition, None, None));
-    }
-    for state in states {
-        if let Some((start, end)) = bounds.get(&state.partition) {
-            (state.start, state.end) = (Some(*start), Some(*end));
-        }
-    }
-    Ok(())
-}
-
-/// A classic group that does not exist is answered as a dead one.
-pub(crate) fn existing(group: GroupDescription) -> Result<GroupDescription, ClientError> {
-    if group.state != "Dead" {
-        return Ok(group);
-    }
-    Err(ClientError::Broker {
-        what: format!("group `{}`", group.id).into(),
-        error: model::ErrorCode::GroupIdNotFound.into(),
-    })
 }
 
 /// Ends a command that has only shown its plan.
@@ -301,8 +163,8 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
     }
     for group in &args.groups {
         // Asked first: the topology goes with the group.
-        let left = match streams_group::find(&client, group).await? {
-            Some(streams) => streams_group::left_behind(&client, &streams).await?,
+        let left = match streams::find(&client, group).await? {
+            Some(streams) => streams::left_behind(&client, &streams).await?,
             None => Vec::new(),
         };
         let (sentence, mut value) = if args.execute {
@@ -365,50 +227,18 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
     all.context("some offsets were kept")
 }
 
-/// Where a group would be moved to, and where it is.
-async fn plan_reset(
-    client: &Client,
-    args: &ResetArgs,
-    keeping: Keeping,
-    target: &Target,
-) -> anyhow::Result<(reset::Plan, BTreeMap<TopicPartition, CommittedOffset>)> {
-    let (known, committed) = keeping.offsets(client, &args.group).await?;
-    let streams = streams_group::find(client, &args.group).await?;
-    let partitions = match &streams {
-        _ if !args.topic.is_empty() => reset::scope(client, &args.topic).await?,
-        Some(streams) if !streams.subtopologies.is_empty() => streams_group::sources(client, streams).await?,
-        _ => {
-            let others = partitions::others(client, &known).await?;
-            known.into_iter().chain(others).collect()
-        }
-    };
-    if partitions.is_empty() {
-        anyhow::bail!(
-            "group {} has no offsets; --topic says where it is to get some",
-            args.group
-        );
-    }
-    let mut plan = reset::plan(client, &partitions, &committed, target).await?;
-    if let Some(streams) = &streams {
-        plan.notes
-            .extend(streams_group::notes_on_moving(streams, &partitions));
-    }
-    if keeping == Keeping::Shared {
-        share_group::note_repeats(client, &args.group, &mut plan).await?;
-    }
-    Ok((plan, committed))
-}
-
 async fn reset(args: ResetArgs) -> anyhow::Result<()> {
-    let target = Target::parse(&args.to).map_err(Usage)?;
+    let target = reset::parse(&args.to).map_err(Usage)?;
     let client = args.cluster.connect.client().await?;
     let keeping = match args.share {
         true => Keeping::Shared,
         false => Keeping::of(&client, &args.group).await?,
     };
-    let (plan, committed) = plan_reset(&client, &args, keeping, &target).await?;
+    let named = reset::scope(&client, &args.topic).await?;
+    let mut plan = of_group(&client, &args.group, keeping, named, &target).await?;
+    reset::note_time(&mut plan, &target);
     if let Target::Time(time) = &target {
-        eprintln!("to {}", time.shown());
+        eprintln!("to {}", Moment(*time).shown());
     }
     for note in plan.notes.iter().chain(&plan.doubt) {
         eprintln!("note: {note}");
@@ -423,26 +253,22 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
             .await
             .with_context(|| format!("group {} was not moved", args.group))?;
     }
-    let rows = plan.offsets.iter().map(|(partition, offset)| {
-        let before = committed.get(partition).map(|committed| committed.offset);
+    let moves = plan.moves();
+    let rows = moves.iter().map(|it| {
         vec![
-            partition.topic.to_string(),
-            partition.partition.to_string(),
-            dash(before),
-            offset.to_string(),
+            it.topic.clone(),
+            it.partition.to_string(),
+            dash(it.before),
+            it.offset.to_string(),
         ]
     });
-    let values = plan
-        .offsets
-        .iter()
-        .map(|(partition, offset)| json!({ "topic": &*partition.topic, "partition": partition.partition, "offset": offset }));
     let columns = [
         "TOPIC",
         "PARTITION",
         "BEFORE",
         if args.execute { "NOW" } else { "WOULD BE" },
     ];
-    output::found(args.cluster.output, &columns, rows.collect(), &values.collect())?;
+    output::found(args.cluster.output, &columns, rows.collect(), &json!(moves))?;
     match (args.execute, needs_yes) {
         (true, _) => eprintln!("moved group {}", args.group),
         (false, true) => eprintln!("nothing was changed; the same command with --execute --yes does it"),
@@ -467,79 +293,6 @@ fn confirm(group: &str) -> anyhow::Result<()> {
     }
 }
 
-/// How far a group is in a partition, and who reads it.
-#[derive(Clone, Debug)]
-pub(crate) struct PartitionState {
-    pub(crate) partition: TopicPartition,
-    pub(crate) committed: Option<CommittedOffset>,
-    /// The first offset of a partition without a committed one, where its records count as unread.
-    pub(crate) start: Option<i64>,
-    /// The end of the partition; `None` where it could not be found out.
-    pub(crate) end: Option<i64>,
-    pub(crate) member: Option<GroupMember>,
-}
-
-impl PartitionState {
-    fn new(
-        partition: TopicPartition,
-        committed: Option<CommittedOffset>,
-        member: Option<GroupMember>,
-    ) -> Self {
-        PartitionState {
-            partition,
-            committed,
-            start: None,
-            end: None,
-            member,
-        }
-    }
-
-    /// The offset that is committed.
-    pub(crate) fn offset(&self) -> Option<i64> {
-        Some(self.committed.as_ref()?.offset)
-    }
-
-    /// The leader epoch that is committed with it.
-    pub(crate) fn leader_epoch(&self) -> Option<i32> {
-        Some(self.committed.as_ref()?.leader_epoch).filter(|epoch| *epoch >= 0)
-    }
-
-    /// How many records are still to be read.
-    pub(crate) fn lag(&self) -> Option<i64> {
-        Some(self.end? - self.offset().or(self.start)?)
-    }
-}
-
-/// The partitions of a group: those of the members with the most first, then those that only have an offset.
-pub(crate) async fn partition_states(
-    client: &Client,
-    group: &GroupDescription,
-) -> Result<Vec<PartitionState>, ClientError> {
-    let mut committed = client.committed_offsets(&group.id).await?;
-    let mut members: Vec<&GroupMember> = group.members.iter().collect();
-    members.sort_by_key(|member| std::cmp::Reverse(member.assignment.partitions.len()));
-    let mut states = Vec::new();
-    for member in members {
-        for partition in &member.assignment.partitions {
-            let offset = committed.remove(partition);
-            states.push(PartitionState::new(
-                partition.clone(),
-                offset,
-                Some(member.clone()),
-            ));
-        }
-    }
-    for (partition, offset) in committed {
-        states.push(PartitionState::new(partition, Some(offset), None));
-    }
-    let all: Vec<_> = states.iter().map(|state| state.partition.clone()).collect();
-    let ends = partitions::offsets(client, &all, OffsetSpec::Latest).await?;
-    for state in &mut states {
-        state.end = partitions::offset(&ends, &state.partition);
-    }
-    Ok(states)
-}
-
 /// How many partitions a member has, and what is to become of that.
 fn share(member: &GroupMember) -> String {
     /// The epoch of a static member that has closed.
@@ -555,7 +308,7 @@ fn share(member: &GroupMember) -> String {
 }
 
 /// What a description says before its partitions.
-pub(super) fn head(group: &GroupDescription, lag: i64) -> String {
+fn head(group: &GroupDescription, lag: i64) -> String {
     let assignor = if group.assignor.is_empty() {
         "none yet"
     } else {
@@ -587,61 +340,59 @@ pub(super) fn head(group: &GroupDescription, lag: i64) -> String {
     page
 }
 
-fn page(group: &GroupDescription, states: &[PartitionState]) -> String {
-    let mut page = head(group, states.iter().filter_map(PartitionState::lag).sum());
-    let rows = states.iter().map(|state| {
-        vec![
-            state.partition.topic.to_string(),
-            state.partition.partition.to_string(),
-            dash(state.offset()),
-            dash(state.end),
-            dash(state.lag()),
-            dash(state.member.as_ref().map(|member| &member.client_id)),
-        ]
+fn page(described: &GroupDescription, group: &Group) -> String {
+    let mut page = head(described, group.lag.unwrap_or(0));
+    let clients: BTreeMap<&String, &String> =
+        group.members.iter().map(|it| (&it.member, &it.client)).collect();
+    let row = |it: &GroupPartition| {
+        let mut cells = vec![it.topic.clone(), it.partition.to_string(), dash(it.offset)];
+        match &it.members {
+            Some(readers) => cells.extend([dash(it.lag), readers.len().to_string()]),
+            None => cells.extend([
+                dash(it.end),
+                dash(it.lag),
+                dash(it.member.as_ref().and_then(|id| clients.get(id))),
+            ]),
+        }
+        cells
+    };
+    let columns: &[&str] = match group.kind.as_str() {
+        "share" => &["TOPIC", "PARTITION", "START", "LAG", "READERS"],
+        _ => &["TOPIC", "PARTITION", "OFFSET", "END", "LAG", "READ BY"],
+    };
+    if !group.partitions.is_empty() {
+        page += &output::table(columns, group.partitions.iter().map(row).collect());
+    }
+    page + &tasks(group)
+}
+
+/// The topology of a streams group, its members' tasks, and why it is not ready; nothing of another group.
+fn tasks(group: &Group) -> String {
+    let Some(parts) = &group.subtopologies else {
+        return String::new();
+    };
+    let cell = |words: &[String]| output::or_dash(words.join(" "));
+    let rows = parts
+        .iter()
+        .map(|(id, part)| vec![id.clone(), cell(&part.reads), cell(&part.changelogs)]);
+    let mut page = output::table(&["SUBTOPOLOGY", "READS", "CHANGELOGS"], rows.collect());
+    let rows = group.members.iter().filter_map(|it| {
+        let tasks = it.tasks.as_ref()?;
+        let mut cells = vec![
+            it.member.clone(),
+            it.process.clone()?,
+            cell(it.endpoint.as_slice()),
+        ];
+        cells.extend([&tasks.active, &tasks.standby, &tasks.warmup].map(|names| cell(names)));
+        Some(cells)
     });
-    if !states.is_empty() {
+    let rows: Vec<Vec<String>> = rows.collect();
+    if !rows.is_empty() {
         page += &output::table(
-            &["TOPIC", "PARTITION", "OFFSET", "END", "LAG", "READ BY"],
-            rows.collect(),
+            &["MEMBER", "PROCESS", "ENDPOINT", "ACTIVE", "STANDBY", "WARMING UP"],
+            rows,
         );
     }
+    page.extend(group.not_ready.as_ref().map(|why| format!("not ready: {why}\n")));
     page
-}
-
-pub(super) fn group_json(group: &GroupDescription, partitions: Vec<serde_json::Value>) -> serde_json::Value {
-    let member = |member: &GroupMember| {
-        let partitions = member.assignment.partitions.iter().map(ToString::to_string);
-        json!({
-            "member": member.id,
-            "instance": member.instance_id,
-            "client": member.client_id,
-            "host": member.host,
-            "partitions": partitions.collect::<Vec<_>>(),
-        })
-    };
-    let members: Vec<_> = group.members.iter().map(member).collect();
-    json!({
-        "group": group.id,
-        "state": group.state,
-        "assignor": group.assignor,
-        "coordinator": group.coordinator.id,
-        "members": members,
-        "partitions": partitions,
-    })
-}
-
-fn partitions_json(states: &[PartitionState]) -> Vec<serde_json::Value> {
-    states
-        .iter()
-        .map(|state| {
-            json!({
-                "topic": &*state.partition.topic,
-                "partition": state.partition.partition,
-                "offset": state.offset(),
-                "end": state.end,
-                "lag": state.lag(),
-                "member": state.member.as_ref().map(|member| &member.id),
-            })
-        })
-        .collect()
 }

@@ -6,8 +6,8 @@ use clap::{Args, Subcommand};
 use client::{Client, ElectionKind, ElectionOutcomes};
 use model::{ErrorCode, TopicPartition};
 use serde_json::json;
+use views::partitions::{Described, described};
 
-use super::moves::places::{Described, described};
 use super::moves::{self, MoveArgs, MovesArgs};
 use super::topic::ClusterArgs;
 use super::verify::{self, VerifyArgs};

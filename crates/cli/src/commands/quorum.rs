@@ -3,9 +3,8 @@
 mod voters;
 
 use clap::Subcommand;
-use client::{QuorumDescription, QuorumReplica};
-use model::Uuid;
-use serde_json::{Value, json};
+use serde_json::json;
+use views::{Quorum, QuorumReplica};
 
 use super::dev::now_ms;
 use super::topic::ClusterArgs;
@@ -39,58 +38,28 @@ pub(crate) async fn run(command: QuorumCommand) -> anyhow::Result<()> {
 
 async fn describe(cluster: ClusterArgs) -> anyhow::Result<()> {
     let client = cluster.connect.client().await?;
-    let quorum = client.describe_quorum().await?;
-    output::either(cluster.output, &page(&quorum, now_ms()), &value(&quorum))
+    let quorum = views::cluster::quorum(&client.describe_quorum().await?);
+    output::either(cluster.output, &page(&quorum, now_ms()), &json!(quorum))
 }
 
-fn page(quorum: &QuorumDescription, now_ms: i64) -> String {
-    let row = |(role, replica): (&'static str, &QuorumReplica)| {
+fn page(quorum: &Quorum, now_ms: i64) -> String {
+    let row = |replica: &QuorumReplica| {
         let ago = |at: i64| format!("{} ms ago", (now_ms - at).max(0));
         vec![
-            replica.id.to_string(),
-            role.to_owned(),
+            replica.node.to_string(),
+            replica.role.clone(),
             replica.log_end_offset.to_string(),
-            quorum.lag_of(replica).to_string(),
+            replica.lag.to_string(),
             output::dash(replica.last_caught_up_ms.map(ago)),
             output::or_dash(replica.endpoints.join(" ")),
         ]
     };
-    let rows = replicas(quorum).map(row).collect();
+    let rows = quorum.replicas.iter().map(row).collect();
     let table = output::table(&["NODE", "ROLE", "END", "LAG", "CAUGHT UP", "ADDRESS"], rows);
     format!(
         "leader {}, epoch {}, committed up to offset {}\n{table}",
         quorum.leader, quorum.leader_epoch, quorum.high_watermark
     )
-}
-
-/// All that have the log, voters first, each with what it does.
-fn replicas(quorum: &QuorumDescription) -> impl Iterator<Item = (&'static str, &QuorumReplica)> {
-    let voters = quorum.voters.iter().map(|voter| match voter.id == quorum.leader {
-        true => ("leader", voter),
-        false => ("voter", voter),
-    });
-    voters.chain(quorum.observers.iter().map(|observer| ("observer", observer)))
-}
-
-fn value(quorum: &QuorumDescription) -> Value {
-    let replica = |(role, replica): (&'static str, &QuorumReplica)| {
-        json!({
-            "node": replica.id,
-            "directory": Some(replica.directory_id).filter(|id| *id != Uuid::default()).map(|id| id.to_string()),
-            "role": role,
-            "log_end_offset": replica.log_end_offset,
-            "lag": quorum.lag_of(replica),
-            "last_fetch_ms": replica.last_fetch_ms,
-            "last_caught_up_ms": replica.last_caught_up_ms,
-            "endpoints": replica.endpoints,
-        })
-    };
-    json!({
-        "leader": quorum.leader,
-        "leader_epoch": quorum.leader_epoch,
-        "high_watermark": quorum.high_watermark,
-        "replicas": replicas(quorum).map(replica).collect::<Vec<_>>(),
-    })
 }
 
 #[cfg(test)]
@@ -99,21 +68,21 @@ mod tests {
 
     #[test]
     fn a_quorum_is_shown_with_the_lag_of_each() {
-        let replica = |id, log_end_offset| QuorumReplica {
+        let replica = |id, log_end_offset| client::QuorumReplica {
             id,
-            directory_id: Uuid::default(),
+            directory_id: model::Uuid::default(),
             log_end_offset,
             last_fetch_ms: None,
             last_caught_up_ms: (id != 4).then_some(900),
             endpoints: vec![format!("CONTROLLER://h:{id}")],
         };
-        let quorum = QuorumDescription {
+        let quorum = views::cluster::quorum(&client::QuorumDescription {
             leader: 2,
             leader_epoch: 7,
             high_watermark: 10,
             voters: vec![replica(1, 9), replica(2, 10)],
             observers: vec![replica(4, 3)],
-        };
+        });
         let expected = "\
 leader 2, epoch 7, committed up to offset 10
 NODE   ROLE       END   LAG   CAUGHT UP    ADDRESS
@@ -122,6 +91,6 @@ NODE   ROLE       END   LAG   CAUGHT UP    ADDRESS
 4      observer   3     7     -            CONTROLLER://h:4
 ";
         assert_eq!(page(&quorum, 1000), expected);
-        assert_eq!(value(&quorum)["replicas"][2]["lag"], 7);
+        assert_eq!(json!(quorum)["replicas"][2]["lag"], 7);
     }
 }

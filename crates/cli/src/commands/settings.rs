@@ -1,11 +1,12 @@
 //! `gracchus config describe|set|unset|explain`: the settings of a running cluster.
 
 use clap::Args;
-use client::{Client, ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource, CreateMode};
+use client::{Client, ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, CreateMode};
 use model::config::{
     ConfigKey, Kind, Synonyms, Update, client_metrics_key, group_key, named_broker_key, topic_key, topic_keys,
 };
 use serde_json::{Value, json};
+use views::settings::{entries, key, view};
 
 use super::topic::ClusterArgs;
 use crate::args::Format;
@@ -114,25 +115,6 @@ pub(super) fn change(text: &str) -> Result<(String, ConfigChange), String> {
     })
 }
 
-/// All settings of one resource.
-pub(crate) async fn entries(
-    client: &Client,
-    resource: &ConfigResource,
-    detail: ConfigDetail,
-) -> anyhow::Result<Vec<ConfigEntry>> {
-    let described = client
-        .describe_configs(std::slice::from_ref(resource), detail)
-        .await?;
-    let mut entries = Vec::new();
-    for (_, outcome) in described {
-        entries.extend(outcome.map_err(|error| client::ClientError::Broker {
-            what: format!("settings of {resource}").into(),
-            error,
-        })?);
-    }
-    Ok(entries)
-}
-
 pub(super) async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let resource = args.whose.require()?;
     let client = args.cluster.connect.client().await?;
@@ -151,9 +133,7 @@ pub(super) async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
             entry.source.words().to_owned(),
         ]
     });
-    let values = entries.iter().map(|entry| {
-        json!({ "name": entry.name, "value": entry.value, "from": entry.source.words(), "secret": entry.is_sensitive })
-    });
+    let values = entries.iter().map(|entry| json!(view(entry, &resource)));
     output::found(
         args.cluster.output,
         &["SETTING", "VALUE", "FROM"],
@@ -286,17 +266,6 @@ fn warn(resource: &ConfigResource, name: &str) {
     }
 }
 
-/// The key behind a setting of some resource.
-fn key(resource: &ConfigResource, name: &str) -> Option<&'static ConfigKey> {
-    match resource {
-        ConfigResource::Topic(_) => topic_key(name),
-        ConfigResource::Broker(_) | ConfigResource::AllBrokers => named_broker_key(name),
-        ConfigResource::Group(_) => group_key(name),
-        ConfigResource::ClientMetrics(_) => client_metrics_key(name),
-        ConfigResource::Loggers(_) => None,
-    }
-}
-
 pub(super) async fn explain(args: ExplainArgs) -> anyhow::Result<()> {
     let name = args.setting.as_str();
     let resource = args.whose.resource();
@@ -424,22 +393,9 @@ fn explanation_json(name: &str, keys: &[&ConfigKey], entry: Option<&ConfigEntry>
     })
 }
 
-/// Whether somebody has set it for the resource itself.
-pub(crate) fn is_own(entry: &ConfigEntry, resource: &ConfigResource) -> bool {
-    let own = match resource {
-        ConfigResource::Topic(_) => ConfigSource::Topic,
-        ConfigResource::Broker(_) => ConfigSource::Broker,
-        ConfigResource::AllBrokers => ConfigSource::AllBrokers,
-        ConfigResource::Loggers(_) => ConfigSource::Logger,
-        ConfigResource::Group(_) => ConfigSource::Group,
-        ConfigResource::ClientMetrics(_) => ConfigSource::ClientMetrics,
-    };
-    entry.source == own
-}
-
 #[cfg(test)]
 mod tests {
-    use client::ConfigSynonym;
+    use client::{ConfigSource, ConfigSynonym};
 
     use super::*;
 

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use client::{Client, OffsetSpec};
 use model::TopicPartition;
+use views::groups::lags;
+use views::partitions::{offset, offsets};
+use views::topics::still_there;
 
-use super::partitions::{offset, offsets};
-use super::topic::still_there;
 use crate::args::Connect;
-use crate::commands::group::lags;
 use crate::output;
 use crate::signals::StopSignals;
 

@@ -3,22 +3,16 @@
 use std::collections::BTreeMap;
 
 use clap::{ArgGroup, Args, Subcommand};
-use client::{
-    BrokerError, Client, ClientError, ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, CreateMode,
-    NewTopic, PartitionDescription, Reassignment, TopicDescription,
-};
+use client::{Client, ClientError, ConfigChange, ConfigEntry, ConfigResource, CreateMode, NewTopic};
 use model::config::validate_topic_configs;
-use model::{ErrorCode, TopicPartition, counted};
-use serde_json::{Value, json};
+use model::{ErrorCode, counted};
+use serde_json::json;
+use views::topics::{self, refused};
+use views::{Partition, Topic};
 
-use super::moves::places::{Reassignments, copies, reassignments_if_told};
-use super::partitions::{Content, contents};
 use super::settings::{change, refuse_unknown, topic_hint};
-use crate::args::{Connect, Format, PATIENCE, key_value};
+use crate::args::{Connect, Format, key_value};
 use crate::output;
-
-/// Partitions per answer when topics are described: the broker's own default.
-pub(crate) const PAGE: i32 = 2000;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TopicCommand {
@@ -182,65 +176,10 @@ async fn all_names(client: &Client, with_internal: bool) -> Result<Vec<String>, 
     Ok(shown.map(|topic| topic.name.to_string()).collect())
 }
 
-/// Describes topics, each of which must be there.
-pub(crate) async fn describe(
-    client: &Client,
-    names: &[String],
-    page: i32,
-) -> Result<Vec<TopicDescription>, ClientError> {
-    let mut described = Vec::new();
-    // No names at all would mean every topic.
-    if !names.is_empty() {
-        for (name, outcome) in client.describe_topics(names, page).await? {
-            described.push(outcome.map_err(|error| refused(&name, error))?);
-        }
-    }
-    Ok(described)
-}
-
-/// Describes topics that were listed; one that was deleted meanwhile is left out.
-pub(crate) async fn still_there(
-    client: &Client,
-    names: &[String],
-) -> Result<Vec<TopicDescription>, ClientError> {
-    // No names at all would mean every topic.
-    if names.is_empty() {
-        return Ok(Vec::new());
-    }
-    let described = client.describe_topics(names, PAGE).await?;
-    Ok(described.into_iter().filter_map(|(_, it)| it.ok()).collect())
-}
-
 async fn list_command(args: ListArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let names = all_names(&client, args.internal).await?;
-    let described = still_there(&client, &names).await?;
-    // A leader that does not answer costs the figures, not the list.
-    let contents = tokio::time::timeout(PATIENCE, contents(&client, &described)).await;
-    let contents = contents.ok().and_then(Result::ok).unwrap_or_default();
-    let mut topics = Vec::new();
-    for topic in &described {
-        let sum = |figure: fn(&Content) -> Option<i64>| -> Option<i64> {
-            let keys = topic
-                .partitions
-                .iter()
-                .map(|it| TopicPartition::new(topic.name.as_str(), it.index));
-            keys.map(|key| figure(contents.get(&key)?)).sum()
-        };
-        let (records, bytes) = (sum(Content::records), sum(|content| content.bytes));
-        let copies = topic
-            .partitions
-            .first()
-            .map_or(0, |partition| partition.replicas.len());
-        topics.push(json!({
-            "topic": &*topic.name,
-            "partitions": topic.partitions.len(),
-            "replication_factor": copies,
-            "records": records,
-            "bytes": bytes,
-            "internal": topic.is_internal,
-        }));
-    }
+    let topics = output::values(&topics::rows(&client, &names).await?);
     if topics.is_empty() && args.cluster.output == Format::Table {
         return output::line("there are no topics; `gracchus topic create NAME` makes one");
     }
@@ -260,20 +199,11 @@ async fn describe_command(args: DescribeArgs) -> anyhow::Result<()> {
         true => all_names(&client, args.internal).await?,
         false => args.names,
     };
-    let described = describe(&client, &names, PAGE).await?;
-    let configs = configs_of(&client, &described).await?;
-    let contents = contents(&client, &described).await?;
-    let moving = reassignments_if_told(&client).await;
-    let (mut pages, mut values) = (Vec::new(), Vec::new());
-    for topic in &described {
-        let entries = configs.get(&topic.name).map_or(&[][..], Vec::as_slice);
-        let partitions = partitions_json(topic, &contents, &moving);
-        match args.cluster.output {
-            Format::Json => values.push(topic_json(topic, entries, partitions)),
-            Format::Table => pages.push(topic_page(topic, entries, partitions, &moving)),
-        }
+    let topics = topics::details(&client, &names).await?;
+    match args.cluster.output {
+        Format::Json => output::line(&json!(topics).to_string()),
+        Format::Table => output::text(&output::joined(topics.iter().map(topic_page), "\n")),
     }
-    output::either(args.cluster.output, &pages.join("\n"), &values.into())
 }
 
 async fn alter_command(args: AlterArgs) -> anyhow::Result<()> {
@@ -338,32 +268,6 @@ pub(crate) fn refusal<T>(outcomes: client::Outcomes<T>) -> Result<(), ClientErro
     first.map_or(Ok(()), |(name, error)| Err(refused(&name, error)))
 }
 
-pub(crate) fn refused(name: &str, error: BrokerError) -> ClientError {
-    ClientError::Broker {
-        what: format!("topic {name}").into(),
-        error,
-    }
-}
-
-/// The settings of topics by the topics' names. Who may not see them sees none.
-pub(crate) async fn configs_of(
-    client: &Client,
-    topics: &[TopicDescription],
-) -> Result<BTreeMap<String, Vec<ConfigEntry>>, ClientError> {
-    if topics.is_empty() {
-        return Ok(BTreeMap::new());
-    }
-    let resources: Vec<ConfigResource> = topics
-        .iter()
-        .map(|topic| ConfigResource::Topic(topic.name.clone()))
-        .collect();
-    let described = client.describe_configs(&resources, ConfigDetail::Values).await?;
-    Ok(described
-        .into_iter()
-        .filter_map(|(name, outcome)| Some((name, outcome.ok()?)))
-        .collect())
-}
-
 /// The settings that differ from the built-in defaults, as `key=value`.
 pub(crate) fn overrides(entries: &[ConfigEntry]) -> Vec<String> {
     let changed = entries.iter().filter(|entry| !entry.is_default());
@@ -372,94 +276,45 @@ pub(crate) fn overrides(entries: &[ConfigEntry]) -> Vec<String> {
         .collect()
 }
 
-/// Numbers separated by commas.
-pub(crate) fn ids(ids: &[i32]) -> String {
-    output::joined(ids, ",")
-}
-
-fn topic_page(
-    topic: &TopicDescription,
-    entries: &[ConfigEntry],
-    mut partitions: Vec<Value>,
-    moving: &Reassignments,
-) -> String {
+fn topic_page(topic: &Topic) -> String {
     let first = topic.partitions.first();
-    let copies = first.map_or(0, |it| copies(it, move_of(moving, topic, it)));
-    let (name, count, id) = (&topic.name, topic.partitions.len(), topic.id);
+    // Those that a move adds do not count yet.
+    let copies = first.map_or(0, |it| {
+        it.replicas
+            .iter()
+            .filter(|id| !it.adding_replicas.contains(id))
+            .count()
+    });
+    let (name, count, id) = (&topic.topic, topic.partitions.len(), &topic.id);
     let mut page = format!("topic {name}: partitions {count}, copies {copies}, id {id}\n");
-    let overrides = overrides(entries);
-    if !overrides.is_empty() {
-        page += &format!("settings: {}\n", overrides.join(" "));
+    if !topic.settings.is_empty() {
+        let settings = topic
+            .settings
+            .iter()
+            .map(|(name, value)| format!("{name}={}", value.as_deref().unwrap_or_default()));
+        page += &format!("settings: {}\n", output::joined(settings, " "));
     }
+    let mut partitions = output::values(&topic.partitions);
     for partition in partitions.iter_mut().filter(|it| it["leader"].is_null()) {
         partition["leader"] = json!("none");
     }
-    page + &output::table_of(&columns(topic, moving), &partitions)
+    page + &output::table_of(&columns(&topic.partitions), &partitions)
 }
 
 /// The columns of a topic's partitions. Those of eligible leaders come where there are any (KIP-966), those of
 /// moves likewise.
-fn columns(topic: &TopicDescription, moving: &Reassignments) -> Vec<&'static str> {
+fn columns(partitions: &[Partition]) -> Vec<&'static str> {
     let mut columns = vec!["partition", "leader", "replicas", "isr as IN SYNC"];
-    let all = || topic.partitions.iter();
-    if all().any(|it| move_of(moving, topic, it).is_some()) {
+    let all = || partitions.iter();
+    if all().any(|it| !it.adding_replicas.is_empty() || !it.removing_replicas.is_empty()) {
         columns.extend(["adding_replicas as ADDING", "removing_replicas as REMOVING"]);
     }
     let is_any = |ids: &Option<Vec<i32>>| ids.as_ref().is_some_and(|ids| !ids.is_empty());
-    if all().any(|it| is_any(&it.eligible_leaders) || is_any(&it.last_known_eligible_leaders)) {
+    if all().any(|it| is_any(&it.eligible_leader_replicas) || is_any(&it.last_known_eligible_leader_replicas))
+    {
         columns.push("eligible_leader_replicas as ELIGIBLE");
         columns.push("last_known_eligible_leader_replicas as LAST KNOWN");
     }
     columns.extend(["start", "end", "records", "bytes"]);
     columns
-}
-
-fn move_of<'a>(
-    moving: &'a Reassignments,
-    topic: &TopicDescription,
-    partition: &PartitionDescription,
-) -> Option<&'a Reassignment> {
-    moving.get(&TopicPartition::new(topic.name.as_str(), partition.index))
-}
-
-/// What partitions hold.
-type Contents = BTreeMap<TopicPartition, Content>;
-
-fn partitions_json(topic: &TopicDescription, contents: &Contents, moving: &Reassignments) -> Vec<Value> {
-    let value = |partition: &PartitionDescription| {
-        let name = TopicPartition::new(topic.name.as_str(), partition.index);
-        let content = contents.get(&name).copied().unwrap_or_default();
-        let its = moving.get(&name).cloned().unwrap_or_default();
-        json!({
-            "start": content.start,
-            "end": content.end,
-            "records": content.records(),
-            "bytes": content.bytes,
-            "partition": partition.index,
-            "leader": partition.leader,
-            "replicas": partition.replicas,
-            "isr": partition.isr,
-            "adding_replicas": its.adding,
-            "removing_replicas": its.removing,
-            "eligible_leader_replicas": partition.eligible_leaders,
-            "last_known_eligible_leader_replicas": partition.last_known_eligible_leaders,
-            "offline_replicas": partition.offline_replicas,
-        })
-    };
-    topic.partitions.iter().map(value).collect()
-}
-
-fn topic_json(topic: &TopicDescription, entries: &[ConfigEntry], partitions: Vec<Value>) -> Value {
-    let settings: BTreeMap<&str, &Option<String>> = entries
-        .iter()
-        .filter(|entry| !entry.is_default())
-        .map(|entry| (entry.name.as_str(), &entry.value))
-        .collect();
-    json!({
-        "topic": topic.name,
-        "id": topic.id.to_string(),
-        "internal": topic.is_internal,
-        "settings": settings,
-        "partitions": partitions,
-    })
 }

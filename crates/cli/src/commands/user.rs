@@ -7,10 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use client::{Client, CredentialChange, CredentialDescription};
-use model::{ErrorCode, counted};
+use model::counted;
 use security::Secret;
 use security::credential::{ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
 use serde_json::json;
+use views::Credential;
+use views::access::{credentials, credentials_of, users};
 
 use super::group::say_not_executed;
 use super::topic::ClusterArgs;
@@ -91,36 +93,17 @@ pub(crate) async fn run(command: UserCommand) -> anyhow::Result<()> {
     }
 }
 
-type User = (String, Vec<CredentialDescription>);
-
 async fn list(cluster: ClusterArgs) -> anyhow::Result<()> {
     let client = cluster.connect.client().await?;
-    let mut users = Vec::new();
-    for (name, credentials) in client.describe_credentials(&[]).await? {
-        users.push((name, credentials?));
-    }
-    users.sort_by(|one, other| one.0.cmp(&other.0));
-    show(&cluster, &users)
+    show(&cluster, &users(&client).await?)
 }
 
-fn show(cluster: &ClusterArgs, users: &[User]) -> anyhow::Result<()> {
-    let mut values = Vec::new();
-    for (name, credentials) in users {
-        for it in credentials {
-            values
-                .push(json!({ "user": name, "mechanism": it.mechanism.name(), "iterations": it.iterations }));
-        }
-    }
-    output::listed(cluster.output, &["user", "mechanism", "iterations"], values)
-}
-
-/// A user's credentials; none where there is no such user.
-async fn credentials_of(client: &Client, name: &str) -> anyhow::Result<Vec<CredentialDescription>> {
-    match client.describe_credentials(&[name.to_owned()]).await?.pop() {
-        Some((_, Err(error))) if error.code == ErrorCode::ResourceNotFound => Ok(Vec::new()),
-        Some((_, credentials)) => Ok(credentials?),
-        None => Ok(Vec::new()),
-    }
+fn show(cluster: &ClusterArgs, all: &[Credential]) -> anyhow::Result<()> {
+    output::listed(
+        cluster.output,
+        &["user", "mechanism", "iterations"],
+        output::values(all),
+    )
 }
 
 async fn existing(client: &Client, name: &str) -> anyhow::Result<Vec<CredentialDescription>> {
@@ -231,8 +214,12 @@ async fn remove(mut args: RemoveArgs) -> anyhow::Result<()> {
     for name in &args.names {
         users.push((name.clone(), existing(&client, name).await?));
     }
+    let all: Vec<Credential> = users
+        .iter()
+        .flat_map(|(name, its)| credentials(name, its))
+        .collect();
     if !args.execute {
-        show(&args.cluster, &users)?;
+        show(&args.cluster, &all)?;
         say_not_executed();
         return Ok(());
     }
@@ -243,7 +230,7 @@ async fn remove(mut args: RemoveArgs) -> anyhow::Result<()> {
                 .await?;
         }
     }
-    show(&args.cluster, &users)?;
+    show(&args.cluster, &all)?;
     eprintln!("removed {}", counted(users.len(), "user"));
     Ok(())
 }

@@ -11,11 +11,11 @@ use client::{
     Client, ClientError, ConfigChange, ConfigDetail, ConfigEntry, ConfigResource, ConfigSource, CreateMode,
 };
 use model::validate_topic_name;
+use views::settings::{self, is_own};
 
 use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, OF_EITHER, Parsed, Script, flag, option};
-use crate::commands::settings::{self, is_own};
 use crate::failure::Exit;
 use crate::output;
 

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use client::{Client, ClientError, GroupDescription, GroupMember, ListedGroup, MemberAssignment};
 use model::{ErrorCode, TopicPartition};
+use views::groups::reset::Target;
+use views::groups::share::{Keeping, note_repeats};
+use views::groups::{PartitionState, existing, partition_states};
 
 use super::admin::ask;
 use super::columns::{Align, Table};
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
-use crate::commands::group::{PartitionState, existing, partition_states};
-use crate::commands::reset::{self, Target};
-use crate::commands::share_group::{Keeping, note_repeats};
+use crate::commands::reset;
 use crate::output::{self, dash, joined};
 use crate::times;
 
@@ -505,8 +506,8 @@ pub(super) fn target(parsed: &Parsed) -> Result<Option<Target>, Misuse> {
     Ok(Some(match name {
         "to-offset" => Target::Offset(value.parse().map_err(|_| wrong())?),
         "shift-by" => Target::Shift(value.parse().map_err(|_| wrong())?),
-        "to-datetime" => Target::Time(times::parse_kafka_datetime(value).ok_or_else(wrong)?),
-        "by-duration" => Target::Time(times::parse_kafka_duration(value).ok_or_else(wrong)?),
+        "to-datetime" => Target::Time(times::parse_kafka_datetime(value).ok_or_else(wrong)?.0),
+        "by-duration" => Target::Time(times::parse_kafka_duration(value).ok_or_else(wrong)?.0),
         "to-earliest" => Target::Earliest,
         "to-latest" => Target::Latest,
         "to-current" => Target::Current,
@@ -600,7 +601,8 @@ pub(super) async fn reset_group(
             (offsets.keys().cloned().collect(), Target::Each(offsets))
         }
     };
-    let mut plan = reset::plan(client, &partitions, &committed, &target).await?;
+    let mut plan = views::groups::reset::plan(client, &partitions, &committed, &target).await?;
+    reset::note_time(&mut plan, &target);
     if keeping == Keeping::Shared {
         note_repeats(client, group, &mut plan).await?;
     }

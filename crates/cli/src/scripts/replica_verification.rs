@@ -4,15 +4,14 @@ use std::time::{Duration, Instant};
 
 use client::{Client, OffsetSpec};
 use model::TopicPartition;
+use views::partitions::{offset, offsets, topics_of};
 
 use super::admin::connect_to;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, option};
 use super::topics::topic_pattern;
 use crate::args::with_runtime;
 use crate::commands::dev::now_ms;
-use crate::commands::moves::places::topics_of;
 use crate::commands::partition::selected;
-use crate::commands::partitions::{offset, offsets};
 use crate::commands::verify::compare::{AT_ONCE, Cursor, Difference, compacted, round};
 use crate::failure::Exit;
 use crate::output;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, ClientError, GroupDescription, ShareOffset};
 use model::{ErrorCode, TopicPartition};
+use views::groups::share::Keeping;
 
 use super::admin::ask;
 use super::columns::{Align, Table};
@@ -13,7 +14,6 @@ use super::consumer_groups::{
 };
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use crate::commands::share_group::Keeping;
 use crate::output::{self, dash};
 
 pub(super) const SCRIPT: Script = Script {

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use client::{Client, StreamsGroupDescription};
 use model::ErrorCode;
+use views::groups::share::Keeping;
 
 use super::admin::ask;
 use super::columns::{Align, Table};
@@ -16,8 +17,6 @@ use super::consumer_groups::{
 };
 use super::java;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
-use crate::commands::share_group::Keeping;
-use crate::commands::streams_group;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -188,7 +187,7 @@ async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
 
 /// The internal topics that may be deleted; of the others it is said that they stay.
 fn internal_topics(streams: &StreamsGroupDescription) -> Vec<String> {
-    let (own, others) = streams_group::internal_topics(streams);
+    let (own, others) = views::groups::streams::internal_topics(streams);
     let id = &streams.group.id;
     for name in others {
         eprintln!("The topic '{name}' is not named as an internal one of group '{id}', and is kept.");

@@ -9,12 +9,14 @@ use client::{
 };
 use model::{ErrorCode, TopicPartition};
 use regex::Regex;
+use views::ids;
+use views::moves::{Reassignments, copies, reassignments_if_told};
+use views::topics::PAGE;
 
 use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
-use crate::commands::moves::places::{Reassignments, copies, reassignments_if_told};
-use crate::commands::topic::{self, PAGE, ids};
+use crate::commands::topic;
 use crate::failure::Exit;
 use crate::output;
 
@@ -316,9 +318,9 @@ async fn describe(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     let page = parsed
         .number("partition-size-limit-per-response")?
         .unwrap_or(PAGE);
-    let mut topics = topic::describe(client, &names, page).await?;
+    let mut topics = views::topics::describe(client, &names, page).await?;
     topics.sort_by(|a, b| a.name.cmp(&b.name));
-    let configs = topic::configs_of(client, &topics).await?;
+    let configs = views::topics::configs_of(client, &topics).await?;
     let moving = reassignments_if_told(client).await;
     output::text(&description(&topics, &configs, &moving, parsed))
 }

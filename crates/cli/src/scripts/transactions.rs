@@ -3,11 +3,12 @@
 use clap::{Args, Parser, Subcommand};
 use client::{AbortMarker, Client, TransactionFilter};
 use model::TopicPartition;
+use views::transactions::{open_at, searched};
 
 use super::admin::{self, Servers};
 use super::columns::{Align, Table};
 use crate::commands::dev::now_ms;
-use crate::commands::transaction::{IDLE_MINUTES, open_at, searched};
+use crate::commands::transaction::IDLE_MINUTES;
 use crate::failure::Usage;
 use crate::output::{self, joined};
 

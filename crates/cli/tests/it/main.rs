@@ -16,6 +16,7 @@ mod growing;
 mod manuals;
 mod memory;
 mod perf;
+mod plans;
 mod records;
 mod restarts;
 mod scripts;

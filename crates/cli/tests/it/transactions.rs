@@ -113,7 +113,9 @@ fn a_transaction_that_hangs_is_told_from_an_open_one_and_aborted() {
         torn.code == 1 && torn.err.contains("txn abort orders"),
         "{torn:?}"
     );
-    run("txn abort -t t -p 1 --start-offset 0").ok();
+    let abort =
+        serde_json::json!({ "kind": "abort_hanging", "topic": "t", "partition": 1, "start_offset": 0 });
+    crate::plans::Desk::at(&dev.server).paste(abort);
     assert_eq!(column("find-hanging --topic t", 1), ["Partition", "2"]);
     assert_eq!(script("abort --topic t --partition 2 --start-offset 5").code, 1);
     script("abort --topic t --partition 2 --start-offset 0").ok();

@@ -6,7 +6,7 @@ use clap::Args;
 use model::acl::{EVERYBODY, Host, Operation, Permission, Rule};
 use serde_json::json;
 
-use super::{Resources, check_operation, holding_for, operation, principal, value};
+use super::{Resources, check_operation, holding_for, operation, principal};
 use crate::commands::topic::ClusterArgs;
 use crate::failure::{Exit, Usage};
 use crate::{exit, output};
@@ -50,7 +50,7 @@ pub(super) async fn run(args: CheckArgs) -> anyhow::Result<()> {
         }
         None => "denied, unless in super.users: no rule allows it".to_owned(),
     };
-    let json = json!({ "allowed": is_allowed, "rule": rule.map(value) });
+    let json = json!({ "allowed": is_allowed, "rule": rule.map(views::Acl::from) });
     output::done(args.cluster.output, &output::harmless(&sentence), &json)?;
     anyhow::ensure!(is_allowed, Exit(exit::FAILED));
     Ok(())

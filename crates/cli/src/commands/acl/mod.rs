@@ -8,7 +8,9 @@ use model::acl::{
     Rule, WILDCARD,
 };
 use model::counted;
-use serde_json::{Value, json};
+use serde_json::json;
+use views::Acl;
+use views::access::word;
 
 use super::group::say_not_executed;
 use super::topic::ClusterArgs;
@@ -131,11 +133,6 @@ pub(crate) fn principal(text: &str) -> Result<String, String> {
 
 fn operation(text: &str) -> Result<Operation, String> {
     Operation::from_name(text).ok_or_else(|| format!("expected one of {}", words(Operation::ALL)))
-}
-
-/// A name of Kafka's as flags have it.
-fn word(name: &str) -> String {
-    name.to_ascii_lowercase().replace('_', "-")
 }
 
 fn words(operations: &[Operation]) -> String {
@@ -384,19 +381,11 @@ fn show(format: Format, rules: &[Rule]) -> anyhow::Result<()> {
         "pattern",
         "host",
     ];
-    output::listed(format, &columns, rules.iter().map(value).collect())
-}
-
-fn value(rule: &Rule) -> Value {
-    json!({
-        "principal": &*rule.principal,
-        "permission": word(rule.permission.name()),
-        "operation": word(rule.operation.name()),
-        "resource": word(rule.resource_type.name()),
-        "name": &*rule.resource_name,
-        "pattern": word(rule.pattern_type.name()),
-        "host": &*rule.host,
-    })
+    output::listed(
+        format,
+        &columns,
+        rules.iter().map(|rule| json!(Acl::from(rule))).collect(),
+    )
 }
 
 #[cfg(test)]

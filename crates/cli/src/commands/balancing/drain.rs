@@ -98,7 +98,7 @@ async fn follow(
     at_the_end: &str,
 ) -> anyhow::Result<()> {
     let brokers: Vec<i32> = before.told.keys().copied().collect();
-    let hints = throttles::hints(client, &brokers, &throttles::BETWEEN_BROKERS, "the drain").await;
+    let hints = throttles::hints(client, &brokers, &views::moves::BETWEEN_BROKERS, "the drain").await;
     let at_first = left(before, id);
     let mut watch = Watch::new(format, &format!("draining broker {id}"), "replicas", at_first);
     let (mut was_heard, mut stuck) = (false, 0);

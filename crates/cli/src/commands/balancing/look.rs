@@ -11,9 +11,10 @@ use client::{
 use model::config::{BALANCER_REQUESTED, BALANCER_SLOW_BROKERS, broker_key};
 use model::{BrokerId, TopicPartition};
 use tokio::time::timeout;
+use views::moves::{Disks, reassignments_if_told};
+use views::partitions::described;
 
 use crate::args::PATIENCE;
-use crate::commands::moves::places::{Disks, described, reassignments_if_told};
 
 /// See the module.
 #[derive(Debug)]

@@ -15,17 +15,20 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use client::{Client, FactorChange};
 use model::{ErrorCode, TopicPartition, counted};
-use serde_json::{Value, json};
+use serde_json::json;
+use views::ids;
+use views::moves::{Disks, serving};
+use views::moves::{Moves, Moving, look};
+use views::partitions::{described, topics_of};
 
-use super::topic::{ClusterArgs, ids};
+use super::topic::ClusterArgs;
 use crate::args::Format;
 use crate::bar::size;
 use crate::failure::Usage;
 use crate::output;
 use crate::signals::until_signal;
-use places::{Disks, described, disks_of, send_to_dirs, serving, topics_of};
+use places::{disks_of, send_to_dirs};
 use plan::{Assignment, Plan};
-use running::{Move, Moves};
 use wish::Wish;
 
 /// For how long brokers may lag behind what the controller has decided.
@@ -189,7 +192,7 @@ async fn arrive(client: &Client, plan: &Plan, format: Format) -> anyhow::Result<
         );
         tokio::time::sleep(PAUSE).await;
         // A broker that did not answer may have had a copy under way.
-        if !running::look(client, Some(&all)).await?.is_empty() {
+        if !look(client, Some(&all)).await?.is_empty() {
             running::wait(client, Some(&all), format).await?;
             deadline = Instant::now() + HEARSAY;
         }
@@ -251,12 +254,12 @@ pub(crate) async fn run_moves(args: MovesArgs) -> anyhow::Result<()> {
             until_signal(waiting, GOES_ON).await?;
             Moves::new()
         }
-        false => running::look(&client, None).await?,
+        false => look(&client, None).await?,
     };
     if moves.is_empty() {
         return output::done(format, "no partition moves", &json!([]));
     }
-    let json: Vec<Value> = moves.iter().map(move_json).collect();
+    let json = views::moves::views(&moves);
     let columns = ["PARTITION", "FROM", "TO", "COPIED", "OF", "HELD UP BY"];
     output::found(
         format,
@@ -272,7 +275,7 @@ pub(crate) async fn run_moves(args: MovesArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn move_row((partition, it): (&TopicPartition, &Move)) -> Vec<String> {
+fn move_row((partition, it): (&TopicPartition, &Moving)) -> Vec<String> {
     let (mut from, mut to) = (Vec::new(), Vec::new());
     if let Some(brokers) = &it.brokers {
         from.push(ids(&brokers.origin()));
@@ -290,23 +293,4 @@ fn move_row((partition, it): (&TopicPartition, &Move)) -> Vec<String> {
         size(it.bytes),
         it.obstacle.clone().unwrap_or_else(|| "-".to_owned()),
     ]
-}
-
-fn move_json((partition, it): (&TopicPartition, &Move)) -> Value {
-    let brokers = it.brokers.clone().unwrap_or_default();
-    let dirs = it.dirs.iter();
-    let dirs: Vec<Value> = dirs
-        .map(|dir| json!({ "broker": dir.broker, "from": dir.from, "to": dir.to }))
-        .collect();
-    json!({
-        "topic": &*partition.topic,
-        "partition": partition.partition,
-        "replicas": brokers.replicas,
-        "adding_replicas": brokers.adding,
-        "removing_replicas": brokers.removing,
-        "log_dirs": dirs,
-        "bytes_copied": it.copied,
-        "bytes": it.bytes,
-        "held_up_by": it.obstacle,
-    })
 }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::TopicPartition;
 use serde_json::{Value, json};
+use views::ids;
+use views::moves::Dirs;
 
-use crate::commands::topic::ids;
 use crate::failure::Usage;
 
 /// The log directory of a replica that may lie in any.
@@ -13,9 +14,6 @@ const ANY: &str = "any";
 
 /// The brokers of each partition, the preferred leader first.
 pub(crate) type Assignment = BTreeMap<TopicPartition, Vec<i32>>;
-
-/// The paths of log directories, by broker and partition.
-pub(crate) type Dirs = BTreeMap<(i32, TopicPartition), String>;
 
 /// Where partitions are, or are to be.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,16 +1,15 @@
-//! The moves that run: how far each is, what holds it up, and waiting for them with a bar. Changes nothing.
+//! Waiting for moves with a bar, and saying what holds them up. Changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use client::{Client, ClientError, PartitionDescription, Reassignment};
+use client::{Client, ClientError};
 use model::{TopicPartition, counted};
+use views::moves::{BETWEEN_BROKERS, BETWEEN_DIRS, Moves, look, serving};
 
-use super::places::{Disks, described, serving, topics_of};
-use super::throttles::{self, BETWEEN_BROKERS, BETWEEN_DIRS};
+use super::throttles;
 use crate::args::Format;
-use crate::bar::{Bar, Unit, size};
-use crate::commands::topic::ids;
+use crate::bar::{Bar, Unit};
 
 /// The pause between two looks: short at first, for most moves are small.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
@@ -23,70 +22,6 @@ const STILL: Duration = Duration::from_secs(30);
 const SLOW: &str = "the copies gain nothing on their leaders: they are throttled below what is written; see \
     reassignment.min.bytes.per.second and the *.throttled.* settings in `gracchus config describe`, and the logs of the \
     brokers that copy";
-
-/// A replica on its way to another directory of its broker.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct DirMove {
-    pub(super) broker: i32,
-    pub(super) from: String,
-    pub(super) to: String,
-}
-
-/// What is under way of one partition.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Move {
-    pub(super) brokers: Option<Reassignment>,
-    pub(super) dirs: Vec<DirMove>,
-    pub(super) copied: u64,
-    /// Of all new copies together.
-    pub(super) bytes: u64,
-    /// Why it cannot end as things are.
-    pub(super) obstacle: Option<String>,
-}
-
-pub(super) type Moves = BTreeMap<TopicPartition, Move>;
-
-/// The moves of some partitions, or of all.
-pub(super) async fn look(client: &Client, among: Option<&[TopicPartition]>) -> Result<Moves, ClientError> {
-    let reassignments = client.list_partition_reassignments(among).await?;
-    let serving = serving(client).await?;
-    let disks = Disks::of(client, &serving, among).await?;
-    let moving: Vec<TopicPartition> = reassignments.keys().cloned().collect();
-    let states = described(client, topics_of(&moving)).await?;
-    let mut moves = Moves::new();
-    for (partition, reassignment) in reassignments {
-        let mut it = Move::default();
-        if let Some(state) = states.get(&partition) {
-            let sight = Sight {
-                partition: &partition,
-                state,
-                serving: &serving,
-                disks: &disks,
-            };
-            (it.copied, it.bytes) = sight.progress(&reassignment);
-            it.obstacle = sight.obstacle(&reassignment);
-        }
-        it.brokers = Some(reassignment);
-        moves.insert(partition, it);
-    }
-    for ((broker, partition), from) in disks.leaving() {
-        let (Some((_, log)), Some((dir, copy))) = (
-            disks.current(broker, &partition),
-            disks.future(broker, &partition),
-        ) else {
-            continue;
-        };
-        let it = moves.entry(partition).or_default();
-        it.bytes += bytes(log.bytes);
-        it.copied += bytes(copy.bytes.min(log.bytes));
-        if dir.usable_bytes.is_some_and(|free| free < log.bytes - copy.bytes) {
-            it.obstacle = Some(format!("{} of broker {broker} has too little room", dir.path));
-        }
-        let to = dir.path.clone();
-        it.dirs.push(DirMove { broker, from, to });
-    }
-    Ok(moves)
-}
 
 /// A line for each throttle that is set on a broker that has a part in these moves.
 pub(super) async fn hints(client: &Client, moves: &Moves) -> Vec<String> {
@@ -102,87 +37,6 @@ pub(super) async fn hints(client: &Client, moves: &Moves) -> Vec<String> {
         lines.extend(throttles::hints(client, &brokers, keys, "the moves").await);
     }
     lines
-}
-
-fn bytes(told: i64) -> u64 {
-    u64::try_from(told).unwrap_or(0)
-}
-
-/// What is known of a partition that moves to other brokers.
-struct Sight<'a> {
-    partition: &'a TopicPartition,
-    state: &'a PartitionDescription,
-    serving: &'a BTreeSet<i32>,
-    disks: &'a Disks,
-}
-
-impl Sight<'_> {
-    fn size_on(&self, broker: i32) -> u64 {
-        let lying = self.disks.current(broker, self.partition);
-        lying.map_or(0, |(_, log)| bytes(log.bytes))
-    }
-
-    fn whole(&self) -> u64 {
-        let sizes = self.state.isr.iter().map(|broker| self.size_on(*broker));
-        sizes.max().unwrap_or(0)
-    }
-
-    /// The bytes that are copied, and those that have to be.
-    fn progress(&self, moving: &Reassignment) -> (u64, u64) {
-        let whole = self.whole();
-        let copied = moving.adding.iter().map(|id| match self.state.isr.contains(id) {
-            true => whole,
-            false => self.size_on(*id).min(whole),
-        });
-        (copied.sum(), whole * moving.adding.len() as u64)
-    }
-
-    fn obstacle(&self, moving: &Reassignment) -> Option<String> {
-        if self.state.leader.is_none() {
-            return Some(format!(
-                "no broker leads it, so there is nothing to copy from; start one of {}",
-                ids(&moving.origin())
-            ));
-        }
-        let behind = |brokers: Vec<i32>| -> Vec<i32> {
-            brokers
-                .into_iter()
-                .filter(|id| !self.state.isr.contains(id))
-                .collect()
-        };
-        let (new, all) = (behind(moving.adding.clone()), behind(moving.target()));
-        if new.is_empty() && !all.is_empty() {
-            return Some(format!(
-                "too few would be in sync afterwards; it waits for the copy on broker {} to catch up",
-                ids(&all)
-            ));
-        }
-        new.into_iter().find_map(|broker| self.trouble_of(broker))
-    }
-
-    /// Why a broker does not get its new copy.
-    fn trouble_of(&self, broker: i32) -> Option<String> {
-        if !self.serving.contains(&broker) {
-            return Some(format!(
-                "broker {broker} is not there; start it, or move the partition elsewhere"
-            ));
-        }
-        let Some(dirs) = self.disks.0.get(&broker) else {
-            return Some(format!("broker {broker} does not answer"));
-        };
-        let Some((dir, _)) = self.disks.current(broker, self.partition) else {
-            return Some(match dirs.iter().find(|dir| dir.error.is_some()) {
-                Some(dir) => format!(
-                    "broker {broker} has made no copy, and its {} has failed",
-                    dir.path
-                ),
-                None => format!("broker {broker} has not made its copy yet; its log says why if that lasts"),
-            });
-        };
-        let free = bytes(dir.usable_bytes?);
-        (free < self.whole().saturating_sub(self.size_on(broker)))
-            .then(|| format!("{} of broker {broker} has only {} free", dir.path, size(free)))
-    }
 }
 
 /// Waits until none of some partitions moves, or none at all; the bytes that were seen to be copied. A cluster that is

@@ -7,12 +7,14 @@ use anyhow::Context as _;
 use clap::{ArgGroup, Args};
 use client::Client;
 use model::config::BROKER_DRAIN;
+use views::ids;
+use views::moves::Disks;
+use views::partitions::{Described, described, topics_of};
 
-use super::places::{Described, Disks, described, disks_of, topics_of};
+use super::places::disks_of;
 use super::placing::{Placing, Racks};
 use super::plan::{Assignment, Plan, repeated};
 use crate::commands::partition::{Selected, selected};
-use crate::commands::topic::ids;
 use crate::failure::Usage;
 
 #[derive(Debug, Args)]

@@ -9,9 +9,8 @@ use std::fmt;
 
 use client::{Client, ClientError, ConfigDetail, ConfigResource, OffsetSpec, ReplicaRecords};
 use model::{ErrorCode, TopicPartition};
+use views::partitions::{offset, offsets};
 use wire::records::{BatchError, DecompressionLimit, Entry, Record, entries};
-
-use crate::commands::partitions::{offset, offsets};
 
 /// So many partitions are read at one time: an answer has room for a megabyte of each.
 pub(crate) const AT_ONCE: usize = 32;

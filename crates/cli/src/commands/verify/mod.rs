@@ -9,11 +9,11 @@ use clap::Args;
 use client::Client;
 use model::{TopicPartition, counted};
 use serde_json::{Value, json};
+use views::ids;
+use views::partitions::{Described, bounds, topics_of};
 
-use super::moves::places::{Described, topics_of};
 use super::partition::{Selected, selected};
-use super::partitions::bounds;
-use super::topic::{ClusterArgs, ids};
+use super::topic::ClusterArgs;
 use crate::bar::{Bar, Unit};
 use crate::failure::Exit;
 use crate::{exit, output};

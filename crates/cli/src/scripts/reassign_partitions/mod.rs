@@ -8,17 +8,17 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use client::{Client, ClientError, FactorChange, PartitionOutcomes};
 use model::TopicPartition;
+use views::ids;
+use views::moves::{Dirs, Disks, serving};
+use views::partitions::{Described, described, topics_of};
 
 use super::admin::ask;
 use super::java;
 use super::log_dirs::joined;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
-use crate::commands::moves::places::{
-    Described, Disks, described, disks_of, send_to_dirs, serving, topics_of,
-};
+use crate::commands::moves::places::{disks_of, send_to_dirs};
 use crate::commands::moves::placing::{Placing, Racks};
-use crate::commands::moves::plan::{Dirs, Plan, items, repeated};
-use crate::commands::topic::ids;
+use crate::commands::moves::plan::{Plan, items, repeated};
 use crate::failure::Exit;
 use crate::output;
 

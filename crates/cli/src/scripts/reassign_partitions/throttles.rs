@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, ClientError, ConfigChange, ConfigResource, CreateMode};
 use model::{ErrorCode, TopicPartition};
+use views::moves::{Reassignments, serving};
 
 use super::{joined, plural};
-use crate::commands::moves::places::{Reassignments, serving};
 use crate::commands::moves::plan::{Assignment, Plan};
 use crate::output;
 

@@ -1,9 +1,9 @@
 //! The tables of `kafka-streams-groups --describe`.
 
 use client::{Client, ClientError, OffsetSpec, StreamsGroupDescription, StreamsTasks};
+use views::groups::partition_states;
+use views::partitions;
 
-use crate::commands::group::partition_states;
-use crate::commands::partitions;
 use crate::output::{dash, joined};
 use crate::scripts::columns::{Align, Table};
 use crate::scripts::options::Parsed;
