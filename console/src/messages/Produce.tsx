@@ -140,6 +140,8 @@ export function Produce({ topic, original, onClose, onDone }: Props) {
   };
   const apply = async () => accounted(await post<Account>(`${messagesOf(target)}/produce`, production()));
   const set = (changes: Partial<Draft>) => setDraft((draft) => ({ ...draft, ...changes }));
+  // The partition of the original is that of its key in its topic.
+  const anew = draft.partition === first.partition ? { partition: null } : {};
   const actions = (
     <button type="submit" className="primary">
       Review
@@ -163,7 +165,7 @@ export function Produce({ topic, original, onClose, onDone }: Props) {
           topic={target}
           value={draft.key}
           hasOriginal={Boolean(original)}
-          onChange={(key) => set({ key })}
+          onChange={(key) => set({ key, ...anew })}
         />
         <PartField
           name="Value"
@@ -175,7 +177,7 @@ export function Produce({ topic, original, onClose, onDone }: Props) {
         />
         <Headers headers={draft.headers} original={original} onChange={(headers) => set({ headers })} />
         <div className="row fields">
-          <TextField label="Topic" required value={target} onChange={setTarget} />
+          <TextField label="Topic" required value={target} onChange={(topic) => (setTarget(topic), set(anew))} />
           <TextField
             label="Partition"
             type="number"

@@ -226,7 +226,7 @@ pub(super) async fn plan(
     };
     let by_tools = routing.is_plain.then(|| pipeline(&topic, &copying)).flatten();
     let path = format!("/api/messages/{topic}/copy");
-    plan.command = by_tools.unwrap_or_else(|| curl(&headers, &user, &path, &json!(copying)));
+    plan.command = by_tools.unwrap_or_else(|| curl(&headers, &user, &path, json!(copying)));
     Ok(Json(plan))
 }
 

@@ -48,7 +48,7 @@ pub(super) async fn plan(
     let by_console = production
         .original
         .as_ref()
-        .map(|_| curl(&headers, &user, &path, &json!(production)));
+        .map(|_| curl(&headers, &user, &path, json!(production)));
     let records = prepare(&source, &user, &user.new_client(), &topic, production).await?;
     Ok(Json(WritePlan {
         bytes: records.iter().map(size).sum(),

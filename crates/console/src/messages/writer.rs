@@ -143,8 +143,23 @@ pub(super) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', "'\\''"))
 }
 
+/// Leaves out the fields that say nothing.
+fn shorten(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(shorten),
+        Value::Object(fields) => fields.retain(|name, field| {
+            shorten(field);
+            let is_empty = field == "" && !matches!(name.as_str(), "name" | "cursor" | "places");
+            let is_usual = (name.ends_with("format") && field == "auto") || (name == "skip" && field == 0);
+            !(field.is_null() || field == false || is_empty || is_usual)
+        }),
+        _ => {}
+    }
+}
+
 /// A request to this console as a command line, for what the tools have no words for.
-pub(super) fn curl(headers: &HeaderMap, user: &User, path: &str, body: &Value) -> String {
+pub(super) fn curl(headers: &HeaderMap, user: &User, path: &str, mut body: Value) -> String {
+    shorten(&mut body);
     let header = |name| headers.get(name).and_then(|it| it.to_str().ok());
     let site = header(ORIGIN).map_or_else(
         || format!("http://{}", header(HOST).unwrap_or("localhost")),

@@ -15,6 +15,8 @@ const OPENINGS: usize = 128;
 /// Levels of the tree, which chains of operators and fields make without brackets.
 const DEPTH: usize = 64;
 const PATTERNS: usize = 8;
+/// Classes in patterns with flags: to ignore the case of a wide one takes milliseconds.
+const CLASSES: usize = 16;
 /// The memory of a compiled pattern.
 const PATTERN_BYTES: usize = 256 << 10;
 
@@ -48,6 +50,11 @@ impl Program {
             Some(error) => {
                 let what = error.msg.trim_start_matches("Syntax error: ");
                 let what = what.split(" expecting {").next().unwrap_or(what);
+                let what = if what.contains("Recursion limit") {
+                    "this is too deep; write it more simply"
+                } else {
+                    what
+                };
                 format!(
                     "line {}, column {}: {what}",
                     error.pos.0.max(1),
@@ -59,6 +66,7 @@ impl Program {
         let mut check = Check {
             names: VARIABLES.iter().chain(&TYPES).copied().collect(),
             patterns: BTreeMap::new(),
+            classes: 0,
         };
         check.node(&tree, 0).map_err(|(id, what)| {
             placed(
@@ -114,6 +122,7 @@ fn measure(source: &str) -> Result<(), (usize, String)> {
 
 struct Check<'a> {
     names: Vec<&'a str>,
+    classes: usize,
     patterns: BTreeMap<String, (Regex, usize)>,
 }
 
@@ -183,6 +192,17 @@ impl<'a> Check<'a> {
         if self.patterns.len() >= PATTERNS {
             return Err(format!(
                 "a filter has {PATTERNS} patterns at most; join them with `|`"
+            ));
+        }
+        if text.contains("(?") {
+            self.classes += ["[", "\\p", "\\P"]
+                .iter()
+                .map(|it| text.matches(it).count())
+                .sum::<usize>();
+        }
+        if self.classes > CLASSES {
+            return Err(format!(
+                "patterns with flags have {CLASSES} classes at most; take lowerAscii() for (?i)"
             ));
         }
         self.patterns

@@ -105,6 +105,10 @@ fn no_expression_takes_much_stack_time_or_memory() {
             "too many steps",
         ),
         (doubled("'aaaaaaaa'"), "too many steps"),
+        (
+            format!("key.matches(r'(?i){}')", r"[\w\W]".repeat(100)),
+            "classes",
+        ),
         (doubled("[1, 2]"), "too many steps"),
     ] {
         let told = outcome(&expression).unwrap_err();

@@ -2,6 +2,7 @@
 
 mod masks;
 mod reading;
+mod rights;
 mod writing;
 
 use std::time::Duration;
@@ -27,7 +28,11 @@ impl Scene {
     async fn start(topics: &[(&str, i32)], masks: &[&str]) -> Scene {
         let nodes = TestCluster::start().unwrap();
         let cluster = Cluster::open(&nodes.bootstrap_servers());
-        let client = Client::of(&nodes.bootstrap_servers()).unwrap();
+        Scene::on(nodes, cluster, topics, masks).await
+    }
+
+    async fn on(nodes: TestCluster, cluster: Cluster, topics: &[(&str, i32)], masks: &[&str]) -> Scene {
+        let client = cluster.own();
         let masks: Vec<String> = masks.iter().map(|it| (*it).to_owned()).collect();
         let settings = console::Settings {
             masks,

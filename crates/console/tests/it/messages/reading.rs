@@ -263,12 +263,15 @@ async fn a_tail_gives_or_counts_as_missed_every_record() {
         found = events.next().await.unwrap().json();
     }
     assert_eq!(values(&found), ["after"]);
-    let count = 150_000;
-    scene.write((0..count).map(|n| record("t", n % 2, "x"))).await;
-    let mut shown = 0;
-    while shown + found["missed"].as_i64().unwrap() < i64::from(count) {
-        found = events.next().await.unwrap().json();
+    drop(events);
+    // From the beginning: more than the events until its first look can hold, however quick they are.
+    scene.write((2..80_000).map(|n| record("t", n % 2, "x"))).await;
+    let mut events = scene.served.events("/api/messages/t/tail?cursor=0:0-0").await;
+    let (mut shown, mut missed) = (0, 0);
+    while shown + missed < 80_000 {
+        let found = events.next().await.unwrap().json();
         shown += values(&found).len() as i64;
+        missed = found["missed"].as_i64().unwrap();
     }
-    assert_eq!(shown + found["missed"].as_i64().unwrap(), i64::from(count));
+    assert!(shown + missed == 80_000 && missed > 0, "{shown} and {missed}");
 }
