@@ -13,6 +13,8 @@ const MAX_WORK: usize = 20_000_000;
 const WORK_OF_A_PAIR: usize = 40;
 const MAX_DEPTH: usize = 600;
 const MAX_FAULTS: usize = 50;
+/// Of a longer path, a message has the beginning.
+const MAX_STEPS_TOLD: usize = 60;
 
 /// A reader's type and a writer's, by their numbers.
 pub(super) type Pair = (usize, usize);
@@ -132,10 +134,15 @@ impl<'a> Walk<'a> {
         if self.trials > 0 || self.messages.len() >= MAX_FAULTS {
             return;
         }
-        let parts = self.path.iter().chain(steps).map(|step| match step {
-            Step::Name(name) => shortened(name),
-            Step::Index(index) => index.to_string(),
-        });
+        let parts = self
+            .path
+            .iter()
+            .chain(steps)
+            .take(MAX_STEPS_TOLD)
+            .map(|step| match step {
+                Step::Name(name) => shortened(name),
+                Step::Index(index) => index.to_string(),
+            });
         self.messages
             .push(message(&format!("/{}", parts.collect::<Vec<_>>().join("/"))));
     }
