@@ -152,7 +152,7 @@ public final class Confluent {
         var value = new ObjectMapper().readTree("{\"total\":5}");
         for (String registers : List.of("true", "false")) {
             var sent = JsonSchemaUtils.envelope(schema, value);
-            same(travel(topic, JSON, sent, "auto.register.schemas", registers, "json.fail.invalid.schema", "true"), value);
+            same(travel(topic, JSON, sent, "auto.register.schemas", registers, "json.fail.invalid.schema", "true"), Map.of("total", 5));
         }
         same(client.getLatestSchemaMetadata(topic + "-value").getReferences(), references);
     }
