@@ -65,6 +65,40 @@ fn user(it: &Node, name: &str) -> Node {
     }
 }
 
+/// What Ann is told about subjects that are not hers.
+async fn probes(ann: &Node) -> Vec<String> {
+    let mut answers = Vec::new();
+    for (method, path, body) in [
+        ("GET", "/subjects?deleted=true", Value::Null),
+        ("GET", "/schemas", Value::Null),
+        ("GET", "/contexts", Value::Null),
+        ("GET", "/schemas/ids/2", Value::Null),
+        ("GET", "/schemas/ids/1/versions", Value::Null),
+        ("GET", "/subjects/pay-value/versions", Value::Null),
+        ("GET", "/subjects/pay-value/versions/1", Value::Null),
+        ("GET", "/subjects/pay-value/metadata", Value::Null),
+        ("GET", "/subjects/orders-key/versions/1/referencedby", Value::Null),
+        ("GET", "/subjects/alias/versions", Value::Null),
+        ("GET", "/config/pay-value?defaultToGlobal=true", Value::Null),
+        ("DELETE", "/subjects/pay-value", Value::Null),
+        ("POST", "/subjects/pay-value", record("secret")),
+        ("POST", "/subjects/pay-value/versions", record("secret")),
+        (
+            "POST",
+            "/subjects/orders-value/versions",
+            referrer("pay-value", 1),
+        ),
+        (
+            "POST",
+            "/compatibility/subjects/pay-value/versions?verbose=true",
+            record("other"),
+        ),
+    ] {
+        answers.push(ann.served.json(method, path, body).await.text());
+    }
+    answers
+}
+
 #[tokio::test]
 async fn rights_are_those_on_the_topic_and_what_is_unseen_is_missing() {
     let (_brokers, cluster) = secured().await;
@@ -75,39 +109,7 @@ async fn rights_are_those_on_the_topic_and_what_is_unseen_is_missing() {
         ann.register("orders-key", record("k")).await == 1
     })
     .await;
-    let probes = async || {
-        let mut answers = Vec::new();
-        for (method, path, body) in [
-            ("GET", "/subjects?deleted=true", Value::Null),
-            ("GET", "/schemas", Value::Null),
-            ("GET", "/contexts", Value::Null),
-            ("GET", "/schemas/ids/2", Value::Null),
-            ("GET", "/schemas/ids/1/versions", Value::Null),
-            ("GET", "/subjects/pay-value/versions", Value::Null),
-            ("GET", "/subjects/pay-value/versions/1", Value::Null),
-            ("GET", "/subjects/pay-value/metadata", Value::Null),
-            ("GET", "/subjects/orders-key/versions/1/referencedby", Value::Null),
-            ("GET", "/subjects/alias/versions", Value::Null),
-            ("GET", "/config/pay-value?defaultToGlobal=true", Value::Null),
-            ("DELETE", "/subjects/pay-value", Value::Null),
-            ("POST", "/subjects/pay-value", record("secret")),
-            ("POST", "/subjects/pay-value/versions", record("secret")),
-            (
-                "POST",
-                "/subjects/orders-value/versions",
-                referrer("pay-value", 1),
-            ),
-            (
-                "POST",
-                "/compatibility/subjects/pay-value/versions?verbose=true",
-                record("other"),
-            ),
-        ] {
-            answers.push(ann.served.json(method, path, body).await.text());
-        }
-        answers
-    };
-    let before = probes().await;
+    let before = probes(&ann).await;
     assert_eq!(root.register("pay-value", record("secret")).await, 2);
     root.register(":.hidden:pay-value", record("secret")).await;
     root.register("same", record("k")).await;
@@ -116,7 +118,7 @@ async fn rights_are_those_on_the_topic_and_what_is_unseen_is_missing() {
         .await;
     root.send("PUT /config/pay-value", json!({"compatibility": "FULL"}))
         .await;
-    assert_eq!(probes().await, before);
+    assert_eq!(probes(&ann).await, before);
 
     let credentials = Credentials::Password {
         user: "ann".into(),
