@@ -1,4 +1,4 @@
-//! The side that shows a token: one from a file, or from a provider by the grant `client_credentials` (RFC 6749).
+//! The side that shows a token: one that is given, one from a file, or one from a provider by the grant `client_credentials` (RFC 6749).
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -19,6 +19,8 @@ use crate::settings::{SettingError, Settings, is_true, list, text, window, wrong
 use crate::system::{now_ms, read_file};
 
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
+/// Of this project: a token that somebody has shown to a service, which logs in for them.
+const GIVEN: &str = "sasl.oauthbearer.token";
 const EXTENSIONS: &str = "sasl.oauthbearer.extensions";
 
 /// A client's OAUTHBEARER. All its connections share one token.
@@ -31,6 +33,7 @@ pub struct Client {
 }
 
 enum Source {
+    Given(Secret),
     File(PathBuf),
     Provider(Box<Grant>),
 }
@@ -54,16 +57,17 @@ impl Client {
             "FileJwtRetriever",
         ];
         check_class(settings, "sasl.oauthbearer.jwt.retriever.class", &retrievers)?;
-        let url = text(settings, URL);
-        let url = url.ok_or_else(|| {
-            wrong(
-                URL,
-                "set it to where tokens are given out, https:, or to a file: that holds one",
-            )
-        })?;
-        let source = match Endpoint::read(URL, &url, settings, https)? {
-            Endpoint::File(path) => Source::File(path),
-            Endpoint::Web(web) => Source::Provider(Box::new(Grant::read(web, settings, jaas_option)?)),
+        let source = match (text(settings, GIVEN), text(settings, URL)) {
+            (Some(token), _) if is_token(&token) => Source::Given(Secret::new(token)),
+            (Some(_), _) => return Err(wrong(GIVEN, "it has letters that no token has")),
+            (None, Some(url)) => match Endpoint::read(URL, &url, settings, https)? {
+                Endpoint::File(path) => Source::File(path),
+                Endpoint::Web(web) => Source::Provider(Box::new(Grant::read(web, settings, jaas_option)?)),
+            },
+            (None, None) => {
+                let problem = "set it to where tokens are given out, https:, or to a file: that holds one";
+                return Err(wrong(URL, problem));
+            }
         };
         let extensions = list(settings, EXTENSIONS);
         if !extensions
@@ -87,6 +91,7 @@ impl Client {
     pub fn exchange(&self, _host: &str) -> Result<Box<dyn ClientExchange>, LoginError> {
         let mut slot = self.token.lock();
         let token = match &self.source {
+            Source::Given(token) => Held::current(&mut slot, 0.0, || Ok((token.clone(), i64::MAX))),
             // Whoever writes the file knows best when it is time.
             Source::File(path) => Held::current(&mut slot, 0.0, || token_in(path)),
             Source::Provider(grant) => Held::current(&mut slot, self.window, || grant.ask()),

@@ -69,6 +69,11 @@ impl Acceptor {
         &self.identity.certificate
     }
 
+    /// The same for other protocols than Kafka's.
+    pub fn server_config(&self) -> Arc<ServerConfig> {
+        self.config.clone()
+    }
+
     /// Whether it and a client would believe each other now, the name of the host aside.
     ///
     /// # Errors
