@@ -19,6 +19,8 @@ use crate::{Refusal, Service, User};
 /// Each has connections to brokers.
 const LOGINS_MAX: usize = 256;
 const UNUSED_MAX: Duration = Duration::from_secs(600);
+/// A client reads its certificates when it is made.
+const STORES_LAST: Duration = Duration::from_secs(600);
 
 /// In whose name requests are made.
 #[derive(Clone, Debug)]
@@ -72,7 +74,8 @@ pub struct Cluster {
 }
 
 pub(crate) struct Inner {
-    own: Client,
+    /// And when it was made.
+    own: Mutex<(Client, Instant)>,
     callers: Callers,
     key: OnceLock<hmac::Key>,
     pub(crate) known: Mutex<Known>,
@@ -117,7 +120,7 @@ impl Cluster {
         };
         Ok(Cluster {
             inner: Arc::new(Inner {
-                own: Client::new(own)?,
+                own: Mutex::new((Client::new(own)?, Instant::now())),
                 callers,
                 key: OnceLock::new(),
                 known: Mutex::default(),
@@ -151,9 +154,15 @@ impl Cluster {
         self
     }
 
-    /// The service's own identity. Nothing that a caller chooses is done with it.
+    /// The service's own identity. Nothing that a caller chooses is done with it. Ask each time: a later one has the
+    /// certificate that was renewed meanwhile.
     pub fn own(&self) -> Client {
-        self.inner.own.clone()
+        let mut own = self.inner.own.lock();
+        if own.0.config().security_protocol.has_tls() && own.1.elapsed() > STORES_LAST {
+            let renewed = Client::new(own.0.config().clone());
+            *own = (renewed.unwrap_or_else(|_| own.0.clone()), Instant::now());
+        }
+        own.0.clone()
     }
 
     /// Whether a request has to say who sends it.

@@ -6,6 +6,7 @@
 mod address;
 mod aside;
 mod body;
+mod certificate;
 mod cluster;
 mod guard;
 mod guesses;
@@ -21,6 +22,7 @@ mod user;
 pub use address::{Address, Listener};
 pub use aside::{THREAD_PREFIX, aside};
 pub use body::BODY_MAX;
+pub use certificate::certificate_in;
 pub use cluster::{Cluster, Credentials, Mechanism, SignIn};
 pub use guard::has_tls;
 pub use permit::{Costly, Permit};
