@@ -33,6 +33,7 @@ use crate::halt::Halt;
 use crate::handlers::APIS;
 use crate::handlers::cluster::allocate_producer_ids::AllocateProducerIds;
 use crate::handlers::cluster::alter_partition::AlterPartition;
+use crate::inside::Inside;
 use crate::logins::{Logins, Offers};
 use crate::metadata::{Listeners, registration};
 use crate::metrics::Metrics;
@@ -187,6 +188,15 @@ impl Broker {
     /// What it counts.
     pub fn metrics(&self) -> &Arc<Metrics> {
         &self.parts.node.metrics
+    }
+
+    /// What services in the same process get of it.
+    pub fn inside(&self) -> Inside {
+        Inside {
+            node: Arc::downgrade(&self.parts.node),
+            config: self.parts.node.config.clone(),
+            listeners: self.listeners.clone(),
+        }
     }
 
     /// Its parts, for tests to look at.

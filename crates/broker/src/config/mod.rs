@@ -29,6 +29,7 @@ mod throttles;
 mod tokens;
 mod topic;
 mod transactions;
+mod web;
 
 pub use access::{AuditConfig, AuthorizerConfig, STANDARD_AUTHORIZER};
 pub use cleaner::CleanerConfig;
@@ -65,3 +66,4 @@ pub use throttles::ThrottlesConfig;
 pub use tokens::TokensConfig;
 pub use topic::TopicConfig;
 pub use transactions::TransactionsConfig;
+pub use web::{WebConfig, WebListener};

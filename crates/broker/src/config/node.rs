@@ -21,6 +21,7 @@ use super::share_partitions::SharePartitionsConfig;
 use super::streams_groups::StreamsGroupsConfig;
 use super::tokens::TokensConfig;
 use super::transactions::TransactionsConfig;
+use super::web::WebConfig;
 use crate::dispatch::Versions;
 use model::BrokerId;
 use model::config::{NOT_ENFORCED, Value};
@@ -106,6 +107,8 @@ pub struct NodeConfig {
     pub(crate) audit: Option<AuditConfig>,
     /// Where metrics are pushed to, if anywhere.
     pub(crate) collector: Option<CollectorConfig>,
+    /// The console, the schema registry and the REST proxy.
+    pub web: WebConfig,
     /// The most bytes of metrics that a client pushes at a time.
     pub(crate) telemetry_max_bytes: usize,
     /// The metadata log.
@@ -300,6 +303,7 @@ impl NodeConfig {
         config
             .secured
             .check(&reader, &config.listeners, &config.inter_broker_listener);
+        config.check_web(&reader);
         config.properties = properties;
         mistakes.or(config)
     }
@@ -403,6 +407,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         authorizer: AuthorizerConfig::read(reader),
         audit: AuditConfig::read(reader),
         collector: CollectorConfig::read(reader),
+        web: WebConfig::read(reader),
         telemetry_max_bytes: reader.number("telemetry.max.bytes"),
         metadata_log: metadata_log(reader),
         properties: Properties::default(),

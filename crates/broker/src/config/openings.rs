@@ -65,6 +65,7 @@ impl Given {
                 advice: "/metrics names every topic and group; let only your monitoring reach it",
             });
         }
+        openings.extend(of_web(config));
         let is_local = config.listeners.iter().all(|it| is_loopback(&it.endpoint.host));
         openings.extend(self.of_node(config).into_iter().map(|(what, advice)| Opening {
             what: what.to_owned(),
@@ -189,7 +190,7 @@ impl Given {
     }
 }
 
-fn is_loopback(host: &str) -> bool {
+pub(super) fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost")
         || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
@@ -197,6 +198,26 @@ fn is_loopback(host: &str) -> bool {
 /// A group is somebody's choice, as that of a service is.
 fn is_for_all(path: &Path, right: u32) -> bool {
     std::fs::metadata(path).is_ok_and(|file| file.permissions().mode() & right != 0)
+}
+
+fn of_web(config: &NodeConfig) -> Vec<Opening> {
+    let has_sign_in = config.web_callers().is_ok_and(|it| it.protocol.has_sasl());
+    let openings = config.web.served().filter_map(|(key, served)| {
+        let (lack, advice) = match (has_sign_in, served.has_tls) {
+            (false, _) => (
+                "asks nobody who it is",
+                "who reaches it is User:ANONYMOUS; with a listener that has SASL people sign in",
+            ),
+            (true, false) => ("takes passwords or tokens in clear text", "make it https"),
+            (true, true) => return None,
+        };
+        Some(Opening {
+            what: format!("{key} {served} {lack}"),
+            is_local: is_loopback(&served.host),
+            advice,
+        })
+    });
+    openings.collect()
 }
 
 /// The metadata log has the passwords that were set while nodes ran as they are, and the keys of SCRAM.

@@ -22,6 +22,10 @@ pub struct TopicConfig {
     pub(crate) min_insync_replicas: usize,
     /// Whether a leader without all records is better than none.
     pub(crate) unclean_election: bool,
+    /// Whether keys have to name a schema of the registry.
+    pub(crate) checks_keys: bool,
+    /// The same for values.
+    pub(crate) checks_values: bool,
 }
 
 impl TopicConfig {
@@ -38,6 +42,8 @@ impl TopicConfig {
             flush_ms: reader.number("flush.ms"),
             min_insync_replicas: reader.number("min.insync.replicas"),
             unclean_election: reader.optional("unclean.leader.election.enable") == Some(Value::Boolean(true)),
+            checks_keys: reader.optional("confluent.key.schema.validation") == Some(Value::Boolean(true)),
+            checks_values: reader.optional("confluent.value.schema.validation") == Some(Value::Boolean(true)),
         }
     }
 }

@@ -7,6 +7,7 @@ mod balancing;
 mod cluster;
 mod disks;
 mod groups;
+mod hour;
 mod log_dir_moves;
 mod logins;
 mod moves;
@@ -27,6 +28,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::dispatch::Node;
+pub use hour::{Hour, Sample};
 pub use log_dir_moves::LogDirMoves;
 pub use logins::{LoginCounts, LoginEvent};
 pub(crate) use otlp::push;

@@ -5,23 +5,16 @@ use std::fs;
 use super::page::{Kind, Page};
 
 pub(super) fn write(page: &mut Page) {
-    let ticks = rustix::param::clock_ticks_per_second().max(1) as f64;
-    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    if let Some(cpu) = cpu_ticks(&stat) {
+    if let Some(us) = cpu_us() {
         page.one(
             "process_cpu_seconds_total",
             Kind::Counter,
             "Seconds of CPU time, of all threads.",
-            cpu as f64 / ticks,
+            us as f64 / 1e6,
         );
     }
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    if let Some(kilobytes) = number_after(&status, "VmRSS:") {
-        page.gauge(
-            "process_resident_memory_bytes",
-            "Bytes of memory in use.",
-            kilobytes * 1024,
-        );
+    if let Some(bytes) = resident_bytes() {
+        page.gauge("process_resident_memory_bytes", "Bytes of memory in use.", bytes);
     }
     if let Ok(open) = fs::read_dir("/proc/self/fd") {
         page.gauge("process_open_fds", "Open files and sockets.", open.count());
@@ -50,6 +43,16 @@ pub(super) fn write(page: &mut Page) {
             page.one(name, Kind::Counter, help, bytes);
         }
     }
+}
+
+/// The CPU time of all threads, in microseconds.
+pub(super) fn cpu_us() -> Option<u64> {
+    let spent = cpu_ticks(&fs::read_to_string("/proc/self/stat").ok()?)?;
+    Some(spent.saturating_mul(1_000_000) / rustix::param::clock_ticks_per_second().max(1))
+}
+
+pub(super) fn resident_bytes() -> Option<u64> {
+    Some(number_after(&fs::read_to_string("/proc/self/status").ok()?, "VmRSS:")? * 1024)
 }
 
 /// The CPU time of the threads of this process whose names begin so, in microseconds.

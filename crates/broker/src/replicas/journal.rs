@@ -103,6 +103,22 @@ impl State {
     }
 }
 
+impl DirJournal {
+    /// What it is at, and how long ago its last checkpoint began. Its lock may be held over a sync, which is not awaited.
+    pub(super) fn told(&self) -> (&'static str, Option<Duration>) {
+        let Some(state) = self.state.try_lock_for(Duration::from_millis(10)) else {
+            return ("being written", None);
+        };
+        let words = match (&state.journal, state.work) {
+            (None, _) if state.refused.is_some() => "none, for want of room or descriptors",
+            (None, _) => "none is needed yet",
+            (Some(_), Work::Waiting) => "in use",
+            (Some(_), Work::WritingBack | Work::SyncingFiles) => "in use, at a checkpoint",
+        };
+        (words, state.checkpointed.map(|at| at.elapsed()))
+    }
+}
+
 /// What became of a round.
 pub(super) enum Journaled {
     /// What can be is durable; these are to be synced by themselves.

@@ -11,6 +11,7 @@ mod deletion;
 mod dir;
 mod disks;
 mod early;
+mod facts;
 mod fetch;
 mod follow;
 mod handover;
@@ -27,6 +28,7 @@ mod read_replica;
 mod reading;
 mod repairs;
 mod roles;
+mod schema_ids;
 mod scrubber;
 mod sharing;
 mod skipped;
@@ -66,6 +68,7 @@ use tokio::sync::watch;
 
 pub(crate) use attempts::{Attempt, Verification};
 pub(crate) use contents::DirContent;
+pub use facts::DirFacts;
 pub(crate) use fetch::{
     Asker, FetchAnswer, FetchKey, FetchLimits, PartitionAnswer, PartitionError, Reads, Round, SessionOwner,
 };
@@ -79,6 +82,8 @@ pub(crate) use partition::{Figures, HostedPartition};
 pub(crate) use produce::{SlotEnd, Waits};
 pub(crate) use producer_ids::{ProducerIds, Taken};
 pub use repairs::Repairs;
+pub use schema_ids::AskRegistry;
+pub(crate) use schema_ids::{SchemaId, SchemaIds};
 pub(crate) use sharing::{OutlineAsked, Watching};
 pub(crate) use skipped::Sequence;
 pub(crate) use syncer::{sync_aside, sync_now};
@@ -181,6 +186,7 @@ pub(crate) struct Replicas {
     closing_threads: AtomicUsize,
     /// What each directory was found in, and what was done about it.
     repairs: Vec<Repairs>,
+    pub(crate) schema_ids: SchemaIds,
 }
 
 /// A fetch, versions translated away.
@@ -246,6 +252,7 @@ impl Replicas {
             upkeep: upkeep::Upkeep::default(),
             cleaners: cleaner::Cleaners::new(&open.config.cleaner),
             moves: moving::Moves::new(open.config.log_dir_moves),
+            schema_ids: SchemaIds::default(),
             unhosted: Mutex::default(),
             misplaced: Mutex::default(),
             threads: Mutex::default(),

@@ -255,17 +255,11 @@ impl HostedPartition {
         JudgedBatches::judge(batches, &self.config().log, origin, now_ms)
     }
 
-    /// Judges a client's batch, or says that more than `unpacked_max` bytes would have to be unpacked for that.
-    pub(crate) fn judge_within(
-        &self,
-        batch: &Bytes,
-        now_ms: i64,
-        unpacked_max: usize,
-    ) -> Result<Option<JudgedBatches>, AppendError> {
-        JudgedBatches::judge_within(batch, &self.config().log, now_ms, unpacked_max)
+    pub(crate) fn traffic(&self) -> TrafficThen {
+        self.traffic.now()
     }
 
-    pub(super) fn config(&self) -> Arc<TopicConfig> {
+    pub(crate) fn config(&self) -> Arc<TopicConfig> {
         self.lock().config.clone()
     }
 

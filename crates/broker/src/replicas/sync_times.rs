@@ -43,7 +43,7 @@ impl SyncTimes {
 
 impl HostedDir {
     /// What a sync takes here.
-    fn sync_time(&self, now: Instant) -> Option<Duration> {
+    pub(super) fn sync_time(&self, now: Instant) -> Option<Duration> {
         let busy_since = self.queue.lock().busy_since;
         let stuck = busy_since
             .map(|since| now.duration_since(since))

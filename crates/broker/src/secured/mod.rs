@@ -5,6 +5,7 @@
 
 mod principal;
 mod stores;
+pub(crate) mod web;
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
@@ -128,6 +129,9 @@ impl Secured {
         if !config.is_alone() {
             mistakes.extend(to_brokers.as_ref().err().cloned());
             mistakes.extend(to_controllers.as_ref().err().cloned());
+        }
+        if config.web.served().any(|(_, served)| served.has_tls) {
+            mistakes.extend(web::read(config).err().into_iter().flatten());
         }
         if !mistakes.is_empty() {
             return Err(mistakes);

@@ -8,6 +8,7 @@ use super::principal::Rules;
 use crate::config::{Listener, NodeConfig, SecurityProtocol};
 use crate::dispatch::now_ms;
 
+pub(super) const BETWEEN_BROKERS: &str = "sasl.mechanism.inter.broker.protocol";
 const DAY_SECONDS: i64 = 24 * 3600;
 /// So long before its end a certificate is warned of, or for the last fifth of a shorter life.
 const WARNED_SECONDS: i64 = 30 * DAY_SECONDS;
@@ -101,12 +102,7 @@ pub(super) fn to_brokers(config: &NodeConfig) -> Result<Security, ConfigError> {
     let protocol = listener
         .filter(|_| config.roles.is_broker())
         .map(|it| it.protocol);
-    to_listener(
-        config,
-        name,
-        protocol.unwrap_or_default(),
-        "sasl.mechanism.inter.broker.protocol",
-    )
+    to_listener(config, name, protocol.unwrap_or_default(), BETWEEN_BROKERS)
 }
 
 /// What connections to controllers are secured with.
@@ -120,20 +116,18 @@ pub(super) fn to_controllers(config: &NodeConfig) -> Result<Security, ConfigErro
     )
 }
 
-fn to_listener(
-    config: &NodeConfig,
-    name: &str,
-    protocol: SecurityProtocol,
-    mechanism_key: &str,
-) -> Result<Security, ConfigError> {
+pub(super) fn mechanism_of(config: &NodeConfig, listener: &str, key: &str) -> String {
+    let given = config.secured.of(listener, key);
+    given.map_or_else(|| "GSSAPI".to_owned(), |it| it.trim().to_owned())
+}
+
+/// A setting of this node as a client of another one's listener.
+pub(super) fn own_setting(config: &NodeConfig, name: &str, mechanism: &str, key: &str) -> Option<String> {
     let secured = &config.secured;
-    let mechanism = secured
-        .of(name, mechanism_key)
-        .map_or_else(|| "GSSAPI".to_owned(), |it| it.trim().to_owned());
-    let read = Security::read(protocol, &|key| match key {
-        "sasl.mechanism" => Some(mechanism.clone()),
+    match key {
+        "sasl.mechanism" => Some(mechanism.to_owned()),
         "sasl.jaas.config" => {
-            let entry = config.sasl.own_entry(&secured.given, name, &mechanism);
+            let entry = config.sasl.own_entry(&secured.given, name, mechanism);
             entry.map(|entry| entry.expose().to_owned())
         }
         _ => {
@@ -141,7 +135,18 @@ fn to_listener(
             let of_mechanism = format!("{}.{key}", mechanism.to_lowercase());
             secured.own(name, &of_mechanism).or_else(|| secured.of(name, key))
         }
-    });
+    }
+}
+
+fn to_listener(
+    config: &NodeConfig,
+    name: &str,
+    protocol: SecurityProtocol,
+    mechanism_key: &str,
+) -> Result<Security, ConfigError> {
+    let secured = &config.secured;
+    let mechanism = mechanism_of(config, name, mechanism_key);
+    let read = Security::read(protocol, &|key| own_setting(config, name, &mechanism, key));
     read.map_err(|mut error| {
         if error.key.starts_with("sasl.") {
             error.problem += &format!("; nodes log in to each other by {mechanism}, as {mechanism_key} says");

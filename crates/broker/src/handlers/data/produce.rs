@@ -11,6 +11,7 @@
 
 mod answer;
 mod enlisting;
+mod schemas;
 
 use std::sync::Arc;
 
@@ -30,8 +31,11 @@ use wire::records::{Attributes, BatchHeader, Codec};
 use answer::{appended, failed, has_error, not_appended, refuse_all, with_ends, with_leaders};
 use enlisting::{Answers, JOINING_VERSION, Questions, may_transact, transaction_of};
 
+use schemas::Checks;
+
 use super::guide::{Guide, Named};
 
+use crate::config::TopicConfig;
 use crate::dispatch::{
     Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, now_ms, steady_ms,
 };
@@ -107,7 +111,7 @@ fn append(guide: Guide, request: Request, enlisted: Answers) -> Reply<Response> 
     }
     let topics = guide.replicas.topics();
     let mut append = Append {
-        guide: guide.clone(),
+        guide,
         transactional_id: request.transactional_id,
         enlisted,
         acks,
@@ -117,18 +121,37 @@ fn append(guide: Guide, request: Request, enlisted: Answers) -> Reply<Response> 
         slots: 0,
         unpacked_max: INLINE_UNPACKED_MAX,
         left_from: None,
+        checks: None,
     };
     let data = request.topic_data;
-    let mut response = Response {
+    let response = Response {
         responses: data.iter().map(|topic| append.topic(&topics, topic)).collect(),
         ..Response::default()
     };
+    match append.left_from {
+        None => append.reply(response),
+        Some(_) => finish(append, data, response),
+    }
+}
+
+/// Has a request handler append what was left, once the schema registry has answered what it is to be asked.
+#[cold]
+fn finish(mut append: Append, data: Vec<TopicProduceData>, mut response: Response) -> Reply<Response> {
+    if let Some(mut checks) = append.checks.take_if(|checks| checks.has_questions()) {
+        let answered = async move {
+            checks.ask(&append.guide.replicas.schema_ids).await;
+            append.checks = Some(checks);
+            finish(append, data, response)
+        };
+        return Reply::of_future(answered, Keeps::Turn);
+    }
     let Some(left_from) = append.left_from.take() else {
         return append.reply(response);
     };
     Reply::Blocking(Box::new(move || {
-        append.go_on(&guide.replicas.topics(), &data, left_from, &mut response);
-        append.reply(response)
+        let replicas = append.guide.replicas.clone();
+        append.go_on(&replicas.topics(), &data, left_from, &mut response);
+        finish(append, data, response)
     }))
 }
 
@@ -176,6 +199,8 @@ struct Append {
     unpacked_max: usize,
     /// The first partition that is left to a request handler, and with it all behind it: appends happen in their order.
     left_from: Option<usize>,
+    /// Made for the first topic that checks schemas.
+    checks: Option<Box<Checks>>,
 }
 
 /// A topic as it is named, and as it is here.
@@ -259,10 +284,17 @@ impl Append {
             Ok((partition, (records, header))) => {
                 let transaction = header.as_ref().and_then(transaction_of);
                 let sequence = header.as_ref().and_then(sequence_of);
-                let Some(judged) = self.judge(partition, &records) else {
+                let config = partition.config();
+                let Some(judged) = self.judge(partition, &config, &records) else {
                     self.left_from = Some(slot);
                     return PartitionProduceResponse::default();
                 };
+                if (config.checks_keys || config.checks_values)
+                    && judged.is_ok()
+                    && let Some(answer) = self.held_for_schemas(partition, &config, &records, sequence)
+                {
+                    return answer;
+                }
                 // Held while they are appended: no marker comes between.
                 let admit = |producer| partition.admit(producer, self.enlisted.of(slot)?);
                 let admitted = match transaction.map(admit) {
@@ -369,13 +401,14 @@ impl Append {
     fn judge(
         &mut self,
         partition: &HostedPartition,
+        config: &TopicConfig,
         records: &Bytes,
     ) -> Option<Result<JudgedBatches, AppendError>> {
         if partition.is_held() && self.unpacked_max != usize::MAX {
             // It changes directories: a request handler waits for that.
             return None;
         }
-        let judged = partition.judge_within(records, self.now_ms, self.unpacked_max);
+        let judged = JudgedBatches::judge_within(records, &config.log, self.now_ms, self.unpacked_max);
         // Of a batch that is refused nobody knows how far it was unpacked.
         let unpacked = match &judged {
             Ok(Some(judged)) => judged.unpacked_bytes(),

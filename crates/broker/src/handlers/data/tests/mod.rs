@@ -29,6 +29,7 @@ mod guide;
 mod list_offsets;
 mod offset_for_leader_epoch;
 mod produce;
+mod schemas;
 
 const NEWEST_PRODUCE: i16 = 12;
 const NEWEST_FETCH: i16 = 12;
