@@ -15,7 +15,7 @@ use crate::commands::balancing::brokers;
 use crate::commands::cluster::servers_here;
 use crate::commands::{
     acl, cluster, config, consume, dev, group, log, partition, perf, produce, quorum, quota, records, server,
-    storage, token, top, topic, transaction, upgrade, user,
+    storage, token, top, topic, transaction, upgrade, user, web,
 };
 use crate::{exit, failure, reference};
 
@@ -33,6 +33,8 @@ enum Command {
     Dev(dev::DevArgs),
     /// Run a node: from a server.properties file, from a folder, or as one more of a cluster (--join)
     Server(server::ServerArgs),
+    /// Serve the console, the schema registry and the REST proxy beside any cluster
+    Console(web::alone::ConsoleArgs),
     /// Check a server.properties file and mend it; show, change and explain settings of a running cluster
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -229,6 +231,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
     let outcome = match cli.command {
         Command::Dev(args) => dev::run(&args),
         Command::Server(args) => server::run(&args),
+        Command::Console(args) => with_runtime(web::alone::run(args)),
         Command::Config(command) => config::run(command),
         Command::Storage(command) => storage::run(command),
         Command::Cluster(command) => cluster::run(command),

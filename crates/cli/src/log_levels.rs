@@ -6,18 +6,22 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
 /// The parts of this program that log.
-pub(crate) const PARTS: [&str; 12] = [
+pub(crate) const PARTS: [&str; 16] = [
     "broker",
     "client",
+    "console",
     "controller",
     "coordinator",
     "gracchus",
     "metadata",
     "model",
     "quorum",
+    "registry",
     "replication",
+    "rest",
     "storage",
     "transport",
+    "web",
     "wire",
 ];
 

@@ -19,6 +19,7 @@ use storage::{Disk, MetaProperties, RealDisk};
 
 use super::seed::{Existing, Seed};
 use super::server::{described, ended, log_to_stdout, log_what_does_nothing, variables};
+use super::web::{Beside, Ports};
 use crate::failure::Usage;
 use crate::output::joined;
 
@@ -69,6 +70,13 @@ pub(crate) struct DevArgs {
     /// there when the line `serving` comes
     #[arg(long, value_name = "FILE")]
     seed: Option<PathBuf>,
+    /// The port of the console, the schema registry and the REST proxy, on this machine alone unless web.insecure is set;
+    /// 0 for any that is free [default: 8080, or any that is free]
+    #[arg(long, value_name = "PORT")]
+    console_port: Option<u16>,
+    /// Serve none of those three
+    #[arg(long, conflicts_with = "console_port")]
+    no_console: bool,
     /// A setting of the node under Kafka's name; may be given several times
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = crate::args::key_value)]
     overrides: Vec<(String, String)>,
@@ -103,21 +111,32 @@ fn serve(args: &DevArgs, seed: Option<Seed>) -> anyhow::Result<()> {
             false => Err(args.cannot_serve(error)),
         };
     }
+    let ports = args.ports(&config)?;
     let is_new = format_if_empty(&config)?;
-    let mut sown = Ok(String::new());
+    let mut failure = None;
     ended(broker::serve_and(config.clone(), async |broker| {
-        if let (Some(seed), Some(server)) = (seed, args.server(&config, broker)) {
-            let existing = if is_new { Existing::Refuse } else { Existing::Keep };
-            sown = seed.sow(&server, existing).await;
-        }
-        let Ok(told) = &sown else {
-            return ControlFlow::Break(());
+        let greeting = args.greeting(&config, broker, &ports, is_new);
+        let greet = async {
+            let mut sown = String::new();
+            if let (Some(seed), Some(server)) = (seed, args.server(&config, broker)) {
+                let existing = if is_new { Existing::Refuse } else { Existing::Keep };
+                sown = seed.sow(&server, existing).await.context("--seed")?;
+            }
+            // Who started this may have closed its output: the broker serves all the same.
+            let _ = io::stdout().write_all((greeting + &sown).as_bytes());
+            anyhow::Ok(())
         };
-        // Who started this may have closed its output: the broker serves all the same.
-        let _ = io::stdout().write_all((args.greeting(&config, broker, is_new) + told).as_bytes());
-        ControlFlow::Continue(())
+        // Together: a seed's topic may want its schemas checked.
+        failure = match Beside::start(ports, broker.inside()) {
+            Ok(beside) => tokio::select! {
+                Err(error) = greet => Some(error),
+                flow = beside.run() => return flow,
+            },
+            Err(error) => Some(error),
+        };
+        ControlFlow::Break(())
     }))?;
-    sown.map(drop).context("--seed")
+    failure.map_or(Ok(()), Err)
 }
 
 impl DevArgs {
@@ -242,6 +261,36 @@ impl DevArgs {
         Ok(())
     }
 
+    /// The ports that the settings name, and one for the services that have none.
+    fn ports(&self, config: &NodeConfig) -> anyhow::Result<Ports> {
+        if self.no_console {
+            return Ok(Ports::default());
+        }
+        let mut ports = Ports::of(&config.web)?;
+        match config.web_callers() {
+            Ok(_) => {}
+            Err(why) if self.console_port.is_some() => {
+                return Err(Usage(format!("--console-port: {why}")).into());
+            }
+            Err(why) => {
+                tracing::warn!("there is no console: {why}");
+                return Ok(ports);
+            }
+        }
+        // Wherever clients are served: in a container its variables say so, and no flag.
+        let served = config.web_callers().ok().filter(|_| config.web.is_insecure);
+        let host = served.map_or(HOST, |listener| &listener.endpoint.host);
+        let host = if host.is_empty() { "0.0.0.0" } else { host }.to_owned();
+        let port = self.console_port.or(self.port.filter(|port| *port == 0));
+        let address = web::Address {
+            has_tls: false,
+            host,
+            port: 0,
+        };
+        ports.add_others(address, port).context("--console-port")?;
+        Ok(ports)
+    }
+
     fn host(&self) -> &str {
         self.host.as_deref().unwrap_or(HOST)
     }
@@ -290,7 +339,7 @@ impl DevArgs {
         })
     }
 
-    fn greeting(&self, config: &NodeConfig, broker: &Broker, is_new: bool) -> String {
+    fn greeting(&self, config: &NodeConfig, broker: &Broker, ports: &Ports, is_new: bool) -> String {
         let name = std::env::args().next().unwrap_or_else(|| "gracchus".to_owned());
         let server = self.server(config, broker).unwrap_or_default();
         let mut elsewhere = String::new();
@@ -308,15 +357,16 @@ impl DevArgs {
             }
         }
         let dirs = joined(config.log_dirs.iter().map(|dir| dir.display()), ", ");
+        let web: String = ports.lines().into_iter().map(|line| line + "\n").collect();
         let did = if is_new { "made and formatted" } else { "opened" };
         let flag = match server == format!("{HOST}:{PORT}") {
             true => String::new(),
             false => format!(" -b {server}"),
         };
         format!(
-            "{did} {dirs}\nserving {server}{elsewhere}; Ctrl-C stops\n\ntry in another terminal:\n  {name} topic \
-             create orders --partitions 3{flag}\n  echo hello | {name} produce orders{flag}\n  {name} consume orders \
-             --from-beginning{flag}\n"
+            "{did} {dirs}\nserving {server}{elsewhere}; Ctrl-C stops\n{web}\ntry in another terminal:\n  {name} \
+             topic create orders --partitions 3{flag}\n  echo hello | {name} produce orders{flag}\n  {name} consume \
+             orders --from-beginning{flag}\n"
         )
     }
 }

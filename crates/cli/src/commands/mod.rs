@@ -36,3 +36,4 @@ pub(crate) mod transaction;
 pub(crate) mod upgrade;
 pub(crate) mod user;
 pub(crate) mod verify;
+pub(crate) mod web;

@@ -1,6 +1,7 @@
 //! `gracchus server`: run a node from a server.properties file.
 
 use std::io::IsTerminal as _;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use broker::config::{Given, NodeConfig, Opening, Origin, Review, UnknownKey};
@@ -12,6 +13,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, fmt, reload};
 
 use super::setup::SetupArgs;
+use super::web::{Beside, Ports};
 use crate::args::key_value;
 use crate::exit;
 use crate::failure::{self, Usage};
@@ -37,11 +39,25 @@ pub(crate) fn run(args: &ServerArgs) -> anyhow::Result<()> {
     let given = given(&file, &args.overrides)?;
     let config = node_of(&file, &given)?;
     log_what_is_open(&file, &given.openings(&config));
-    let mut exit = broker::serve(config);
+    let (ports, mut failure) = (Ports::of(&config.web)?, None);
+    let mut exit = broker::serve_and(config, async |broker| {
+        let lines = ports.lines();
+        match Beside::start(ports, broker.inside()) {
+            Ok(beside) => {
+                lines.iter().for_each(|line| tracing::info!("{line}"));
+                beside.run().await
+            }
+            Err(error) => {
+                failure = Some(error);
+                ControlFlow::Break(())
+            }
+        }
+    });
     if let Err(StartError::Directories(error)) = &mut exit {
         error.name_file(&file);
     }
-    ended(exit)
+    ended(exit)?;
+    failure.map_or(Ok(()), Err)
 }
 
 /// What a node is told: by the command line before the environment (`KAFKA_` names, as the apache/kafka image has them)

@@ -124,7 +124,10 @@ impl Dev {
             .unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let (mut greeting, mut log): (Vec<String>, Vec<String>) = Default::default();
-        while greeting.len() < 7 {
+        while !greeting
+            .last()
+            .is_some_and(|line| line.contains("--from-beginning"))
+        {
             let line = lines.next().expect("dev says what it did").unwrap();
             let is_greeting =
                 !greeting.is_empty() || line.starts_with("made ") || line.starts_with("opened ");
@@ -346,14 +349,14 @@ impl TwoDisks {
 /// A port that is free, as are those of a cluster of four from there. It lies below those that the system gives to connections,
 /// which would take it while a node is restarted.
 pub(crate) fn free_port() -> u16 {
-    let firsts = (10_000..25_000_u16).filter(|first| first % 200 < 100 && first.is_multiple_of(4));
+    let firsts = (10_000..25_000_u16).filter(|first| first % 300 < 100 && first.is_multiple_of(4));
     let is_free = |&first: &u16| {
         // Asked by connecting: a socket that is bound here may live on in a child that another test is just starting.
-        let mut ports = (0..4).flat_map(|id| [first + id, first + 100 + id]);
+        let mut ports = (0..4).flat_map(|id| [first + id, first + 100 + id, first + 200 + id]);
         claim(first) && ports.all(|port| TcpStream::connect(("127.0.0.1", port)).is_err())
     };
     // Not those of the process that has just ended.
-    let skipped = usize::try_from(std::process::id() % 1_875).unwrap();
+    let skipped = usize::try_from(std::process::id() % 1_250).unwrap();
     firsts.cycle().skip(skipped).find(is_free).unwrap()
 }
 

@@ -30,3 +30,4 @@ mod transactions;
 mod voters;
 mod waiting;
 mod walk;
+mod web;

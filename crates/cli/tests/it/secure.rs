@@ -7,6 +7,7 @@ use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use crate::gracchus::{BINARY, Done, free_port, run, run_connected};
+use crate::web::ask;
 
 /// A server whose log, of every level, goes to a file; until it is dropped.
 struct Logged(Child);
@@ -225,4 +226,43 @@ fn a_node_that_does_not_fit_the_secrets_is_left_as_it_was() {
     assert!(text(&second) == before && !Path::new(&format!("{second}-data")).exists());
     elsewhere("b.example.com");
     format(&second, &[]).ok();
+}
+
+#[test]
+fn over_http_a_secured_node_wants_a_sign_in_and_gives_nobody_its_own_rights() {
+    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+    let (file, url) = (
+        node_file(folder.path(), 1, port),
+        format!("http://127.0.0.1:{}", port + 200),
+    );
+    let keys = ["console", "schema.registry", "rest"].map(|it| format!("{it}.listener={url}\n"));
+    let alone = "transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n";
+    fs::write(&file, text(&file) + &keys.concat() + alone).unwrap();
+    let check = || run(&["config", "check", &file], "").ok();
+    assert!(check().contains(&format!("rest.listener {url} asks nobody who it is")));
+    let users = ["admin2", "eve2"].map(|name| format!("SCRAM-SHA-512=[name={name},password=sesame]"));
+    format(&file, &["--add-scram", &users[0], "--add-scram", &users[1]]).ok();
+    assert!(check().contains("takes passwords or tokens in clear text"));
+    fs::write(
+        &file,
+        text(&file).replace("super.users=", "super.users=User:admin2;"),
+    )
+    .unwrap();
+    let _server = Logged::start(&file);
+    // `admin2:sesame` and `eve2:sesame`.
+    let [admin, eve] =
+        ["YWRtaW4yOnNlc2FtZQ==", "ZXZlMjpzZXNhbWU="].map(|it| format!("Authorization: Basic {it}\r\n"));
+    for path in ["GET /topics", "GET /subjects"] {
+        assert_eq!(ask(&url, path, "", "").0, 401);
+    }
+    let (register, schema) = ("POST /subjects/a-value/versions", r#"{"schema": "\"int\""}"#);
+    let made = ask(&url, register, &admin, schema);
+    assert_eq!(made.0, 200, "{made:?}");
+    assert_eq!(ask(&url, register, &eve, schema).0, 403);
+    let cluster = ask(&url, "GET /v3/clusters", &admin, "").1["data"][0]["cluster_id"].clone();
+    let create = format!("POST /v3/clusters/{}/topics", cluster.as_str().unwrap());
+    assert_eq!(ask(&url, &create, &eve, r#"{"topic_name": "hers"}"#).0, 403);
+    assert_eq!(ask(&url, &create, &admin, r#"{"topic_name": "orders"}"#).0, 201);
+    assert_eq!(ask(&url, "GET /topics", &eve, ""), (200, serde_json::json!([])));
+    assert!(!text(&format!("{file}.log")).contains("sesame"));
 }

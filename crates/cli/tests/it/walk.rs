@@ -17,7 +17,7 @@ fn what_was_written_is_there_after_a_restart() {
         dev.greeting
     );
     assert!(
-        dev.greeting[4].contains("topic create orders"),
+        dev.greeting[5].contains("topic create orders"),
         "{:?}",
         dev.greeting
     );

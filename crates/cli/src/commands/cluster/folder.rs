@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use broker::config::{Changes, Given, NodeConfig, read_file, rewrite};
+use broker::config::{Changes, Given, NodeConfig, WebConfig, read_file, rewrite};
 use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id};
 use model::property_line;
 use storage::{Disk, RealDisk};
@@ -21,6 +21,8 @@ const HOST: &str = "localhost";
 
 /// Controllers listen so far above their brokers.
 const CONTROLLERS_ABOVE: u16 = 100;
+/// And the console, the schema registry and the REST proxy so far.
+const CONSOLES_ABOVE: u16 = 200;
 
 /// More nodes would share ports with controllers, and no machine serves them.
 pub(super) const NODES_MAX: u16 = 99;
@@ -82,7 +84,7 @@ pub(super) fn chosen(folder: &Path, ids: &[i32]) -> anyhow::Result<Vec<Node>> {
 
 /// Whether the ports of a new cluster are free: once it is made, its folder keeps them.
 pub(super) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
-    let steps = (0..count).flat_map(|step| [step, step + CONTROLLERS_ABOVE]);
+    let steps = (0..count).flat_map(|step| [step, step + CONTROLLERS_ABOVE, step + CONSOLES_ABOVE]);
     for port in steps.filter_map(|step| port.checked_add(step)) {
         let bound = std::net::TcpListener::bind((HOST, port));
         if bound.is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse) {
@@ -97,7 +99,7 @@ pub(super) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
 /// Makes the settings of a cluster of `count` nodes, whose brokers listen from `port` on and have `disks` log
 /// directories each.
 pub(super) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::Result<Vec<Node>> {
-    let last = u32::from(port) + u32::from(CONTROLLERS_ABOVE) + u32::from(count);
+    let last = u32::from(port) + u32::from(CONSOLES_ABOVE) + u32::from(count);
     if port == 0 || last > u32::from(u16::MAX) {
         let text = format!("--port {port}: the cluster needs ports from there to {last}; choose another");
         return Err(Usage(text).into());
@@ -159,7 +161,14 @@ fn settings(node: &Node, count: u16, port: u16, disks: u16) -> String {
     ] {
         let _ = write!(text, "{}", property_line(key, value));
     }
+    for key in WebConfig::KEYS {
+        let _ = write!(text, "{}", property_line(key, &console_of(broker(id))));
+    }
     text
+}
+
+fn console_of(broker: u16) -> String {
+    format!("http://{HOST}:{}", broker + CONSOLES_ABOVE)
 }
 
 /// `data`, `data-2` and so on; the first has the metadata.
@@ -200,9 +209,9 @@ pub(super) fn add(
     let id = ids.find(|id| !folder.join(format!("{REMOVED}{id}")).exists());
     let id = id.with_context(|| format!("a cluster on one machine has no ids above {NODES_MAX}"))?;
     let own = model.advertised.first().map_or(0, |told| i32::from(told.port));
-    let highest = u16::try_from(own + id - first.id + i32::from(CONTROLLERS_ABOVE));
-    let controller = highest.context("there are no ports left above those of the cluster")?;
-    let port = controller - CONTROLLERS_ABOVE;
+    let highest = u16::try_from(own + id - first.id + i32::from(CONSOLES_ABOVE));
+    let port = highest.context("there are no ports left above those of the cluster")? - CONSOLES_ABOVE;
+    let controller = port + CONTROLLERS_ABOVE;
     check_ports(1, port)?;
     let node = Node::new(id, folder.join(format!("{NODE}{id}")));
     let (mut roles, mut listeners) = ("broker".to_owned(), format!("PLAINTEXT://{HOST}:{port}"));
@@ -230,7 +239,9 @@ pub(super) fn add(
         ("http.listener", None),
         ("audit.log.file", None),
     ];
-    let changes = Changes::from(changes.map(|(key, value)| (key.to_owned(), value)));
+    let consoles = model.web.served().map(|(key, _)| (key, Some(console_of(port))));
+    let changes = changes.into_iter().chain(consoles);
+    let changes: Changes = changes.map(|(key, value)| (key.to_owned(), value)).collect();
     let settings = rewrite(&read_file(&first.properties())?, &changes, "gracchus cluster add");
     // With its file it is a node of the cluster: that is there whole or not at all.
     std::fs::create_dir_all(&node.dir)?;

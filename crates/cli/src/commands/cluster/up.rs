@@ -44,7 +44,7 @@ pub(crate) struct UpArgs {
     /// The folder for all nodes, made when it is not there
     #[arg(short, long, value_name = "FOLDER", default_value = FOLDER)]
     data_dir: PathBuf,
-    /// The port of the first broker; the others follow, controllers are 100 above [default: 9092]
+    /// The port of the first broker; the others follow, controllers are 100 above and consoles 200 [default: 9092]
     #[arg(short, long)]
     port: Option<u16>,
     /// How many log directories each node of a new cluster has [default: 1]
@@ -129,6 +129,11 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
                 match nodes.len() {
                     1 => eprintln!("1 node serves; Ctrl-C stops it"),
                     count => eprintln!("{count} nodes serve; Ctrl-C stops them"),
+                }
+                let consoles = configs.iter().filter_map(|config| config.web.console.as_ref());
+                let consoles = output::joined(consoles, ", ");
+                if !consoles.is_empty() {
+                    eprintln!("console: {consoles}");
                 }
             }
             () = sleep(TICK) => {

@@ -21,11 +21,12 @@ const PAUSE: Duration = Duration::from_millis(100);
 const PRELUDE: &str = "set -ae -o pipefail; . ../variables; trap 'export -p > ../variables' EXIT";
 
 /// The commands that serve until Ctrl-C, and whether they choose their port themselves, without a file.
-const SERVERS: [(&str, bool); 4] = [
+const SERVERS: [(&str, bool); 5] = [
     ("gracchus dev", true),
     ("gracchus cluster up", true),
     ("gracchus server --data-dir", true),
     ("gracchus server", false),
+    ("gracchus console", false),
 ];
 
 /// What they print once they serve.
@@ -71,7 +72,7 @@ impl Terminal {
     fn localized(&self, text: &str) -> String {
         let numbers = Regex::new("[0-9]+").unwrap();
         let text = numbers.replace_all(text, |found: &Captures<'_>| match found[0].parse::<u16>() {
-            Ok(port @ (9092..=9095 | 9192..=9195)) => (self.port + (port - 9092)).to_string(),
+            Ok(port @ (9092..=9095 | 9192..=9195 | 9292..=9295)) => (self.port + (port - 9092)).to_string(),
             Ok(port @ 8080..=8083) => (self.http_port + (port - 8080)).to_string(),
             _ => found[0].to_owned(),
         });
@@ -126,6 +127,10 @@ impl Terminal {
         let shown = self.localized(&command.shown.join("\n"));
         let server = SERVERS.iter().find(|(start, _)| line.starts_with(start));
         if let Some(&(_, chooses_port)) = server.filter(|_| command.code == 0) {
+            let line = match line.starts_with("gracchus dev") && !line.contains("console") {
+                true => format!("{line} --console-port {}", self.http_port),
+                false => line,
+            };
             return match chooses_port && !line.contains("--port") {
                 true => self.serve(&format!("{line} --port {}", self.port), &shown),
                 false => self.serve(&line, &shown),

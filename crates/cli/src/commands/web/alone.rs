@@ -1,0 +1,104 @@
+//! `gracchus console`: the three services beside any cluster, that of Apache Kafka too.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use client::SecurityProtocol;
+use web::{Address, Cluster, SignIn};
+
+use super::{PORT, Ports};
+use crate::args::Connect;
+use crate::failure::Usage;
+use crate::output;
+use crate::signals::StopSignals;
+
+#[derive(Debug, Args)]
+pub(crate) struct ConsoleArgs {
+    /// Where to serve, such as https://0.0.0.0:8443; beyond this machine it takes https and --sign-in [default:
+    /// http://localhost:8080, or a free port]
+    #[arg(long, value_name = "ADDRESS")]
+    listen: Option<Address>,
+    /// What the console never shows, such as 'payments-*:value.card'; may be given several times
+    #[arg(long = "mask", value_name = "TOPIC:FIELD")]
+    masks: Vec<String>,
+    /// Everybody signs in and has their own rights, by the first of these mechanisms that the cluster takes; the login
+    /// that is given here then serves the topic of schemas alone
+    #[arg(
+        long,
+        value_name = "MECHANISMS",
+        value_delimiter = ',',
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN,OAUTHBEARER",
+        value_parser = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"]
+    )]
+    sign_in: Option<Vec<String>>,
+    /// For https: a file of PEM with a key and its certificate, read again when it changes
+    #[arg(long, value_name = "FILE")]
+    certificate: Option<PathBuf>,
+    /// A further name by which it is reached, as web.hosts of a node; may be given several times
+    #[arg(long = "host-name", value_name = "NAME")]
+    hosts: Vec<String>,
+    /// Serve beyond this machine without https or a sign-in, as web.insecure of a node
+    #[arg(long)]
+    insecure: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+pub(crate) async fn run(args: ConsoleArgs) -> anyhow::Result<()> {
+    let here = || Address {
+        has_tls: false,
+        host: "localhost".to_owned(),
+        port: PORT,
+    };
+    let address = args.listen.clone().unwrap_or_else(here);
+    let own = args.connect.client().await?.config().clone();
+    let refused = |text: &str| Err(Usage(text.to_owned()).into());
+    let sign_in = match args.sign_in {
+        Some(_) if !own.security_protocol.has_sasl() => {
+            return refused(
+                "--sign-in needs a listener with SASL; name one with -b, and say how it is reached",
+            );
+        }
+        Some(mechanisms) => SignIn::Sasl {
+            callers: own.clone(),
+            mechanisms,
+        },
+        None if !address.is_loopback() && own.security_protocol != SecurityProtocol::Plaintext => {
+            return refused(
+                "who reaches --listen would act with your login; add --sign-in, or listen on localhost",
+            );
+        }
+        None => SignIn::Nobody,
+    };
+    let cluster = Cluster::new(own, sign_in)?;
+    let certificate = args.certificate.map(web::certificate_in).transpose();
+    let settings = web::Settings {
+        hosts: args.hosts,
+        is_insecure: args.insecure,
+        certificate: certificate.map_err(|why| Usage(format!("--certificate: {why}")))?,
+        ..web::Settings::default()
+    };
+    match settings.check(&address, &cluster) {
+        Err(web::StartError::NoCertificate(_)) => return refused("https needs --certificate"),
+        Err(_) => {
+            return refused(
+                "other machines reach --listen, so it needs https and --sign-in; or --insecure, where the network or a \
+                 proxy sees to both",
+            );
+        }
+        Ok(()) => {}
+    }
+    let mut ports = Ports::default();
+    ports.add_others(address, args.listen.map(|it| it.port))?;
+    let (lines, mut signals) = (ports.lines().join("\n"), StopSignals::listen()?);
+    let console = console::Settings {
+        masks: args.masks,
+        ..console::Settings::default()
+    };
+    let _serving = ports.serve(settings, cluster, console)?;
+    output::line(&format!("{lines}; Ctrl-C stops"))?;
+    signals.stopped().await;
+    Ok(())
+}
