@@ -34,7 +34,7 @@ export function query(parameters: Record<string, Parameter>): string {
 }
 
 async function request(method: string, to: string, body: unknown, signal?: AbortSignal): Promise<Response> {
-  const headers: Record<string, string> = { "X-Requested-With": "gracchus" };
+  const headers: Record<string, string> = {};
   if (body !== undefined) headers["Content-Type"] = "application/json";
   const response = await fetch(`/api${to}`, { method, headers, signal, body: JSON.stringify(body) }).catch((error) => {
     throw signal?.aborted ? error : new ApiError(0, 0, "the node does not answer");

@@ -2,7 +2,7 @@
 import { type ReactNode, useRef, useState, useSyncExternalStore } from "react";
 import type { Change, OffsetMove, Plan, Step } from "./api/views";
 import { plural, words } from "./format";
-import { type Column, Dialog, PlanDialog, type Shown, Table, numbers, useKey } from "./ui";
+import { ALWAYS_RENDERED, type Column, Dialog, PlanDialog, type Shown, Table, numbers, useKey } from "./ui";
 import { ask } from "./views";
 
 interface Proposal {
@@ -64,7 +64,11 @@ const OFFSETS: Column<OffsetMove>[] = [
 function shown({ title, steps, offsets, warnings, command, is_destructive, change }: Plan): Shown {
   const detail = (
     <>
-      {steps.length > 0 && <Table label="Steps" rows={steps} columns={STEPS} rowKey={(step) => JSON.stringify(step)} />}
+      {steps.length > 0 && (
+        <div className={steps.length <= ALWAYS_RENDERED ? "wrapped" : undefined}>
+          <Table label="Steps" rows={steps} columns={STEPS} rowKey={(step) => JSON.stringify(step)} />
+        </div>
+      )}
       {offsets.length > 0 && (
         <Table label="Offsets" rows={offsets} columns={OFFSETS} rowKey={(move) => `${move.topic}-${move.partition}`} />
       )}
@@ -81,6 +85,7 @@ function nameToType(change: Change): string {
   if ("group" in change && change.group) return change.group;
   if ("topic" in change) return change.topic;
   if ("subject" in change && change.subject) return change.subject;
+  if ("owner" in change && change.owner.name) return change.owner.name;
   if ("id" in change) return change.id;
   return words(change.kind).split(" ")[0] ?? "yes";
 }

@@ -7,7 +7,7 @@ const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 
 export const count = (n: Maybe) => (n == null ? NONE : whole.format(n));
-export const compact = (n: Maybe) => (n == null ? NONE : short.format(Math.abs(n) < 0.005 ? 0 : n));
+export const compact = (n: Maybe) => (n == null ? NONE : short.format(+n.toFixed(2)));
 export const rate = (n: Maybe) => (n == null ? NONE : `${compact(n)}/s`);
 export const byteRate = (n: Maybe) => (n == null ? NONE : `${bytes(n)}/s`);
 export const plural = (n: number, one: string, many = `${one}s`) => `${count(n)} ${n === 1 ? one : many}`;

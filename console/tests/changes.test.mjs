@@ -4,7 +4,7 @@ import { apply, change, dialog, drive, fill, follow, look, press, row, unique } 
 
 const tab = (page, name) => follow(page.getByRole("navigation", { name: "Tabs" }), name);
 
-drive("a topic is created, altered, cloned and deleted", async (page) => {
+drive("a topic is created, altered, emptied, cloned and deleted", async (page) => {
   const topic = unique("parcels");
   await page.goto("topics");
   await look(page, "topics");
@@ -20,14 +20,16 @@ drive("a topic is created, altered, cloned and deleted", async (page) => {
   await look(page, "configuration");
   await press(page, "Edit retention.ms");
   await fill(page, { Value: "7200000" });
-  await apply(page);
+  await apply(page, topic);
   await row(page, "2 h").waitFor();
 
   await press(page, "Add partitions");
   await apply(page);
   await tab(page, "Partitions");
   await page.locator('table[aria-rowcount="4"]').waitFor();
-  await look(page, "partitions");
+
+  await press(page.locator(".page-head"), "Empty");
+  await apply(page, topic);
 
   await press(page, "Clone");
   await apply(page);
@@ -107,6 +109,35 @@ drive("a user gets a password and a quota", async (page) => {
   await press(row(page, user), "Delete");
   await apply(page);
   await row(page, user).waitFor({ state: "detached" });
+});
+
+drive("a topic gets a copy on each broker", async (page) => {
+  const topic = unique("ledger");
+  await change({ kind: "create_topic", topic, partitions: 2, replication_factor: 1 });
+  await page.goto(`topics/${topic}?tab=partitions`);
+  await press(page.locator(".page-head"), "Move");
+  await dialog(page).getByRole("checkbox").first().waitFor();
+  const brokers = await dialog(page).getByRole("checkbox").count();
+  if (brokers === 1) return assert(await dialog(page).getByRole("button", { name: "Review" }).isDisabled());
+  await fill(page, { "Replication factor": String(brokers) });
+  await apply(page);
+  await page.getByText(`${2 * brokers} of ${2 * brokers}`).waitFor();
+  await look(page, "partitions");
+});
+
+drive("a consumer is granted a topic and a group", async (page) => {
+  const user = unique("dave");
+  await page.goto(`security?tab=acls&q=${user}`);
+  await press(page, "Create ACLs");
+  await fill(page, { Principal: user, Topic: `${user}.`, Group: user, Matched: "prefixed" });
+  await look(page, "create-acls");
+  await apply(page);
+  await page.locator('table[aria-rowcount="4"]').waitFor();
+  await look(page, "acls");
+  await page.getByLabel("Select all").check();
+  await press(page, "Delete 3 ACLs");
+  await apply(page);
+  await page.getByText("Nothing matches").waitFor();
 });
 
 drive("a plan that is cancelled leads back to its form", async (page) => {

@@ -1,14 +1,17 @@
 // A console in a real browser. CONSOLE_URL names one that runs, whose cluster the tests may change;
 // otherwise GRACCHUS names a binary, which is started as `dev`. CHROMIUM names the browser, SCREENSHOTS a folder for pictures.
+// With FRESH=1 the browser gets the pages of the last `npm run build`, so that the binary need not be built again.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { PassThrough } from "node:stream";
 import { after, before, test } from "node:test";
+import { gunzipSync } from "node:zlib";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
 
-const { CONSOLE_URL, GRACCHUS, CHROMIUM = "/usr/bin/chromium", SCREENSHOTS } = process.env;
+const { CONSOLE_URL, GRACCHUS, CHROMIUM = "/usr/bin/chromium", SCREENSHOTS, FRESH } = process.env;
 const PATIENCE = 30_000;
 
 let [origin, node, browser] = [];
@@ -39,6 +42,12 @@ after(async () => {
   node?.kill();
 });
 
+function fromDisk(route) {
+  const name = route.request().url().split("/").pop();
+  const body = gunzipSync(readFileSync(new URL(`../../crates/console/pages/${name}.gz`, import.meta.url)));
+  return route.fulfill({ body, contentType: name.endsWith(".js") ? "text/javascript" : "text/css" });
+}
+
 /** A test with a page of its own. It fails if the page throws, or does what its content security policy forbids. */
 export function drive(name, steps) {
   test(name, async () => {
@@ -47,6 +56,7 @@ export function drive(name, steps) {
     page.setDefaultTimeout(PATIENCE);
     page.on("pageerror", (error) => errors.push(error.message));
     page.on("console", (message) => message.text().includes("Content Security Policy") && errors.push(message.text()));
+    if (FRESH) await page.route(/\/ui\/app\.(js|css)$/, fromDisk);
     try {
       await steps(page);
       assert.deepEqual(errors, []);

@@ -42,7 +42,7 @@ function Groups({ groups }: { groups: GroupRow[] }) {
   const { found, search, nothing } = useSearched(rows, nameOf);
   const names = useMemo(() => found.map(nameOf), [found]);
   const { chosen, clear, selection } = useSelection(names);
-  const { figures, onVisible, notice } = useFigures<GroupRow>({
+  const { figures, figure, onVisible, notice } = useFigures<GroupRow>({
     kind: "groups",
     names,
     bare: BARE.map((column) => column.title),
@@ -52,10 +52,10 @@ function Groups({ groups }: { groups: GroupRow[] }) {
   const columns = useMemo(
     () => [
       ...BARE,
-      numbers<GroupRow>("Members", (row) => figures.get(row.group)?.members),
-      numbers<GroupRow>("Lag", (row) => figures.get(row.group)?.lag, count, 150),
+      figure(numbers<GroupRow>("Members", (row) => figures.get(row.group)?.members)),
+      figure(numbers<GroupRow>("Lag", (row) => figures.get(row.group)?.lag, count, 150)),
     ],
-    [figures],
+    [figures, names],
   );
   return (
     <>

@@ -25,9 +25,10 @@ function readable(name: string, value: string | null): string | undefined {
 
 function Value({ of: { name, value, secret } }: { of: Setting }) {
   if (secret) return <Badge>secret</Badge>;
+  const short = readable(name, value);
   return (
     <>
-      <span className="mono">{value || NONE}</span> <span className="muted">{readable(name, value)}</span>
+      <span className="mono">{value || NONE}</span> {short && <small>({short})</small>}
     </>
   );
 }
@@ -44,7 +45,6 @@ function List({ owner, settings }: { owner: Owner; settings: Setting[] }) {
     { title: "Value", value: (row) => row.value, cell: (row) => <Value of={row} /> },
     {
       title: "From",
-      width: 190,
       value: (row) => row.from,
       cell: (row) =>
         row.is_default ? (

@@ -49,14 +49,17 @@ function Topics({ names }: { names: TopicNames }) {
   const all = useMemo(() => (internal ? names.internal.concat(names.topics) : names.topics), [names, internal]);
   const { found, search, nothing } = useSearched(all, itself);
   const { chosen, clear, selection } = useSelection(found);
-  const { figures, onVisible, notice } = useFigures<TopicRow>({
+  const { figures, figure, onVisible, notice } = useFigures<TopicRow>({
     kind: "topics",
     names: found,
     bare: ["Topic"],
     fetch: async (names, signal) =>
       (await ask("/api/topics/figures", { names }, signal)).map((row) => [row.topic, row]),
   });
-  const shown = useMemo(() => columns(figures), [figures]);
+  const shown = useMemo(
+    () => columns(figures).map((column) => (column.numeric ? figure(column) : column)),
+    [figures, found],
+  );
   return (
     <>
       <div className="row">

@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useDeferredValue, useMemo, useState } from "react";
 import type { LeftOut } from "../api/views";
 import { count, plural, words } from "../format";
-import { Badge, Notice, type Tone, useParameter, useSettled } from "../ui";
+import { Badge, type Column, Notice, type Tone, useParameter, useSettled } from "../ui";
 import { OFTEN, SELDOM } from "../views";
 
 /** The rows whose text holds each word of `?q=`. For many rows, keep `text` the same from one rendering to the next. */
@@ -28,6 +28,7 @@ export function Counted({ found, of, kind }: { found: number; of: number; kind: 
   );
 }
 
+const unknown = () => null;
 const AT_ONCE = 200;
 const MOST_SORTED = 5000;
 
@@ -79,11 +80,13 @@ export function useFigures<T>({ kind, names, bare, fetch }: Wanted<T>) {
     needsAll &&
     names.length > MOST_SORTED && (
       <Notice tone="warn">
-        Only rows that were in sight are sorted. Search for {count(MOST_SORTED)} {kind} or fewer to sort them all.
+        To sort by figures, search for {count(MOST_SORTED)} {kind} or fewer.
       </Notice>
     )
   );
-  return { figures, onVisible, notice };
+  /** A column of figures. Sorted by those of some rows only, others would come into sight without end. */
+  const figure = <Row,>(column: Column<Row>) => (names.length > MOST_SORTED ? { ...column, value: unknown } : column);
+  return { figures, figure, onVisible, notice };
 }
 
 /** What is selected and still listed: nothing that a search hides is acted on. */

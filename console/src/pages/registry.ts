@@ -34,6 +34,15 @@ export function indented({ schema, schemaType }: Version): string {
   });
 }
 
+/** The sentences in a registry's messages, without the old schema and the settings that it sends along. */
+export function reasons(messages: string[]): string[] {
+  const told = messages.filter((message) => !/^\{(oldSchema|validateFields)/.test(message));
+  return told.map((message) => {
+    const [, description, more] = /description: ?['"](.*?)['"](?:, additionalInfo: ?'(.*)')?\}$/s.exec(message) ?? [];
+    return description ? description + (more ? ` (${more})` : "") : message;
+  });
+}
+
 export type Line = [sign: " " | "+" | "-", text: string];
 
 const MOST_CELLS = 16_000_000;

@@ -6,7 +6,7 @@ import { path, post } from "../api";
 import { ChangeForm, type Closes, propose } from "../changes";
 import { subjectAddress } from "../links";
 import { Failure, Notice, Select, TextArea, TextField } from "../ui";
-import { LEVELS, type Version, indented } from "./registry";
+import { LEVELS, type Version, indented, reasons } from "./registry";
 
 const TYPES = [
   ["AVRO", "Avro"],
@@ -84,7 +84,7 @@ export function Register({ from, suggested, onClose }: Closes & { from?: Version
           (check.data.is_compatible ? (
             <Notice tone="good">It is compatible.</Notice>
           ) : (
-            <Notice tone="warn">{["It is not compatible:", ...(check.data.messages ?? [])].join("\n")}</Notice>
+            <Notice tone="warn">{["It is not compatible:", ...reasons(check.data.messages ?? [])].join("\n")}</Notice>
           ))}
       </div>
     </ChangeForm>

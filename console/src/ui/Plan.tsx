@@ -87,7 +87,7 @@ export function PlanDialog({ title, verb = "Apply", plan, apply, onClose, onDone
             {confirm && (
               <TextField
                 autoFocus
-                label={`This cannot be undone. Type ${confirm} to go on`}
+                label={`This cannot be undone. Type “${confirm}” to go on`}
                 value={typed}
                 onChange={setTyped}
               />

@@ -52,6 +52,9 @@ interface Props<T> {
 
 const ROW_HEIGHT = 34;
 
+/** Beyond the rows in sight, on either side. In a table of no more than these, rows may be of any height. */
+export const ALWAYS_RENDERED = 10;
+
 function sorted<T>(rows: readonly T[], value: Column<T>["value"], sign: number): readonly T[] {
   if (!value) return rows;
   const keyed = rows.map((row) => ({ row, key: value(row) }));
@@ -85,7 +88,7 @@ export function Table<T>(props: Props<T>) {
     count: rows.length,
     getScrollElement: () => scroller.current,
     estimateSize: () => ROW_HEIGHT,
-    overscan: 10,
+    overscan: ALWAYS_RENDERED,
     useFlushSync: false,
   });
   const items = virtual.getVirtualItems();
@@ -93,6 +96,10 @@ export function Table<T>(props: Props<T>) {
   useEffect(() => {
     onVisible?.(rows.slice(first, end));
   }, [rows, first, end]);
+  const [searched] = useParameter("q");
+  useEffect(() => {
+    scroller.current?.scrollTo({ top: 0 });
+  }, [order, searched]);
 
   if (!rows.length) return <Empty>{props.empty ?? "Nothing here."}</Empty>;
   const minWidth = columns.reduce((total, column) => total + (column.width ?? 180), onSelect ? 38 : 0);
