@@ -82,10 +82,12 @@ function nameToType(change: Change): string {
   if (change.kind === "delete_topics") return one(change.topics, "topic");
   if (change.kind === "delete_groups") return one(change.groups, "group");
   if (change.kind === "delete_users") return one(change.users, "user");
+  if (change.kind === "delete_acls") return plural(change.acls.length, "ACL");
   if ("group" in change && change.group) return change.group;
   if ("topic" in change) return change.topic;
   if ("subject" in change && change.subject) return change.subject;
   if ("owner" in change && change.owner.name) return change.owner.name;
+  if ("user" in change) return change.user;
   if ("id" in change) return change.id;
   return words(change.kind).split(" ")[0] ?? "yes";
 }

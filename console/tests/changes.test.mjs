@@ -136,7 +136,7 @@ drive("a consumer is granted a topic and a group", async (page) => {
   await look(page, "acls");
   await page.getByLabel("Select all").check();
   await press(page, "Delete 3 ACLs");
-  await apply(page);
+  await apply(page, "3 ACLs");
   await page.getByText("Nothing matches").waitFor();
 });
 

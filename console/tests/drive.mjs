@@ -12,13 +12,23 @@ import axe from "axe-core";
 import { chromium } from "playwright-core";
 
 const { CONSOLE_URL, GRACCHUS, CHROMIUM = "/usr/bin/chromium", SCREENSHOTS, FRESH } = process.env;
+const WITH_ACLS = [
+  "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+  "super.users=User:ANONYMOUS",
+];
 const PATIENCE = 30_000;
 
 let [origin, node, browser] = [];
 
 async function startNode() {
   assert(GRACCHUS, "set CONSOLE_URL or GRACCHUS");
-  node = spawn(GRACCHUS, ["dev", "--ephemeral", "--port", "0"]);
+  node = spawn(GRACCHUS, [
+    "dev",
+    "--ephemeral",
+    "--port",
+    "0",
+    ...WITH_ACLS.flatMap((setting) => ["--override", setting]),
+  ]);
   const output = new PassThrough();
   node.stdout.pipe(output, { end: false });
   node.stderr.pipe(output, { end: false });

@@ -1,6 +1,6 @@
 // What a small, open and healthy cluster never shows. The node serves the pages; these answers are made up.
 import assert from "node:assert/strict";
-import { drive, look, press, row } from "./drive.mjs";
+import { apply, drive, look, press, row } from "./drive.mjs";
 
 const answer = (page, route, give) => page.route(`**/api/${route}`, (asked) => asked.fulfill(give(asked.request())));
 
@@ -68,4 +68,45 @@ drive("an hour of figures is drawn", async (page) => {
   await page.getByText("out 4 MiB/s").waitFor();
   await page.getByRole("img", { name: "Traffic over time" }).locator("canvas").waitFor();
   await look(page, "charts");
+});
+
+drive("a transaction that hangs is aborted where it begins", async (page) => {
+  const hanging = [
+    { topic: "orders", partition: 3, start_offset: 4711, producer_id: 9, last_timestamp: Date.now() - 7_200_000 },
+  ];
+  const transactions = [
+    {
+      id: "billing-1",
+      state: "Ongoing",
+      open: true,
+      started_ms: Date.now(),
+      timeout_ms: 60_000,
+      producer_id: 12,
+      coordinator: 1,
+      partitions: ["orders-0"],
+    },
+  ];
+  let applied;
+  await answer(page, "transactions", () => ({ json: { hanging: applied ? [] : hanging, transactions, left_out: [] } }));
+  await answer(page, "plan", (request) => ({
+    json: {
+      title: "Abort",
+      steps: [],
+      offsets: [],
+      warnings: [],
+      is_destructive: true,
+      change: request.postDataJSON(),
+    },
+  }));
+  await answer(page, "apply", (request) => {
+    applied = request.postDataJSON();
+    return { json: { message: "aborted", failures: [] } };
+  });
+  await page.goto("transactions");
+  await row(page, "4,711").waitFor();
+  await look(page, "hanging");
+  await press(row(page, "4,711"), "Abort");
+  await apply(page, "orders");
+  await page.getByText("None hangs").waitFor();
+  assert.deepEqual(applied, { kind: "abort_hanging", topic: "orders", partition: 3, start_offset: 4711 });
 });

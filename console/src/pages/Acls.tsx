@@ -1,9 +1,10 @@
 // Who may do what: all rules, or those that bear on one topic or group.
 import { useState } from "react";
+import { ApiError } from "../api";
 import type { Acl } from "../api/views";
 import { ChangeForm, type Closes, Opens, Proposes } from "../changes";
 import { plural } from "../format";
-import { Badge, Checkbox, type Column, Loaded, Search, Select, Table, TextField, buttons } from "../ui";
+import { Badge, Checkbox, type Column, Empty, Loaded, Search, Select, Table, TextField, buttons } from "../ui";
 import { SELDOM, useView } from "../views";
 import { Counted, useSearched, useSelection } from "./lists";
 
@@ -55,8 +56,11 @@ const COLUMNS: Column<Acl>[] = [
 ];
 
 export function Acls({ about }: { about?: About }) {
+  const all = useView("/api/acls", undefined, SELDOM);
+  // A cluster without an authorizer is no failure.
+  if (all.error instanceof ApiError && all.error.status === 400) return <Empty>{all.error.message}</Empty>;
   return (
-    <Loaded query={useView("/api/acls", undefined, SELDOM)}>
+    <Loaded query={all}>
       {(acls) => <List acls={about ? acls.filter((acl) => bearsOn(acl, about)) : acls} about={about} />}
     </Loaded>
   );

@@ -19,10 +19,19 @@ const TOPICS: [(&str, i32); 5] = [
     ("orders.dlq", 1),
 ];
 
+/// There are ACLs to look at, and they hold nobody back.
+const WITH_ACLS: [(&str, &str); 2] = [
+    (
+        "authorizer.class.name",
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    ),
+    ("super.users", "User:ANONYMOUS"),
+];
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let port = std::env::args().nth(1).unwrap_or_else(|| "0".into());
-    let brokers = TestCluster::start_with(3, &[])?;
+    let brokers = TestCluster::start_with(3, &WITH_ACLS)?;
     let client = Client::of(&brokers.bootstrap_servers())?;
     let topics = TOPICS.map(|(name, partitions)| NewTopic {
         name: name.into(),

@@ -4,3 +4,4 @@
 
 mod api;
 mod messages;
+mod pages;
