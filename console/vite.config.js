@@ -17,5 +17,5 @@ export default defineConfig({
     },
   },
   // The Host header stays the browser's, so that the node sees a request from its own origin.
-  server: { proxy: { "/api": { target: node, changeOrigin: false } } },
+  server: { proxy: { "/api": { target: node, changeOrigin: false }, "/ui/icon.svg": node } },
 });

@@ -44,8 +44,7 @@ interface Wanted<T> {
 /** Figures cost the cluster something, so they are asked for the rows in sight, and for all only to sort by them. */
 export function useFigures<T>({ kind, names, bare, fetch }: Wanted<T>) {
   const [figures, setFigures] = useState<ReadonlyMap<string, T>>(new Map());
-  const [inSight, setInSight] = useState<string[]>([]);
-  const visible = useSettled(inSight, 80);
+  const [visible, setVisible] = useState<string[]>([]);
   const [order] = useParameter("sort");
   const needsAll = order !== "" && !bare.includes(order.replace(/^-/, ""));
   const all = useSettled(needsAll && names.length <= MOST_SORTED ? names : null, 200);
@@ -69,7 +68,7 @@ export function useFigures<T>({ kind, names, bare, fetch }: Wanted<T>) {
     gcTime: 0,
   });
   const onVisible = (names: string[]) =>
-    setInSight((before) => {
+    setVisible((before) => {
       const next = names.toSorted();
       return next.join() === before.join() ? before : next;
     });

@@ -1,6 +1,6 @@
 // A sortable table that renders only the rows in sight. All rows are of one height, so none is measured.
 import { useVirtualizer } from "@tanstack/react-virtual";
-import { type KeyboardEvent, type MouseEvent, type ReactNode, useEffect, useMemo, useRef, useState } from "react";
+import { type KeyboardEvent, type MouseEvent, type ReactNode, memo, useEffect, useMemo, useRef, useState } from "react";
 import { NONE, count } from "../format";
 import { useParameter } from "./hooks";
 import { Empty } from "./parts";
@@ -47,6 +47,7 @@ interface Props<T> {
   onSelect?: (keys: Set<string>) => void;
   /** A click on a row. Give the row a link or a button that does the same, for the keyboard. */
   onOpen?: (row: T) => void;
+  /** The rows in sight, once scrolling rests. */
   onVisible?: (rows: T[]) => void;
 }
 
@@ -94,7 +95,8 @@ export function Table<T>(props: Props<T>) {
   const items = virtual.getVirtualItems();
   const [first, end] = [items[0]?.index ?? 0, (items.at(-1)?.index ?? -1) + 1];
   useEffect(() => {
-    onVisible?.(rows.slice(first, end));
+    const timer = setTimeout(() => onVisible?.(rows.slice(first, end)), 80);
+    return () => clearTimeout(timer);
   }, [rows, first, end]);
   const [searched] = useParameter("q");
   useEffect(() => {
@@ -118,7 +120,7 @@ export function Table<T>(props: Props<T>) {
         <tbody>
           {gap(first)}
           {rows.slice(first, end).map((row, n) => (
-            <Row key={rowKey(row)} {...props} row={row} index={first + n} />
+            <KeptRow key={rowKey(row)} {...props} row={row} index={first + n} />
           ))}
           {gap(rows.length - end)}
         </tbody>
@@ -207,3 +209,6 @@ function Row<T>({ row, index, columns, rowKey, selected, onSelect, onOpen }: Pro
     </tr>
   );
 }
+
+/** Scrolling renders only the rows that come into sight. */
+const KeptRow = memo(Row) as typeof Row;

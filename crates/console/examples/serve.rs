@@ -70,7 +70,7 @@ async fn write(client: Client) -> Result<(), ClientError> {
     for (number, (topic, _)) in TOPICS.iter().cycle().enumerate() {
         let customer = format!("customer-{}", number % 37);
         let value = json!({"id": number, "customer": customer, "cents": number * 731 % 20_000});
-        producer.send_typed(*topic, &customer, &value.to_string()).await?;
+        producer.send_typed(topic, &customer, &value.to_string()).await?;
         if number > 1000 {
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
