@@ -37,7 +37,7 @@ pub struct Resolved {
     pub imports: Vec<(String, String)>,
 }
 
-/// How Avro looks as JSON. The other languages have one form.
+/// How records look as JSON.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Style {
     /// For people: unions are bare, and decimals, dates and times can be read.
@@ -45,6 +45,8 @@ pub enum Style {
     Plain,
     /// Avro's own encoding: a union is an object with the name of its branch.
     AvroJson,
+    /// For reckoning: as `Plain`, but Protobuf's 64-bit numbers are numbers, which its own JSON puts in quotes.
+    Numbers,
 }
 
 impl Resolved {
@@ -103,7 +105,7 @@ impl Codec {
         match &self.0 {
             Language::Avro(types) => avro::decode(types, after_the_id, style),
             Language::Json(_) => json::decode(after_the_id),
-            Language::Protobuf(file) => protobuf::decode(file, after_the_id),
+            Language::Protobuf(file) => protobuf::decode(file, after_the_id, style),
         }
         .map_err(briefly)
     }

@@ -115,7 +115,7 @@ impl Reader<'_> {
                 if matches!(of.shape, Shape::Int) && i32::try_from(number).is_err() {
                     return Err("it has an int of more than 32 bits".to_owned());
                 }
-                let logical = of.logical.filter(|_| self.style == Style::Plain);
+                let logical = of.logical.filter(|_| self.style != Style::AvroJson);
                 self.budget.spend(logical.map_or(0, |_| VALUE_BYTES))?;
                 logical
                     .and_then(|logical| logical.show_number(number))
@@ -145,7 +145,7 @@ impl Reader<'_> {
                     .get(self.count()?)
                     .ok_or("it has a branch that its union lacks")?;
                 let (value, name) = (self.value(branch, depth + 1)?, &self.types.all[branch].name);
-                if self.style == Style::Plain || value.is_null() {
+                if self.style != Style::AvroJson || value.is_null() {
                     return Ok(value);
                 }
                 self.budget.spend(OBJECT_BYTES + name.len())?;

@@ -59,7 +59,7 @@ pub(in crate::dynamic) fn encode(
     style: Style,
     out: &mut Vec<u8>,
 ) -> Result<(), String> {
-    let form = if style == Style::Plain {
+    let form = if style != Style::AvroJson {
         Form::Lenient
     } else {
         Form::Wrapped

@@ -46,10 +46,12 @@ pub(super) fn message_at(file: &FileDescriptor, input: &mut &[u8]) -> Result<Mes
     find().ok_or_else(|| "it names a message that its schema does not have".to_owned())
 }
 
-pub(super) fn decode(file: &FileDescriptor, mut input: &[u8]) -> Result<Value, String> {
+pub(super) fn decode(file: &FileDescriptor, mut input: &[u8], style: super::Style) -> Result<Value, String> {
     let mut budget = Budget::for_input(input.len());
     let message = read(message_at(file, &mut input)?, input, &mut budget, 0)?;
-    let options = SerializeOptions::new().skip_default_fields(false);
+    let options = SerializeOptions::new()
+        .skip_default_fields(false)
+        .stringify_64_bit_integers(style != super::Style::Numbers);
     let mut json = Vec::new();
     // By way of text, in which a float has its shortest digits.
     let written = message.serialize_with_options(&mut serde_json::Serializer::new(&mut json), &options);
