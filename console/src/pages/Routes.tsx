@@ -1,6 +1,7 @@
 // Which page an address names.
 import { Link, Route, Switch } from "wouter";
 import { nameInAddress } from "../links";
+import { SqlPage } from "../sql";
 import { Empty, Page } from "../ui";
 import { BrokerPage, ClusterPage } from "./Cluster";
 import { GroupPage } from "./Group";
@@ -21,6 +22,7 @@ export function Routes() {
       <Route path="/topics/:name">{() => <TopicPage name={nameInAddress()} />}</Route>
       <Route path="/groups" component={GroupsPage} />
       <Route path="/groups/:name">{() => <GroupPage name={nameInAddress()} />}</Route>
+      <Route path="/sql" component={SqlPage} />
       <Route path="/transactions" component={TransactionsPage} />
       <Route path="/schemas" component={SchemasPage} />
       <Route path="/schemas/:name">{() => <SubjectPage name={nameInAddress()} />}</Route>

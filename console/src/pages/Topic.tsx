@@ -1,11 +1,12 @@
 // One topic, and all that can be done to it.
 import { useMemo, useState } from "react";
-import { useLocation } from "wouter";
+import { Link, useLocation } from "wouter";
 import type { GroupRow, Partition, Producer, Replica, Topic, TopicPage as View } from "../api/views";
 import { Opens, Proposes } from "../changes";
 import { NONE, ago, bytes, count, rate, sum } from "../format";
 import { GroupLink } from "../links";
 import { Messages } from "../messages";
+import { sqlAddress } from "../sql";
 import { Badge, type Column, Facts, Loaded, Page, Table, Tabs, buttons, numbers } from "../ui";
 import { SELDOM, useView } from "../views";
 import { Acls } from "./Acls";
@@ -62,6 +63,7 @@ function Actions({ view: { topic, operations } }: { view: View }) {
   const name = topic.topic;
   return (
     <>
+      {may("read") && <Link href={sqlAddress(name)}>Query in SQL</Link>}
       <Opens label="Clone" form={(close) => <CloneTopic topic={topic} onClose={close} />} />
       {may("alter") && (
         <Opens label="Add partitions" form={(close) => <AddPartitions topic={topic} onClose={close} />} />

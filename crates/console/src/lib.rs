@@ -3,12 +3,17 @@
 mod api;
 pub mod messages;
 pub mod pages;
+pub mod sql;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use registry::Registry;
 use web::Cluster;
+
+/// How long a query in SQL may take.
+const QUERY_TIME: Duration = Duration::from_secs(120);
 
 /// How a console is set up.
 #[derive(Clone, Default)]
@@ -24,7 +29,9 @@ pub struct Settings {
 /// The pages and their API. It asks the cluster through its users alone, whom the server signs in.
 pub fn router(settings: Settings, _cluster: Cluster, registry: Registry) -> Router {
     let messages = messages::router(registry.clone(), &settings.masks);
+    let source = messages::Source::new(registry.clone(), &settings.masks);
     pages::router()
         .merge(messages)
+        .merge(sql::router(sql::Engine::default(), source, QUERY_TIME))
         .merge(api::router(settings, registry))
 }

@@ -26,7 +26,7 @@ use super::types::{Order, Span, Wanted};
 const NAMED: usize = 100_000;
 
 /// The query of a GET or the JSON of a POST, with a mistake in it refused like any other.
-pub(super) struct Asked<T>(pub(super) T);
+pub(crate) struct Asked<T>(pub(crate) T);
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Asked<T> {
     type Rejection = Refusal;
@@ -42,7 +42,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Asked<T> {
     }
 }
 
-pub(super) fn check_topic(name: &str) -> Result<(), Refusal> {
+pub(crate) fn check_topic(name: &str) -> Result<(), Refusal> {
     let wrong =
         || Refusal::bad_request("the name of a topic has up to 249 letters, digits, `.`, `_` and `-`");
     is_topic(name).then_some(()).ok_or_else(wrong)
@@ -159,10 +159,10 @@ impl Wanted {
 
 /// The sending end of server-sent events. One event waits in it at most, so a slow reader holds up the sender alone.
 #[derive(Clone)]
-pub(super) struct Events(mpsc::Sender<Bytes>);
+pub(crate) struct Events(mpsc::Sender<Bytes>);
 
 impl Events {
-    pub(super) fn open() -> (Events, Response) {
+    pub(crate) fn open() -> (Events, Response) {
         let (sender, mut receiver) = mpsc::channel(1);
         let pieces = futures_util::stream::poll_fn(move |context| {
             receiver
@@ -179,13 +179,13 @@ impl Events {
         )
     }
 
-    pub(super) async fn send(&self, name: &str, data: &impl Serialize) {
+    pub(crate) async fn send(&self, name: &str, data: &impl Serialize) {
         // Whoever works for a reader that has left is told by `is_left`, or ended by `feed`.
         let _ = self.0.send(event(name, data)).await;
     }
 
     /// Sends unless the reader is behind.
-    pub(super) fn offer(&self, name: &str, data: &impl Serialize) {
+    pub(crate) fn offer(&self, name: &str, data: &impl Serialize) {
         let _ = self.0.try_send(event(name, data));
     }
 
@@ -194,7 +194,7 @@ impl Events {
     }
 
     /// Works until the work ends or the reader leaves. A refusal is the last event, `refused`.
-    pub(super) fn feed(self, work: impl Future<Output = Result<(), Refusal>> + Send + 'static) {
+    pub(crate) fn feed(self, work: impl Future<Output = Result<(), Refusal>> + Send + 'static) {
         tokio::spawn(async move {
             let outcome = tokio::select! {
                 () = self.0.closed() => Ok(()),
@@ -213,7 +213,7 @@ fn event(name: &str, data: &impl Serialize) -> Bytes {
     format!("event: {name}\ndata: {data}\n\n").into()
 }
 
-pub(super) async fn check_still_valid(user: &User) -> Result<(), Refusal> {
+pub(crate) async fn check_still_valid(user: &User) -> Result<(), Refusal> {
     let is_valid = user.is_still_valid().await;
     is_valid
         .then_some(())

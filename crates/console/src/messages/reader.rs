@@ -2,12 +2,13 @@
 //! asked, and ends when it is dropped.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use client::{Client, ConsumerRecord, IsolationLevel};
 use registry::Registry;
-use schemas::dynamic::schema_id;
+use schemas::dynamic::{Style, schema_id};
 use web::{Refusal, User};
 
 use super::filter::Filter;
@@ -223,9 +224,51 @@ impl Reader {
         self.fetched.is_empty()
     }
 
-    pub(super) fn follow(&mut self, spans: Vec<Span>) -> Result<(), Refusal> {
+    /// Forgets what it was reading, and reads these spans, which are known to be there or to come.
+    pub(crate) fn follow(&mut self, spans: Vec<Span>) -> Result<(), Refusal> {
         self.fetched.clear();
         self.scan.follow(spans)
+    }
+
+    /// Decodes in this style from now on.
+    pub(crate) fn in_style(mut self, style: Style) -> Reader {
+        Arc::make_mut(&mut self.decoding.decoder).style = style;
+        self
+    }
+
+    /// Fetches, unless records are waiting, and passes over those of other times. False at the end.
+    pub(crate) async fn fetch(&mut self, times: &RangeInclusive<i64>) -> Result<bool, Refusal> {
+        if self.fetched.is_empty() {
+            let Some(records) = self.scan.next().await? else {
+                return Ok(false);
+            };
+            let all = records.len();
+            self.fetched = records
+                .into_iter()
+                .filter(|it| times.contains(&it.timestamp))
+                .collect();
+            self.scanned += (all - self.fetched.len()) as i64;
+        }
+        Ok(true)
+    }
+
+    /// Some of what is fetched, each made into something while it is aside.
+    pub(crate) async fn decoded<T: From<Record> + Send + 'static>(&mut self) -> Result<Vec<T>, Refusal> {
+        self.turn(|record, _| record.into()).await
+    }
+
+    /// Partition, offset and timestamp of all that is fetched, whatever the filter.
+    pub(crate) fn undecoded(&mut self) -> Vec<(i32, i64, i64)> {
+        self.scanned += self.fetched.len() as i64;
+        let records = self.fetched.drain(..);
+        records
+            .map(|it| (it.partition.partition, it.offset, it.timestamp))
+            .collect()
+    }
+
+    /// How many records it has given out or passed over.
+    pub(crate) fn scanned(&self) -> i64 {
+        self.scanned
     }
 
     async fn turn<T: Send + 'static>(

@@ -138,6 +138,7 @@ pub(super) struct Decoder {
     pub(super) masks: Arc<Masks>,
     pub(super) key_format: Format,
     pub(super) value_format: Format,
+    pub(super) style: Style,
     /// By id: the codec, or why there is none.
     pub(super) codecs: HashMap<i32, Result<Arc<Codec>, String>>,
 }
@@ -272,7 +273,7 @@ impl Decoder {
             .get(&id)
             .ok_or("its schema was not looked for")?
             .as_ref()?;
-        let fields = codec.decode(rest, Style::Plain);
+        let fields = codec.decode(rest, self.style);
         let fields = fields.map_err(|error| format!("schema {id} does not fit it: {error}"))?;
         let format = match codec.schema_type() {
             SchemaType::Avro => Format::Avro,
@@ -303,7 +304,7 @@ fn plain(bytes: &[u8]) -> Part {
     }
 }
 
-pub(super) fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     let digits = bytes.iter().flat_map(|it| [it >> 4, it & 15]);
     digits.filter_map(|it| char::from_digit(it.into(), 16)).collect()
 }

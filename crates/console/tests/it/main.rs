@@ -5,3 +5,4 @@
 mod api;
 mod messages;
 mod pages;
+mod sql;
