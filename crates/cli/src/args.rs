@@ -15,7 +15,7 @@ use crate::commands::balancing::brokers;
 use crate::commands::cluster::servers_here;
 use crate::commands::{
     acl, cluster, config, consume, dev, group, log, partition, perf, produce, quorum, quota, records, server,
-    storage, token, top, topic, transaction, upgrade, user, web,
+    sql, storage, token, top, topic, transaction, upgrade, user, web,
 };
 use crate::{exit, failure, reference};
 
@@ -63,6 +63,8 @@ enum Command {
     Produce(produce::ProduceArgs),
     /// Read records
     Consume(consume::ConsumeArgs),
+    /// Ask topics a question in SQL: `gracchus sql "select count(*) from orders"`
+    Sql(sql::SqlArgs),
     /// Delete records below an offset
     #[command(subcommand)]
     Records(records::RecordsCommand),
@@ -243,6 +245,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Records(command) => with_runtime(records::run(command)),
         Command::Produce(args) => with_runtime(produce::run(args)),
         Command::Consume(args) => with_runtime(consume::run(args)),
+        Command::Sql(args) => with_runtime(sql::run(args)),
         Command::Perf(command) => with_runtime(perf::run(command)),
         Command::Group(command) => with_runtime(group::run(command)),
         Command::Txn(command) => with_runtime(transaction::run(command)),

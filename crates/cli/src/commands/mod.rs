@@ -28,6 +28,7 @@ mod seed;
 pub(crate) mod server;
 pub(crate) mod settings;
 mod setup;
+pub(crate) mod sql;
 pub(crate) mod storage;
 pub(crate) mod token;
 pub(crate) mod top;
