@@ -65,10 +65,13 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("python", &["model", "security", "client"]),
     ("streams", &["model", "client"]),
     ("web", &["client", "security", "transport"]),
-    ("registry", &["client", "schemas", "web"]),
-    ("rest", &["client", "schemas", "web", "registry"]),
-    ("views", &["model", "client"]),
-    ("console", &["client", "schemas", "web", "registry", "views"]),
+    ("registry", &["model", "client", "schemas", "web"]),
+    ("rest", &["model", "client", "schemas", "web", "registry"]),
+    ("views", &["model", "security", "client"]),
+    (
+        "console",
+        &["model", "client", "schemas", "web", "registry", "views"],
+    ),
     ("test-cluster", &["storage", "broker"]),
     (
         "cli",
