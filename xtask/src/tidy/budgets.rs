@@ -27,7 +27,17 @@ const ROOMS: &[(&str, &[&str])] = &[
         ],
     ),
     ("streams", &["crates/streams/"]),
-    ("tools", &["crates/cli/"]),
+    ("tools", &["crates/cli/", "crates/views/"]),
+    (
+        "http",
+        &[
+            "crates/web/",
+            "crates/registry/",
+            "crates/rest/",
+            "crates/console/",
+            "sql/",
+        ],
+    ),
     ("proof", &["core/sim/", "crates/conformance/", "xtask/"]),
     ("bench", &["bench/"]),
     ("the whole house", &[""]),
