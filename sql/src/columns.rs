@@ -24,6 +24,8 @@ pub(crate) enum Shape {
     Float,
     /// Also of values that have nothing in common: those are JSON text.
     Text,
+    /// Objects with too many names: text, whatever comes after them.
+    Wide,
     List(Box<Shape>),
     Object(Vec<(String, Shape)>),
 }
@@ -37,7 +39,7 @@ impl Shape {
 
     fn widen(&mut self, value: &Value) {
         match (&mut *self, value) {
-            (_, Value::Null) | (Shape::Float, Value::Number(_)) => {}
+            (_, Value::Null) | (Shape::Wide, _) | (Shape::Float, Value::Number(_)) => {}
             (Shape::Unknown | Shape::Boolean, Value::Bool(_)) => *self = Shape::Boolean,
             (Shape::Unknown | Shape::Integer, Value::Number(number)) => {
                 *self = if number.is_i64() {
@@ -48,10 +50,6 @@ impl Shape {
             }
             (Shape::Unknown, Value::Array(items)) => *self = Shape::List(Box::new(Shape::of(items.iter()))),
             (Shape::List(item), Value::Array(items)) => items.iter().for_each(|it| item.widen(it)),
-            (Shape::Unknown, Value::Object(_)) => {
-                *self = Shape::Object(Vec::new());
-                self.widen(value);
-            }
             (Shape::Object(fields), Value::Object(members)) if members.len() <= FIELDS => {
                 for (name, member) in members {
                     match fields.iter_mut().find(|(known, _)| known == name) {
@@ -60,12 +58,16 @@ impl Shape {
                     }
                 }
                 if fields.len() > FIELDS {
-                    *self = Shape::Text;
+                    *self = Shape::Wide;
                 }
             }
-            // One record that is no JSON must not take the fields from all others.
-            (Shape::Object(_), Value::String(_)) => {}
-            (Shape::Text, Value::Object(_)) => *self = Shape::of([value].into_iter()),
+            // One odd record must not take the fields from all others.
+            (Shape::Object(_), odd) if !odd.is_object() => {}
+            (_, Value::Object(members)) if members.len() <= FIELDS => {
+                *self = Shape::Object(Vec::new());
+                self.widen(value);
+            }
+            (_, Value::Object(_)) => *self = Shape::Wide,
             _ => *self = Shape::Text,
         }
     }
@@ -79,7 +81,7 @@ impl Shape {
             Shape::Object(fields) if !fields.is_empty() => {
                 DataType::Struct(fields.iter().map(|(name, shape)| shape.field(name)).collect())
             }
-            Shape::Unknown | Shape::Text | Shape::Object(_) => DataType::Utf8,
+            Shape::Unknown | Shape::Text | Shape::Wide | Shape::Object(_) => DataType::Utf8,
         }
     }
 

@@ -13,12 +13,14 @@ use std::io::{self, BufReader};
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use rustix::process::{Resource, Rlimit, setrlimit};
+use rustix::process::{Resource, Rlimit, Signal, set_parent_process_death_signal, setrlimit};
 
 use crate::pipe::{Pipe, Query, Said};
 
 /// What is needed beyond the memory that operators account for: the program, its stack, batches on their way.
 const SLACK_BYTES: u64 = 768 << 20;
+/// A long sum is a deep tree.
+const STACK_BYTES: usize = 256 << 20;
 
 fn main() -> ExitCode {
     if std::env::args().nth(1).is_some() {
@@ -42,7 +44,13 @@ fn serve(pipe: &Arc<Pipe>) -> datafusion::error::Result<()> {
     let query: Query = pipe.hear()?;
     confine(query.memory_bytes)?;
     let runtime = tokio::runtime::Builder::new_current_thread().build()?;
-    runtime.block_on(query::run(&query, pipe))
+    let pipe = Arc::clone(pipe);
+    let running = std::thread::Builder::new()
+        .stack_size(STACK_BYTES)
+        .spawn(move || runtime.block_on(query::run(&query, &pipe)))?;
+    running
+        .join()
+        .unwrap_or_else(|_| datafusion::common::exec_err!("the engine has met a fault of its own"))
 }
 
 /// Functions such as `repeat` allocate past DataFusion's own account, and a broker on the same machine comes first.
@@ -54,5 +62,7 @@ fn confine(memory_bytes: u64) -> io::Result<()> {
     at_most(Resource::Data, memory_bytes.saturating_add(SLACK_BYTES))?;
     at_most(Resource::Core, 0)?;
     rustix::process::nice(10)?;
+    // A query that only computes would not notice that nobody waits any more.
+    set_parent_process_death_signal(Some(Signal::KILL))?;
     Ok(())
 }

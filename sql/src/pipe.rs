@@ -62,7 +62,7 @@ pub(crate) enum Said<'a> {
     /// More records of a reading; none at its end.
     Next(usize),
     /// The names of the result's columns.
-    Columns(Vec<&'a str>),
+    Columns(Vec<String>),
     /// More of the result.
     Rows(Vec<Vec<Value>>),
     /// What the reader of the result should know.

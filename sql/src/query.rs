@@ -1,7 +1,7 @@
 //! One query from its text to its last row. It can read topics, and nothing else: no file, no setting, no new table.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use datafusion::arrow::array::{ArrayRef, AsArray as _, RecordBatch, StringArray};
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
@@ -21,17 +21,31 @@ use crate::columns::text;
 use crate::pipe::{Pipe, Query, Said, external};
 use crate::topic::{Readings, Topic};
 
-/// Few enough for a line, however many an operator hands over at once.
+/// What one line has at most, however much an operator hands over at once; a single row may be larger.
 const ROWS: usize = 256;
+const LINE_BYTES: usize = 1 << 20;
 
 pub(crate) async fn run(query: &Query, pipe: &Arc<Pipe>) -> Result<()> {
     let context = context(query)?;
     let readings = Arc::new(Readings {
         pipe: Arc::clone(pipe),
         begun: AtomicUsize::new(0),
-        misfits: AtomicUsize::new(0),
+        has_warned: AtomicBool::new(false),
     });
-    let statement = context.state().sql_to_statement(&query.sql, &Dialect::Generic)?;
+    if query
+        .sql
+        .trim_start()
+        .get(..5)
+        .is_some_and(|word| word.eq_ignore_ascii_case("show "))
+    {
+        return plan_err!(
+            "every topic is a table: `gracchus topic list` names them, `describe TOPIC` its columns"
+        );
+    }
+    // The generic dialect takes `select a, offset` for a trailing comma.
+    let statement = context
+        .state()
+        .sql_to_statement(&query.sql, &Dialect::PostgreSQL)?;
     for table in context.state().resolve_table_references(&statement)? {
         if table.schema().is_some() {
             return plan_err!("a topic with a dot in its name is written in double quotes: \"{table}\"");
@@ -49,22 +63,34 @@ pub(crate) async fn run(query: &Query, pipe: &Arc<Pipe>) -> Result<()> {
     let mut batches = context.execute_logical_plan(plan).await?.execute_stream().await?;
     let schema = batches.schema();
     pipe.say(&Said::Columns(
-        schema.fields().iter().map(|it| it.name().as_str()).collect(),
+        schema.fields().iter().map(|it| heading(it.name())).collect(),
     ))?;
     while let Some(batch) = batches.next().await.transpose()? {
         for first in (0..batch.num_rows()).step_by(ROWS) {
-            pipe.say(&Said::Rows(rows(
-                &batch.slice(first, ROWS.min(batch.num_rows() - first)),
-            )?))?;
+            say_rows(pipe, &batch.slice(first, ROWS.min(batch.num_rows() - first)))?;
         }
     }
-    if let misfits @ 1.. = readings.misfits.load(Ordering::Relaxed) {
-        pipe.say(&Said::Warning(format!(
-            "values that were read as null, for they have another type than those at their topic's ends: {misfits}; \
-             json_get(value_text, 'path') reads them as text"
-        )))?;
-    }
     pipe.say(&Said::Done)
+}
+
+/// `value.items[1].sku` for DataFusion's `orders.value[items][Int64(1)][sku]`.
+fn heading(name: &str) -> String {
+    let mut steps = name.split('[');
+    let column = steps.next().unwrap_or_default();
+    if column == name || column.contains([' ', '(']) {
+        return name.to_owned();
+    }
+    let mut heading = column.rsplit('.').next().unwrap_or(column).to_owned();
+    for step in steps {
+        let Some(step) = step.strip_suffix(']') else {
+            return name.to_owned();
+        };
+        heading += &match step.strip_prefix("Int64(") {
+            Some(index) => format!("[{}]", index.trim_end_matches(')')),
+            None => format!(".{step}"),
+        };
+    }
+    heading
 }
 
 /// `range(..)` is a function, and `range` a topic like any other.
@@ -75,9 +101,7 @@ fn is_called(sql: &str, name: &str) -> bool {
 }
 
 fn context(query: &Query) -> Result<SessionContext> {
-    let mut config = SessionConfig::new()
-        .with_target_partitions(1)
-        .with_information_schema(true);
+    let mut config = SessionConfig::new().with_target_partitions(1);
     // Topics and the fields of JSON have capitals that count.
     config.options_mut().sql_parser.enable_ident_normalization = false;
     let runtime = RuntimeEnvBuilder::new()
@@ -124,7 +148,7 @@ fn json_get(arguments: &[ColumnarValue]) -> Result<ColumnarValue> {
 }
 
 /// Arrow writes objects, and columns of a join may have the same name: so they are numbered first.
-fn rows(batch: &RecordBatch) -> Result<Vec<Vec<Value>>> {
+fn say_rows(pipe: &Pipe, batch: &RecordBatch) -> Result<()> {
     let columns = batch.columns().iter().enumerate();
     let fields = columns.map(|(at, column)| Field::new(at.to_string(), column.data_type().clone(), true));
     let numbered = RecordBatch::try_new(
@@ -136,9 +160,13 @@ fn rows(batch: &RecordBatch) -> Result<Vec<Vec<Value>>> {
         .build::<_, JsonArray>(Vec::new());
     writer.write(&numbered)?;
     writer.finish()?;
-    let objects: Vec<Map<String, Value>> = serde_json::from_slice(&writer.into_inner()).map_err(external)?;
-    Ok(objects
-        .into_iter()
-        .map(|row| row.into_values().collect())
-        .collect())
+    let (json, count) = (writer.into_inner(), batch.num_rows());
+    if json.len() > LINE_BYTES && count > 1 {
+        drop(json);
+        say_rows(pipe, &batch.slice(0, count / 2))?;
+        return say_rows(pipe, &batch.slice(count / 2, count - count / 2));
+    }
+    let objects: Vec<Map<String, Value>> = serde_json::from_slice(&json).map_err(external)?;
+    let rows = objects.into_iter().map(|row| row.into_values().collect());
+    pipe.say(&Said::Rows(rows.collect()))
 }

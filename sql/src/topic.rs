@@ -1,11 +1,12 @@
 //! A topic as a table.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use datafusion::arrow::array::{
-    ArrayRef, Int32Array, Int64Array, RecordBatch, RecordBatchOptions, TimestampMillisecondArray,
+    ArrayRef, Int32Array, Int64Array, MapBuilder, RecordBatch, RecordBatchOptions, StringBuilder,
+    TimestampMillisecondArray,
 };
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
 use datafusion::catalog::{Session, TableProvider};
@@ -17,7 +18,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use serde_json::Value;
 
-use crate::columns::{Shape, array};
+use crate::columns::{Shape, array, text};
 use crate::pipe::{Part, Pipe, Record, Said};
 use crate::pushdown::part_of;
 
@@ -28,8 +29,8 @@ const UTC: &str = "+00:00";
 pub(crate) struct Readings {
     pub(crate) pipe: Arc<Pipe>,
     pub(crate) begun: AtomicUsize,
-    /// Values that were read as null, for they have another type than those of the sample.
-    pub(crate) misfits: AtomicUsize,
+    /// Of values that are read as null, for they have another type than those of the sample.
+    pub(crate) has_warned: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -53,7 +54,7 @@ impl Topic {
             ),
             shaped("key", |record| &record.3),
             shaped("value", |record| &record.4),
-            shaped("headers", |record| &record.5),
+            Arc::new(Field::new("headers", headers(&[])?.data_type().clone(), true)),
             Shape::Text.field("value_text"),
         ];
         Ok(Topic {
@@ -155,14 +156,33 @@ impl Scan {
                 return Ok(Arc::new(times.with_timezone(UTC)));
             }
             "key" => each.map(|it| &it.3).collect(),
-            "headers" => each.map(|it| &it.5).collect(),
+            "headers" => return headers(records),
             _ => each.map(|it| &it.4).collect(),
         };
         let mut misfits = 0;
         let column = array(field.data_type(), &values, &mut misfits)?;
-        self.readings.misfits.fetch_add(misfits, Ordering::Relaxed);
+        if misfits > 0 && !self.readings.has_warned.swap(true, Ordering::Relaxed) {
+            self.readings.pipe.say(&Said::Warning(format!(
+                "some fields of `{}` have another type than at the topic's ends, and are read as null; \
+                 json_get(value_text, 'path') reads them as text",
+                self.topic
+            )))?;
+        }
         Ok(column)
     }
+}
+
+/// A map, so that any name can be asked for, whatever the sample had.
+fn headers(records: &[Record]) -> Result<ArrayRef> {
+    let mut maps = MapBuilder::new(None, StringBuilder::new(), StringBuilder::new());
+    for record in records {
+        for (name, value) in record.5.as_object().into_iter().flatten() {
+            maps.keys().append_value(name);
+            maps.values().append_option(text(value));
+        }
+        maps.append(true)?;
+    }
+    Ok(Arc::new(maps.finish()))
 }
 
 impl PartitionStream for Scan {

@@ -11,7 +11,9 @@ const NEW_YEAR: i64 = 1_767_225_600_000;
 
 #[derive(Debug, Default)]
 struct Outcome {
+    columns: Value,
     rows: Vec<Value>,
+    longest_line: usize,
     opened: Vec<Value>,
     warnings: Vec<Value>,
     /// Without one, and without the word that it is done, the engine has died.
@@ -28,6 +30,11 @@ fn records(topic: &str) -> Option<Vec<Value>> {
     match topic {
         "orders" => Some((0..10).map(order).collect()),
         "shop.Users" => Some(vec![json!([0, 0, NEW_YEAR, 1, {"name": "Josef"}, {}])]),
+        "odd" => Some(
+            [json!([1]), json!({"a": 1}), json!(true)]
+                .map(|it| json!([0, 0, 0, null, it, {}]))
+                .into(),
+        ),
         "empty" | "range" => Some(Vec::new()),
         _ => None,
     }
@@ -45,7 +52,9 @@ fn run(sql: &str) -> Outcome {
     tell(json!({"sql": sql, "memory_bytes": 32 << 20}));
     let (mut outcome, mut scans) = (Outcome::default(), HashMap::new());
     for line in BufReader::new(engine.stdout.take().expect("piped")).lines() {
-        let said: Value = serde_json::from_str(&line.expect("text")).expect("JSON");
+        let line = line.expect("text");
+        outcome.longest_line = outcome.longest_line.max(line.len());
+        let said: Value = serde_json::from_str(&line).expect("JSON");
         outcome.is_done = said == "done";
         let Some((word, what)) = said.as_object().and_then(|it| it.iter().next()) else {
             continue;
@@ -70,6 +79,7 @@ fn run(sql: &str) -> Outcome {
             "rows" => outcome
                 .rows
                 .extend(what.as_array().expect("rows").iter().cloned()),
+            "columns" => outcome.columns = what.clone(),
             "warning" => outcome.warnings.push(what.clone()),
             "error" => outcome.error = Some(text(what)),
             _ => {}
@@ -159,4 +169,31 @@ fn memory_is_bounded_also_where_no_operator_counts_it() {
     let sorted = run("select * from range(20000000) order by 1 desc");
     assert!(sorted.error.is_some_and(|error| error.contains("emory")));
     assert!(!run("select length(repeat(key, 100000000)) from orders").is_done);
+}
+
+#[test]
+fn columns_are_named_as_they_were_asked_for() {
+    let outcome = run("select partition, offset, value.items[1]['sku'], headers['none'] from orders limit 1");
+    assert_eq!(
+        outcome.columns,
+        json!(["partition", "offset", "value.items[1].sku", "headers.none"]),
+        "{outcome:?}"
+    );
+    assert_eq!(outcome.rows, [json!([0, 0, "s0", null])]);
+}
+
+#[test]
+fn odd_records_leave_the_others_their_fields() {
+    assert_eq!(rows("select value.a from odd"), json!([[null], [1], [null]]));
+}
+
+#[test]
+fn large_rows_come_a_few_at_a_time_and_a_long_sum_is_added() {
+    let outcome = run("select repeat(key, 200000) from orders");
+    assert_eq!(outcome.rows.len(), 10);
+    assert!(outcome.longest_line < 1 << 20, "{}", outcome.longest_line);
+    assert_eq!(
+        rows(&format!("select 0{} as sum", "+1".repeat(1000))),
+        json!([[1000]])
+    );
 }

@@ -26,7 +26,7 @@ interface Offer {
 }
 
 const table = (topic: string) => `"${topic.replaceAll('"', '""')}"`;
-const first = (from: string) => `select partition, "offset", timestamp, key, value\nfrom ${from}\nlimit 100`;
+const first = (from: string) => `select partition, offset, timestamp, key, value\nfrom ${from}\nlimit 100`;
 
 export const sqlAddress = (topic: string) => `/sql${query({ q: first(table(topic)) })}`;
 
@@ -38,7 +38,7 @@ const EXAMPLES: Record<string, (from: string) => string> = {
     `where timestamp > now() - interval '1 hour'\ngroup by 1 order by 1`,
   "Frequent keys": (from) => `select key, count(*) as records\nfrom ${from}\ngroup by 1 order by 2 desc\nlimit 20`,
   "Find a text": (from) =>
-    `select partition, "offset", value\nfrom ${from}\nwhere value_text like '%error%'\nlimit 100`,
+    `select partition, offset, value\nfrom ${from}\nwhere value_text like '%error%'\nlimit 100`,
 };
 
 const commandLine = (sql: string) => `gracchus sql -- '${sql.trim().replaceAll("'", "'\\''")}'`;
