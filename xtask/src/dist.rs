@@ -14,12 +14,12 @@ const FILES: [&str; 2] = ["gracchus.service", "server.properties"];
 pub(crate) fn dist() -> Result<()> {
     let target = format!("{}-unknown-linux-musl", std::env::consts::ARCH);
     run(&mut cargo(&format!(
-        "build --release --locked --package gracchus-cli --target {target}"
+        "build --profile dist --locked --package gracchus-cli --target {target}"
     )))
     .with_context(|| {
         format!("it needs musl-gcc (Debian's package musl-tools) and `rustup target add {target}`")
     })?;
-    let built = target_dir().join(&target).join("release/gracchus");
+    let built = target_dir().join(&target).join("dist/gracchus");
     let dist = target_dir().join("dist");
     if dist.exists() {
         fs::remove_dir_all(&dist)?;
