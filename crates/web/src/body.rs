@@ -9,9 +9,11 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
+use parking_lot::Mutex;
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::Refusal;
+use crate::permit::Counted;
+use crate::{Permit, Refusal, User};
 
 /// The largest body of a request.
 pub const BODY_MAX: usize = 16 << 20;
@@ -25,6 +27,9 @@ const PAUSES: u32 = 10;
 pub(crate) struct Share {
     all: Arc<AtomicUsize>,
     read: AtomicUsize,
+    /// Where users are told apart: none of them gets all the room.
+    pub(crate) sender: OnceLock<User>,
+    permit: Mutex<Option<Permit>>,
     /// Why the body was cut off; a handler knows only that it was.
     pub(crate) refusal: OnceLock<Refusal>,
 }
@@ -36,8 +41,14 @@ pub(crate) fn too_large() -> Refusal {
 
 impl Share {
     pub(crate) fn of(all: Arc<AtomicUsize>) -> Arc<Share> {
-        let (read, refusal) = Default::default();
-        Arc::new(Share { all, read, refusal })
+        let (read, sender, permit, refusal) = Default::default();
+        Arc::new(Share {
+            all,
+            read,
+            sender,
+            permit,
+            refusal,
+        })
     }
 
     fn add(&self, bytes: usize) -> Result<(), Refusal> {
@@ -51,8 +62,17 @@ impl Share {
                 "too many large requests are under way; try again later",
             ))
         } else {
-            Ok(())
+            self.charge(counted)
         }
+    }
+
+    fn charge(&self, bytes: usize) -> Result<(), Refusal> {
+        match (self.sender.get().filter(|_| bytes > 0), &mut *self.permit.lock()) {
+            (None, _) => {}
+            (Some(_), Some(permit)) => permit.grow(bytes)?,
+            (Some(sender), none) => *none = Some(sender.take(Counted::Sent, bytes)?),
+        }
+        Ok(())
     }
 }
 
@@ -149,5 +169,20 @@ mod tests {
         assert_eq!(shares[0].add(1).unwrap_err().status, 413);
         drop(shares);
         assert_eq!(all.load(Relaxed), 0);
+    }
+
+    #[tokio::test]
+    async fn one_user_leaves_room_for_the_bodies_of_others() {
+        let cluster = crate::Cluster::open("127.0.0.1:1");
+        let user = cluster.sign_in(crate::Credentials::None).await.unwrap();
+        let all = Arc::<AtomicUsize>::default();
+        let shares: Vec<_> = (0..4).map(|_| Share::of(all.clone())).collect();
+        for share in &shares[..3] {
+            share.sender.get_or_init(|| user.clone());
+        }
+        let sent = |share: &Share| (0..16).try_for_each(|_| share.add(1 << 20));
+        assert!(sent(&shares[0]).is_ok() && sent(&shares[1]).is_ok());
+        assert_eq!(sent(&shares[2]).unwrap_err().status, 429);
+        assert!(sent(&shares[3]).is_ok());
     }
 }

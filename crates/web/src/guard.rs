@@ -8,6 +8,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::Response;
 
+use crate::seats::Place;
 use crate::{Cluster, Mechanism, Refusal};
 
 const ALWAYS: [(&str, &str); 6] = [
@@ -18,7 +19,7 @@ const ALWAYS: [(&str, &str); 6] = [
     ),
     ("x-content-type-options", "nosniff"),
     ("x-frame-options", "DENY"),
-    ("referrer-policy", "no-referrer"),
+    ("referrer-policy", "same-origin"),
     ("cross-origin-resource-policy", "same-origin"),
     ("cross-origin-opener-policy", "same-origin"),
 ];
@@ -30,6 +31,7 @@ pub(crate) struct Arrival {
     /// The names that are this server's, in lower case.
     pub(crate) hosts: Arc<[String]>,
     pub(crate) peer: IpAddr,
+    pub(crate) place: Arc<Place>,
     pub(crate) port: u16,
     pub(crate) has_tls: bool,
 }
@@ -54,19 +56,31 @@ impl Arrival {
                 "this server does not go by the name in the header Host; add that name to web.hosts",
             ));
         }
-        let is_from_here = match (header("sec-fetch-site"), header(ORIGIN.as_str())) {
-            (Some(site), _) => matches!(site, "same-origin" | "none"),
-            (None, Some(origin)) => {
-                let both = origin.split_once("://").zip(host);
-                both.is_some_and(|((_, origin), host)| origin.eq_ignore_ascii_case(host))
-            }
-            (None, None) => true,
+        let is_here = |address: &str| {
+            let authority = address.split('/').nth(2).zip(host);
+            authority.is_some_and(|(authority, host)| authority.eq_ignore_ascii_case(host))
         };
         let path = request.uri.path();
+        let is_page = matches!(path, "/" | "/ui") || path.starts_with("/ui/");
+        // Some tools have the one or the other, and no page can leave out either.
+        let is_browser = header("accept-language").is_some()
+            && header("user-agent").is_some_and(|it| it.starts_with("Mozilla/"));
+        let is_from_here = match (header("sec-fetch-site"), header(ORIGIN.as_str())) {
+            (Some(site), _) => matches!(site, "same-origin" | "none"),
+            (None, Some(origin)) => is_here(origin),
+            // Over `http` a browser tells of a GET only to what it takes for loopback, which `[::ffff:127.0.0.1]` is
+            // not. A page that cannot read an answer still sees how long a filter takes. What may have been typed into
+            // the address bar passes, where there are no filters.
+            (None, None) if is_browser && !is_page => match header("referer") {
+                Some(referrer) => is_here(referrer),
+                None => header("upgrade-insecure-requests").is_some() && !path.starts_with("/api/"),
+            },
+            (None, None) => true,
+        };
         let is_link = request.method == Method::GET
             && header("sec-fetch-mode") == Some("navigate")
             && header("sec-fetch-dest") == Some("document")
-            && (matches!(path, "/" | "/ui") || path.starts_with("/ui/"));
+            && is_page;
         match is_from_here || is_link {
             true => Ok(()),
             false => Err(Refusal::forbidden(

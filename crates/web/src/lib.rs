@@ -13,6 +13,7 @@ mod guesses;
 mod login;
 mod permit;
 mod refusal;
+mod seats;
 mod server;
 mod session;
 mod stall;

@@ -1,6 +1,5 @@
 //! The thread that serves: it takes connections, bounds them, and hands requests that pass the guard to the routers.
 
-use std::collections::HashMap;
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -29,6 +28,7 @@ use transport::tls::rustls::ServerConfig;
 use crate::aside::{STACK, THREAD_PREFIX};
 use crate::body::{BODY_MAX, Bounded, Share, too_large};
 use crate::guard::Arrival;
+use crate::seats::{Seat, Seats};
 use crate::stall::Watched;
 use crate::{Address, Cluster, Listener, Refusal, session_router};
 
@@ -193,7 +193,7 @@ struct Shared {
     settings: Settings,
     cluster: Cluster,
     hosts: Arc<[String]>,
-    connections: Mutex<HashMap<IpAddr, usize>>,
+    seats: Arc<Seats>,
     body_bytes: Arc<AtomicUsize>,
 }
 
@@ -217,9 +217,14 @@ fn run(
     let hosts = listened.chain(&settings.hosts).map(|it| it.to_ascii_lowercase());
     let shared = Arc::new(Shared {
         hosts: hosts.collect(),
+        seats: Arc::new(Seats {
+            open: Mutex::default(),
+            most: settings.connections_max,
+            has_proxy: settings.is_insecure,
+            tells_users_apart: cluster.needs_sign_in(),
+        }),
         settings,
         cluster,
-        connections: Mutex::default(),
         body_bytes: Arc::default(),
     });
     for Site { listener, services } in sites {
@@ -248,32 +253,6 @@ fn joined(mut services: Vec<(Service, Router)>) -> Router {
     rest.layer(DefaultBodyLimit::max(BODY_MAX))
 }
 
-/// A connection's place among those that may be open.
-struct Seat(Arc<Shared>, IpAddr);
-
-impl Seat {
-    fn take(shared: &Arc<Shared>, peer: IpAddr) -> Option<Seat> {
-        let (mut open, most) = (shared.connections.lock(), shared.settings.connections_max);
-        let is_bounded = !peer.is_loopback() && !shared.settings.is_insecure;
-        let has_many = is_bounded && open.get(&peer).is_some_and(|own| *own >= most / 4);
-        if has_many || open.values().sum::<usize>() >= most {
-            return None;
-        }
-        *open.entry(peer).or_default() += 1;
-        Some(Seat(shared.clone(), peer))
-    }
-}
-
-impl Drop for Seat {
-    fn drop(&mut self) {
-        let mut open = self.0.connections.lock();
-        match open.get_mut(&self.1) {
-            Some(count) if *count > 1 => *count -= 1,
-            _ => drop(open.remove(&self.1)),
-        }
-    }
-}
-
 /// Who has one address of IPv6 has its whole network.
 fn party(peer: IpAddr) -> IpAddr {
     match peer.to_canonical() {
@@ -290,7 +269,7 @@ async fn accept(shared: Arc<Shared>, listener: TcpListener, address: Address, ro
             continue;
         };
         let peer = party(peer.ip());
-        let Some(seat) = Seat::take(&shared, peer) else {
+        let Some(seat) = shared.seats.take(peer) else {
             tracing::debug!(%peer, "too many connections for HTTP");
             continue;
         };
@@ -298,10 +277,19 @@ async fn accept(shared: Arc<Shared>, listener: TcpListener, address: Address, ro
             cluster: shared.cluster.clone(),
             hosts: shared.hosts.clone(),
             peer,
+            place: seat.1.clone(),
             port: address.port,
             has_tls: address.has_tls,
         };
-        tokio::spawn(converse(seat, socket, arrival, router.clone()));
+        let conversing = converse(shared.clone(), socket, arrival, router.clone());
+        tokio::spawn(while_seated(seat, conversing));
+    }
+}
+
+async fn while_seated(seat: Seat, conversing: impl Future<Output = ()>) {
+    tokio::select! {
+        () = conversing => {}
+        () = seat.1.ending.notified() => {}
     }
 }
 
@@ -310,8 +298,8 @@ trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-async fn converse(seat: Seat, socket: TcpStream, arrival: Arrival, router: Router) {
-    let (shared, patience) = (&seat.0, seat.0.settings.patience);
+async fn converse(shared: Arc<Shared>, socket: TcpStream, arrival: Arrival, router: Router) {
+    let patience = shared.settings.patience;
     let _ = socket.set_nodelay(true);
     let socket = Watched::new(socket, patience);
     let stream: Box<dyn Stream> = match shared.settings.certificate.as_ref().filter(|_| arrival.has_tls) {
@@ -350,6 +338,7 @@ async fn answer(
         Ok(()) => {
             parts.extensions.insert(arrival.clone());
             let share = Share::of(shared.body_bytes.clone());
+            parts.extensions.insert(share.clone());
             let body = Body::new(Bounded::new(body, share.clone(), shared.settings.patience));
             let Ok(response) = router.oneshot(Request::from_parts(parts, body)).await;
             share

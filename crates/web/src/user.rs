@@ -10,8 +10,10 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::Client;
 
+use crate::body::Share;
 use crate::guard::Arrival;
 use crate::login::Login;
+use crate::permit::Counted;
 use crate::session::Session;
 use crate::{Cluster, Costly, Credentials, Permit, Refusal, Service};
 
@@ -70,7 +72,19 @@ impl User {
     /// # Errors
     /// 429 where this user, or all together, have too many of the kind.
     pub fn permit(&self, kind: Costly) -> Result<Permit, Refusal> {
-        self.cluster.inner.permits.take(kind, self.name())
+        self.take(Counted::Open(kind), 1)
+    }
+
+    /// Room for bytes that stay in memory for this user, while the permit is kept.
+    ///
+    /// # Errors
+    /// 429 where they are many, and this user or all together hold too many already.
+    pub fn hold(&self, bytes: usize) -> Result<Permit, Refusal> {
+        self.take(Counted::Held, bytes)
+    }
+
+    pub(crate) fn take(&self, kind: Counted, amount: usize) -> Result<Permit, Refusal> {
+        self.cluster.inner.permits.take(kind, self.name(), amount)
     }
 
     pub(crate) async fn of(parts: &Parts) -> Result<User, Refusal> {
@@ -78,6 +92,17 @@ impl User {
             return Ok(user.clone());
         }
         let arrival = Arrival::of(parts)?;
+        let user = User::shown(parts, arrival).await?;
+        arrival.place.belongs_to(&user);
+        if let Some(share) = parts.extensions.get::<Arc<Share>>()
+            && arrival.cluster.needs_sign_in()
+        {
+            share.sender.get_or_init(|| user.clone());
+        }
+        Ok(user)
+    }
+
+    async fn shown(parts: &Parts, arrival: &Arrival) -> Result<User, Refusal> {
         let cluster = arrival.cluster.clone();
         let service = parts.extensions.get().copied().unwrap_or(Service::Console);
         let shown = parts.headers.get(AUTHORIZATION);

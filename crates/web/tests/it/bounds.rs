@@ -99,7 +99,7 @@ fn an_answer_that_nobody_reads_is_dropped() {
 }
 
 #[test]
-fn a_connection_too_many_is_closed_and_one_that_ends_makes_room() {
+fn a_connection_too_many_is_closed_unless_a_silent_one_can_make_room() {
     let served = served(
         Settings {
             connections_max: 1,
@@ -108,7 +108,11 @@ fn a_connection_too_many_is_closed_and_one_that_ends_makes_room() {
         router(),
     );
     let ask = || to_end(begin(&served, &format!("{GET}Connection: close\r\n\r\n")));
-    let first = begin(&served, "");
+    let silent = begin(&served, "");
+    assert!(ask().ends_with("page"));
+    assert_eq!(to_end(silent), "");
+    let mut first = begin(&served, "GET /api/session HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    first.read_exact(&mut [0]).unwrap();
     assert_eq!(ask(), "");
     drop(first);
     assert!((0..5000).any(|_| {

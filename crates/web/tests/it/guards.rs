@@ -50,7 +50,22 @@ async fn another_site_may_link_to_the_pages_and_do_nothing_else() {
             ("sec-fetch-dest", dest),
         ]
     };
+    let agent = ("user-agent", "Mozilla/5.0");
+    let untold = |more| vec![agent, ("accept-language", "en"), more];
+    let (page, typed) = (format!("{url}/ui/"), ("upgrade-insecure-requests", "1"));
     for (method, path, headers, status) in [
+        ("GET", "/api/session", untold(("accept", "image/*")), 403),
+        (
+            "GET",
+            "/api/session",
+            untold(("referer", "http://evil.example/")),
+            403,
+        ),
+        ("GET", "/api/session", untold(typed), 403),
+        ("GET", "/api/session", untold(("referer", &*page)), 200),
+        ("GET", "/api/session", vec![agent], 200),
+        ("GET", "/size", untold(typed), 405),
+        ("GET", "/ui/", untold(typed), 200),
         ("POST", "/size", vec![], 200),
         ("POST", "/size", vec![("origin", &*url)], 200),
         ("POST", "/size", vec![(site, "same-origin")], 200),
