@@ -1,6 +1,7 @@
 //! The web console: its pages, and the API behind them.
 
 mod api;
+mod bounds;
 pub mod messages;
 pub mod pages;
 pub mod sql;

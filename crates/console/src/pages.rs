@@ -3,6 +3,7 @@
 
 use std::hash::{DefaultHasher, Hasher};
 use std::io::Read;
+use std::sync::OnceLock;
 
 use axum::Router;
 use axum::http::header::{
@@ -40,6 +41,9 @@ fn is_java(headers: &HeaderMap) -> bool {
 }
 
 async fn file(uri: Uri, headers: HeaderMap) -> Response {
+    // Unpacked once, and shared: anybody may ask, and need not read.
+    static UNPACKED: [OnceLock<Option<Vec<u8>>>; 2] = [const { OnceLock::new() }; 2];
+    let unpacked = &UNPACKED[usize::from(uri.path() == "/ui/app.js")];
     let (content_type, stored): (&str, &'static [u8]) = match uri.path() {
         "/ui/app.js" => (
             "text/javascript; charset=utf-8",
@@ -62,20 +66,32 @@ async fn file(uri: Uri, headers: HeaderMap) -> Response {
     if listed(&headers, IF_NONE_MATCH).any(|known| known.trim_start_matches("W/") == tag) {
         return (StatusCode::NOT_MODIFIED, caching).into_response();
     }
-    (caching, [(CONTENT_TYPE, content_type)], body(stored, &headers)).into_response()
+    (
+        caching,
+        [(CONTENT_TYPE, content_type)],
+        body(stored, unpacked, &headers),
+    )
+        .into_response()
 }
 
-fn body(stored: &'static [u8], headers: &HeaderMap) -> Response {
+fn body(
+    stored: &'static [u8],
+    unpacked: &'static OnceLock<Option<Vec<u8>>>,
+    headers: &HeaderMap,
+) -> Response {
     if !stored.starts_with(&GZIP_MAGIC) {
         return stored.into_response();
     }
     if listed(headers, ACCEPT_ENCODING).any(is_gzip) {
         return ([(CONTENT_ENCODING, HeaderValue::from_static("gzip"))], stored).into_response();
     }
-    let mut plain = Vec::new();
-    match GzDecoder::new(stored).read_to_end(&mut plain) {
-        Ok(_) => plain.into_response(),
-        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    let unpack = || {
+        let mut plain = Vec::new();
+        GzDecoder::new(stored).read_to_end(&mut plain).ok().map(|_| plain)
+    };
+    match unpacked.get_or_init(unpack) {
+        Some(plain) => plain.as_slice().into_response(),
+        None => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
 }
 

@@ -8,9 +8,11 @@ mod schemas;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::rejection::{JsonRejection, QueryRejection};
-use axum::extract::{Query, State};
+use axum::body::to_bytes;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{FromRequest, FromRequestParts as _, Query, Request, State};
 use axum::http::StatusCode;
+use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -18,28 +20,31 @@ use client::{ClientError, ErrorCode};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use registry::Registry;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use views::{Change, Names, Owner};
-use web::{Refusal, User};
+use web::{Costly, Permit, Refusal, User};
 
 use crate::Settings;
+use crate::bounds::{JSON_WEIGHT, Queues, count_answer, json_weight};
 use history::{Histories, Kind};
 
 /// For how long an answer is waited for.
 const PATIENCE: Duration = Duration::from_secs(40);
 /// The most topics or groups that figures are told of at once.
 const FIGURES_MAX: usize = 200;
-/// Views that are gathered at once, and changes that are applied: each may hold all of a large cluster's metadata.
-const AT_ONCE: usize = 16;
+/// Views that are gathered at once, in all and for one user: each may hold all of a large cluster's metadata.
+const AT_ONCE: usize = 24;
+const OF_ONE: usize = 8;
 
 struct Api {
     settings: Settings,
     registry: Registry,
     histories: Histories,
     looks: Semaphore,
-    changes: Arc<Semaphore>,
+    queues: Queues,
 }
 
 #[derive(Deserialize)]
@@ -49,7 +54,6 @@ struct Named {
 
 type Shared = State<Arc<Api>>;
 type Name = Result<Query<Named>, QueryRejection>;
-type Body<T> = Result<Json<T>, JsonRejection>;
 type Answer = Result<Response, Refusal>;
 
 pub(crate) fn router(settings: Settings, registry: Registry) -> Router {
@@ -58,7 +62,7 @@ pub(crate) fn router(settings: Settings, registry: Registry) -> Router {
         registry,
         histories: Histories::default(),
         looks: Semaphore::new(AT_ONCE),
-        changes: Arc::new(Semaphore::new(AT_ONCE)),
+        queues: Queues::of(OF_ONE),
     };
     Router::new()
         .route("/api/overview", get(overview))
@@ -79,8 +83,9 @@ pub(crate) fn router(settings: Settings, registry: Registry) -> Router {
         .route("/api/acls", get(acls))
         .route("/api/quotas", get(quotas))
         .route("/api/plan", post(plan))
-        .route("/api/apply", post(apply))
         .route("/api/registry/{*path}", get(schemas::look).post(schemas::look))
+        .route_layer(from_fn(count_answer))
+        .route("/api/apply", post(apply))
         .with_state(Arc::new(api))
 }
 
@@ -93,8 +98,13 @@ fn late() -> Refusal {
 
 impl Api {
     /// Gathers a view when it is its turn.
-    async fn look<T>(&self, gathering: BoxFuture<'_, Result<T, ClientError>>) -> Result<T, Refusal> {
+    async fn look<T>(
+        &self,
+        user: &User,
+        gathering: BoxFuture<'_, Result<T, ClientError>>,
+    ) -> Result<T, Refusal> {
         let in_turn = async {
+            let _own = self.queues.turn(user.name()).await;
             let _turn = self.looks.acquire().await;
             gathering.await
         };
@@ -112,40 +122,66 @@ fn asked<T>(query: Result<Query<T>, QueryRejection>) -> Result<T, Refusal> {
         .0)
 }
 
-fn sent<T>(body: Body<T>) -> Result<T, Refusal> {
-    Ok(body
-        .map_err(|wrong| {
-            Refusal::new(
-                wrong.status(),
-                format!("the request cannot be read: {}", wrong.body_text()),
-            )
-        })?
-        .0)
+/// The JSON of a request, which is weighed before it is parsed and counts among what its user holds.
+struct Sent<T>(T, Permit);
+
+impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Sent<T> {
+    type Rejection = Refusal;
+
+    async fn from_request(request: Request, _: &S) -> Result<Sent<T>, Refusal> {
+        let (request, permit) = weighed(request).await?;
+        let Json(sent) = Json::from_request(request, &()).await.map_err(|wrong| {
+            let message = format!("the request cannot be read: {}", wrong.body_text());
+            Refusal::new(wrong.status(), message)
+        })?;
+        Ok(Sent(sent, permit))
+    }
 }
 
-fn names(body: Body<Names>) -> Result<Vec<String>, Refusal> {
-    let mut names = sent(body)?.names;
+async fn weighed(request: Request) -> Result<(Request, Permit), Refusal> {
+    let (mut parts, body) = request.into_parts();
+    let user = User::from_request_parts(&mut parts, &()).await?;
+    let bytes = to_bytes(body, web::BODY_MAX).await;
+    let bytes = bytes.map_err(|_| Refusal::bad_request("the body of the request breaks off"))?;
+    let weight = json_weight(&bytes);
+    if weight > JSON_WEIGHT {
+        let message = "the request has too many fields; send less at once";
+        return Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, message));
+    }
+    Ok((Request::from_parts(parts, bytes.into()), user.hold(weight)?))
+}
+
+fn names(Names { names }: &Names) -> Result<Vec<String>, Refusal> {
     if names.len() > FIGURES_MAX {
         return Err(Refusal::bad_request(format!(
             "ask for the figures of {FIGURES_MAX} names at most"
         )));
     }
+    let mut names = names.clone();
     names.sort();
     names.dedup();
     Ok(names)
 }
 
 async fn overview(State(api): Shared, user: User) -> Answer {
-    shown(api.look(views::cluster::overview(user.client()).boxed()).await?)
+    shown(
+        api.look(&user, views::cluster::overview(user.client()).boxed())
+            .await?,
+    )
 }
 
 async fn cluster(State(api): Shared, user: User) -> Answer {
-    shown(api.look(views::cluster::page(user.client()).boxed()).await?)
+    shown(
+        api.look(&user, views::cluster::page(user.client()).boxed())
+            .await?,
+    )
 }
 
 /// The report does not come through the cluster's ACLs, so they are asked.
 async fn node(State(api): Shared, user: User) -> Answer {
-    let allowed = api.look(user.client().cluster_operations().boxed()).await?;
+    let allowed = api
+        .look(&user, user.client().cluster_operations().boxed())
+        .await?;
     if !allowed.iter().any(|it| it.name() == "DESCRIBE") {
         return Err(Refusal::forbidden(
             "a node's report takes the right describe on the cluster",
@@ -158,13 +194,16 @@ async fn node(State(api): Shared, user: User) -> Answer {
 }
 
 async fn topics(State(api): Shared, user: User) -> Answer {
-    shown(api.look(views::topics::names(user.client()).boxed()).await?)
+    shown(
+        api.look(&user, views::topics::names(user.client()).boxed())
+            .await?,
+    )
 }
 
-async fn topic_figures(State(api): Shared, user: User, body: Body<Names>) -> Answer {
-    let names = names(body)?;
+async fn topic_figures(State(api): Shared, user: User, sent: Sent<Names>) -> Answer {
+    let names = names(&sent.0)?;
     let mut rows = api
-        .look(views::topics::rows(user.client(), &names).boxed())
+        .look(&user, views::topics::rows(user.client(), &names).boxed())
         .await?;
     for row in &mut rows {
         row.rate = row
@@ -177,7 +216,7 @@ async fn topic_figures(State(api): Shared, user: User, body: Body<Names>) -> Ans
 async fn topic(State(api): Shared, user: User, name: Name) -> Answer {
     let name = asked(name)?.name;
     let mut page = api
-        .look(views::topics::page(user.client(), &name).boxed())
+        .look(&user, views::topics::page(user.client(), &name).boxed())
         .await?;
     let written: Option<i64> = page.topic.partitions.iter().map(|it| it.end).sum();
     page.rate = written.and_then(|it| api.histories.note(&user, Kind::Topic, &name, it));
@@ -187,7 +226,7 @@ async fn topic(State(api): Shared, user: User, name: Name) -> Answer {
 async fn readers(State(api): Shared, user: User, name: Name) -> Answer {
     let name = asked(name)?.name;
     shown(
-        api.look(views::groups::readers(user.client(), &name).boxed())
+        api.look(&user, views::groups::readers(user.client(), &name).boxed())
             .await?,
     )
 }
@@ -204,7 +243,7 @@ async fn group_history(State(api): Shared, user: User, name: Name) -> Answer {
 async fn history(api: &Api, user: &User, kind: Kind, name: String) -> Answer {
     let names = [name];
     match api
-        .look(kind.measure(user.client(), &names).boxed())
+        .look(user, kind.measure(user.client(), &names).boxed())
         .await?
         .remove(&names[0])
     {
@@ -217,14 +256,16 @@ async fn history(api: &Api, user: &User, kind: Kind, name: String) -> Answer {
 }
 
 async fn groups(State(api): Shared, user: User) -> Answer {
-    let groups = api.look(user.client().list_groups(&[], &[]).boxed()).await?;
+    let groups = api
+        .look(&user, user.client().list_groups(&[], &[]).boxed())
+        .await?;
     shown(Vec::from_iter(groups.iter().map(views::groups::row)))
 }
 
-async fn group_figures(State(api): Shared, user: User, body: Body<Names>) -> Answer {
-    let names = names(body)?;
+async fn group_figures(State(api): Shared, user: User, sent: Sent<Names>) -> Answer {
+    let names = names(&sent.0)?;
     let rows = api
-        .look(views::groups::figures(user.client(), &names).boxed())
+        .look(&user, views::groups::figures(user.client(), &names).boxed())
         .await?;
     for (row, lag) in rows.iter().filter_map(|row| Some((row, row.lag?))) {
         api.histories.note(&user, Kind::Group, &row.group, lag);
@@ -235,7 +276,7 @@ async fn group_figures(State(api): Shared, user: User, body: Body<Names>) -> Ans
 async fn group(State(api): Shared, user: User, name: Name) -> Answer {
     let name = asked(name)?.name;
     let (_, group) = api
-        .look(views::groups::describe(user.client(), &name).boxed())
+        .look(&user, views::groups::describe(user.client(), &name).boxed())
         .await?;
     if let Some(lag) = group.lag {
         api.histories.note(&user, Kind::Group, &name, lag);
@@ -245,7 +286,7 @@ async fn group(State(api): Shared, user: User, name: Name) -> Answer {
 
 async fn transactions(State(api): Shared, user: User) -> Answer {
     shown(
-        api.look(views::transactions::page(user.client()).map(Ok).boxed())
+        api.look(&user, views::transactions::page(user.client()).map(Ok).boxed())
             .await?,
     )
 }
@@ -253,13 +294,16 @@ async fn transactions(State(api): Shared, user: User) -> Answer {
 async fn settings_of(State(api): Shared, user: User, owner: Result<Query<Owner>, QueryRejection>) -> Answer {
     let owner = asked(owner)?;
     shown(
-        api.look(views::settings::all(user.client(), &owner).boxed())
+        api.look(&user, views::settings::all(user.client(), &owner).boxed())
             .await?,
     )
 }
 
 async fn users(State(api): Shared, user: User) -> Answer {
-    shown(api.look(views::access::users(user.client()).boxed()).await?)
+    shown(
+        api.look(&user, views::access::users(user.client()).boxed())
+            .await?,
+    )
 }
 
 async fn acls(State(api): Shared, user: User) -> Answer {
@@ -271,6 +315,7 @@ async fn acls(State(api): Shared, user: User) -> Answer {
     };
     shown(
         api.look(
+            &user,
             views::access::acls(user.client())
                 .map(|it| it.map_err(explained))
                 .boxed(),
@@ -280,25 +325,24 @@ async fn acls(State(api): Shared, user: User) -> Answer {
 }
 
 async fn quotas(State(api): Shared, user: User) -> Answer {
-    shown(api.look(views::access::quotas(user.client()).boxed()).await?)
+    shown(
+        api.look(&user, views::access::quotas(user.client()).boxed())
+            .await?,
+    )
 }
 
-async fn plan(State(api): Shared, user: User, body: Body<Change>) -> Answer {
-    let change = sent(body)?;
+async fn plan(State(api): Shared, user: User, Sent(change, _held): Sent<Change>) -> Answer {
     match schemas::Call::of(&change) {
         Some(call) => shown(call.plan(&api, &user, change).await?),
-        None => shown(api.look(views::plan(user.client(), &change)).await?),
+        None => shown(api.look(&user, views::plan(user.client(), &change)).await?),
     }
 }
 
 /// In a task of its own: a browser that goes away must not leave a change half done.
-async fn apply(State(api): Shared, user: User, body: Body<Change>) -> Answer {
-    let change = sent(body)?;
-    let turn = api.changes.clone().try_acquire_owned();
-    let turn =
-        turn.map_err(|_| Refusal::unavailable("too many changes are under way; try again in a moment"))?;
+async fn apply(State(api): Shared, user: User, Sent(change, _held): Sent<Change>) -> Answer {
+    let permit = user.permit(Costly::Change)?;
     let applying = tokio::spawn(async move {
-        let _turn = turn;
+        let _permit = permit;
         match schemas::Call::of(&change) {
             Some(call) => call.apply(&api, &user, &change).await,
             None => Ok(views::apply(user.client(), &change).await?),

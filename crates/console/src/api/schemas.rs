@@ -1,14 +1,14 @@
 //! The schema registry for the pages: looking is passed on as it is, and changes are planned like all others.
 
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{FromRequest as _, Request, State};
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::IntoResponse;
 use serde_json::{Value, json};
 use views::{Applied, Change, Plan, quoted};
 use web::{Refusal, User};
 
-use super::{Answer, Api, Body, Shared, sent};
+use super::{Answer, Api, Sent, Shared};
 
 const LEVELS: [&str; 7] = [
     "NONE",
@@ -25,13 +25,16 @@ pub(super) async fn look(
     user: User,
     method: Method,
     uri: Uri,
-    body: Body<Value>,
+    request: Request,
 ) -> Answer {
     let own = |text: &str| text.strip_prefix("/api/registry").unwrap_or_default().to_owned();
     let path = own(uri.path());
-    let body = match (method == Method::POST, &Vec::from_iter(path.split('/'))[..]) {
-        (false, _) => None,
-        (true, ["", "subjects", _] | ["", "compatibility", ..]) => Some(sent(body)?),
+    let (body, _held) = match (method == Method::POST, &Vec::from_iter(path.split('/'))[..]) {
+        (false, _) => (None, None),
+        (true, ["", "subjects", _] | ["", "compatibility", ..]) => {
+            let Sent(body, held) = Sent::from_request(request, &()).await?;
+            (Some(body), Some(held))
+        }
         (true, _) => {
             return Err(Refusal::new(
                 StatusCode::METHOD_NOT_ALLOWED,

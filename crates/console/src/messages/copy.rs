@@ -29,24 +29,30 @@ const TARGETS: usize = 200;
 /// So much is on its way before answers are waited for.
 const WINDOW_BYTES: usize = 4 << 20;
 
+const ELSEWHERE: &str = "it only names a record of another topic; send it back there, or copy from there";
+
 /// A record that passed the filter.
 struct Letter {
     raw: ConsumerRecord,
     origin: Option<Origin>,
     /// The record that is meant, where this one only names it.
     referred: Option<Origin>,
+    /// Its size as it is shown.
+    shown: usize,
 }
 
 fn letter(record: Record, raw: ConsumerRecord) -> Letter {
     Letter {
         origin: origin::of(&record),
         referred: origin::referred_to(&record),
+        shown: record.size(),
         raw,
     }
 }
 
 enum Fate {
-    Goes(ProducerRecord),
+    /// With the size that may be told: that of what is masked would tell something.
+    Goes(ProducerRecord, usize),
     WithoutOrigin,
     Stays(String),
 }
@@ -75,7 +81,11 @@ impl Routing {
             is_plain: copying.target.is_some() && source.masks.of(&[log.topic]).is_empty(),
             source,
             client: log.client.clone(),
-            finder: Finder::new(log.client.clone(), client::IsolationLevel::ReadUncommitted)?,
+            finder: Finder::new(
+                &reader.scan.user,
+                log.client.clone(),
+                client::IsolationLevel::ReadUncommitted,
+            )?,
             copying,
             targets: HashMap::new(),
             unreadable: HashMap::new(),
@@ -88,6 +98,7 @@ impl Routing {
             mut raw,
             origin,
             referred,
+            shown,
         }: Letter,
     ) -> Result<Fate, Refusal> {
         let (topic, partition) = match (&self.copying.target, &origin) {
@@ -101,6 +112,10 @@ impl Routing {
         };
         let is_again = *raw.partition.topic == *topic && self.copying.target.is_some();
         if let Some(referred) = referred.filter(|_| !is_again) {
+            // Who can write a letter would have any record copied to where they can read it, by who can read all.
+            if referred.topic != topic {
+                return Ok(Fate::Stays(ELSEWHERE.to_owned()));
+            }
             self.is_plain = false;
             match self.original(referred).await? {
                 Ok(original) => raw = original,
@@ -122,14 +137,17 @@ impl Routing {
         }
         let is_there = |it: &i32| usize::try_from(*it).is_ok_and(|it| it < partitions);
         self.is_plain &= self.copying.repartition || partition.is_some_and(|it| is_there(&it));
-        Ok(Fate::Goes(ProducerRecord {
+        let is_masked = !here.is_empty();
+        let record = ProducerRecord {
             topic,
             partition: partition.filter(|it| !self.copying.repartition && is_there(it)),
             timestamp: None,
             key: raw.key,
             value: raw.value,
             headers,
-        }))
+        };
+        let bytes = if is_masked { shown } else { size(&record) };
+        Ok(Fate::Goes(record, bytes))
     }
 
     async fn partitions_of(&mut self, topic: &str) -> Result<Result<usize, String>, Refusal> {
@@ -192,9 +210,9 @@ pub(super) async fn plan(
         for letter in letters {
             let (partition, from) = (letter.raw.partition.partition, letter.raw.offset);
             match routing.route(letter).await? {
-                Fate::Goes(record) => {
+                Fate::Goes(record, bytes) => {
                     count(&mut plan.targets, &record.topic);
-                    plan.bytes += size(&record);
+                    plan.bytes += bytes;
                     ranges
                         .entry(partition)
                         .or_insert(Span {
@@ -338,7 +356,7 @@ async fn step(
             continue;
         }
         match routing.route(letter).await {
-            Ok(Fate::Goes(record)) => match routing
+            Ok(Fate::Goes(record, _)) => match routing
                 .copying
                 .targets
                 .iter_mut()

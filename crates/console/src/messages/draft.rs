@@ -202,7 +202,7 @@ fn has_stars(input: &Input) -> bool {
 }
 
 fn parsed(text: &str) -> Result<Value, String> {
-    serde_json::from_str(text).map_err(|error| format!("it is no JSON: {error}"))
+    crate::bounds::parsed(text.as_bytes())
 }
 
 /// False if there are stars where the original has none.

@@ -11,7 +11,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use client::{Bytes, ConsumerRecord, IsolationLevel};
 use serde_json::{Value, json};
-use web::{Costly, Refusal, User};
+use web::{Costly, Permit, Refusal, User};
 
 use super::http::{Asked, check_still_valid, check_topic};
 use super::origin;
@@ -23,16 +23,22 @@ use super::types::{Detail, Format, Shown, ShownHeader, Wanted};
 /// The bytes that are shown in hex.
 const HEX_BYTES: usize = 64 << 10;
 
-/// One record as it was written, and what decodes it.
+/// One record as it was written, and what decodes it. It counts among what its user holds for as long as this is kept.
+pub(super) struct Fetched {
+    pub(super) raw: ConsumerRecord,
+    pub(super) decoder: Arc<Decoder>,
+    _counted: (Permit, Finder),
+}
+
 pub(super) async fn fetch(
     source: &Source,
     user: &User,
     (topic, partition, offset): (&str, i32, i64),
     wanted: &Wanted,
-) -> Result<(ConsumerRecord, Arc<Decoder>), Refusal> {
+) -> Result<Fetched, Refusal> {
     check_topic(topic)?;
-    let _permit = user.permit(Costly::Scan)?;
-    let mut finder = Finder::new(user.new_client(), IsolationLevel::ReadUncommitted)?;
+    let permit = user.permit(Costly::Scan)?;
+    let mut finder = Finder::new(user, user.new_client(), IsolationLevel::ReadUncommitted)?;
     let gone = || {
         Refusal::not_found(format!(
             "partition {partition} has no record at offset {offset}, or no more"
@@ -41,7 +47,11 @@ pub(super) async fn fetch(
     let raw = finder.find(topic, partition, offset).await?.ok_or_else(gone)?;
     let mut decoding = source.decoding(user, wanted.key_format, wanted.value_format);
     let decoder = decoding.ready_for(std::slice::from_ref(&raw)).await;
-    Ok((raw, decoder))
+    Ok(Fetched {
+        raw,
+        decoder,
+        _counted: (permit, finder),
+    })
 }
 
 /// `GET ../at/{partition}/{offset}`
@@ -51,7 +61,11 @@ pub(super) async fn detail(
     Path((topic, partition, offset)): Path<(String, i32, i64)>,
     Asked(wanted): Asked<Wanted>,
 ) -> Result<Json<Detail>, Refusal> {
-    let (raw, decoder) = fetch(&source, &user, (&topic, partition, offset), &wanted).await?;
+    let Fetched {
+        raw,
+        decoder,
+        _counted,
+    } = fetch(&source, &user, (&topic, partition, offset), &wanted).await?;
     let mut detail = web::aside(move || {
         let record = decoder.decode(&raw);
         let origin = origin::of(&record);
@@ -106,11 +120,19 @@ pub(super) async fn download(
     if !is_key && name != "value" {
         return Err(Refusal::not_found("a record has a `key` and a `value`"));
     }
-    let (raw, decoder) = fetch(&source, &user, (&topic, partition, offset), &Wanted::default()).await?;
+    let Fetched {
+        raw,
+        decoder,
+        _counted,
+    } = fetch(&source, &user, (&topic, partition, offset), &Wanted::default()).await?;
     let part = web::aside(move || {
         let record = decoder.decode(&raw);
         let part = if is_key { record.key } else { record.value };
-        part.map(|it| it.bytes.unwrap_or_else(|| it.text.into()))
+        // A copy: a slice would keep its whole batch in memory until the answer is read.
+        part.map(|it| {
+            it.bytes
+                .map_or_else(|| it.text.into_bytes(), |bytes| bytes.to_vec())
+        })
     });
     let bytes = part
         .await?
@@ -222,6 +244,18 @@ fn json_line(record: Record, raw: ConsumerRecord) -> String {
     )
 }
 
+/// A spreadsheet would run them. One that divides at semicolons or tabs begins a cell there, and at the end of a line,
+/// whatever the quotes say.
+fn without_formulas(text: &str) -> String {
+    const DIVIDERS: [char; 4] = [';', '\t', '\r', '\n'];
+    let pieces = text.split_inclusive(DIVIDERS).flat_map(|piece| {
+        let cell = piece.trim_start_matches([' ', '"']).trim_end_matches(DIVIDERS);
+        let is_formula = cell.starts_with(['=', '+', '-', '@']) && cell.parse::<f64>().is_err();
+        [if is_formula { "'" } else { "" }, piece]
+    });
+    pieces.collect()
+}
+
 fn csv_line(record: Record, _: ConsumerRecord) -> String {
     let cell = |value: Value| {
         let text = match value {
@@ -229,13 +263,7 @@ fn csv_line(record: Record, _: ConsumerRecord) -> String {
             Value::String(text) => text,
             other => other.to_string(),
         };
-        // A spreadsheet would run it.
-        let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r']) && text.parse::<f64>().is_err();
-        format!(
-            "\"{}{}\"",
-            if is_formula { "'" } else { "" },
-            text.replace('"', "\"\"")
-        )
+        format!("\"{}\"", without_formulas(&text).replace('"', "\"\""))
     };
     let time = jiff::Timestamp::from_millisecond(record.timestamp);
     let time = time.map_or_else(|_| record.timestamp.to_string(), |it| it.to_string());
@@ -244,4 +272,13 @@ fn csv_line(record: Record, _: ConsumerRecord) -> String {
         "{},{},{time},{key},{value},{headers}\r\n",
         record.partition, record.offset
     )
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn no_cell_begins_a_formula_however_a_line_is_divided() {
+        let written = super::without_formulas(" =1;\"@2\t-3\r\n+a,-1.5;a=b");
+        assert_eq!(written, "' =1;'\"@2\t-3\r\n'+a,-1.5;a=b");
+    }
 }

@@ -35,6 +35,7 @@ pub(crate) use self::record::hex;
 pub use self::record::{Header, Part, Record};
 pub use self::spans::{Bound, spans};
 pub use self::types::{Format, Span};
+use crate::bounds::{Queues, count_answer};
 
 /// All that is under `/api/messages/`. `masks` are written as in `console.masks`.
 pub fn router(registry: Registry, masks: &[String]) -> Router {
@@ -61,17 +62,23 @@ pub fn router(registry: Registry, masks: &[String]) -> Router {
         )
         .route("/api/messages/{topic}/subjects", get(produce::subjects))
         .route("/api/messages/{topic}/produce/plan", post(produce::plan))
-        .route("/api/messages/{topic}/produce", post(produce::apply))
         .route("/api/messages/{topic}/copy/plan", post(copy::plan))
+        .route_layer(axum::middleware::from_fn(count_answer))
+        .route("/api/messages/{topic}/produce", post(produce::apply))
         .route("/api/messages/{topic}/copy", post(copy::apply))
         .layer(axum::extract::DefaultBodyLimit::max(4 << 20))
         .with_state(Source::new(registry, masks))
 }
 
 /// Runs [`web::aside`], one at a time, and rests as long as it took: all filters together get half a core at most.
-async fn paced<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Refusal> {
+/// Users take turns, however many filters each has.
+async fn paced<T: Send + 'static>(
+    user: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refusal> {
     static TURN: Semaphore = Semaphore::const_new(1);
-    let turn = TURN.acquire().await;
+    static QUEUES: Queues = Queues::of(1);
+    let turn = (QUEUES.turn(user).await, TURN.acquire().await);
     let runtime = tokio::runtime::Handle::current();
     // The turn goes with the work: a caller that gives up does not pass it on early.
     web::aside(move || {

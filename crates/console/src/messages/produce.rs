@@ -11,11 +11,11 @@ use serde_json::{Value, json};
 use web::{Costly, Refusal, User};
 
 use super::draft::{Encoder, Original};
-use super::export::{fetch, written};
+use super::export::{Fetched, fetch, written};
 use super::http::Asked;
 use super::reader::Source;
 use super::types::{Account, Encoding, Origin, Production, Tally, Wanted, WritePlan};
-use super::writer::{Writer, curl, quoted, size, writable};
+use super::writer::{Writer, curl, printable, quoted, size, writable};
 
 /// Of all records together: `same` makes much of little.
 const BYTES: usize = 64 << 20;
@@ -49,9 +49,9 @@ pub(super) async fn plan(
         .original
         .as_ref()
         .map(|_| curl(&headers, &user, &path, json!(production)));
-    let records = prepare(&source, &user, &user.new_client(), &topic, production).await?;
+    let (records, bytes) = prepare(&source, &user, &user.new_client(), &topic, production).await?;
     Ok(Json(WritePlan {
-        bytes: records.iter().map(size).sum(),
+        bytes,
         command: by_console.unwrap_or_else(|| command(&topic, &records)),
         targets: vec![Tally {
             topic,
@@ -69,10 +69,11 @@ pub(super) async fn apply(
     Asked(production): Asked<Production>,
 ) -> Result<Json<Account>, Refusal> {
     let (permit, client) = (user.permit(Costly::Scan)?, user.new_client());
-    let records = prepare(&source, &user, &client, &topic, production).await?;
+    let (records, _) = prepare(&source, &user, &client, &topic, production).await?;
+    let held = user.hold(records.iter().map(size).sum())?;
     // It goes to its end though the caller leaves.
     let writing = tokio::spawn(async move {
-        let (_permit, mut writer) = (permit, Writer::new(client));
+        let (_permit, mut writer) = ((permit, held), Writer::new(client));
         writer
             .write(
                 records
@@ -90,13 +91,14 @@ pub(super) async fn apply(
         .map_err(|_| Refusal::internal("writing broke off; look what the topic has"))
 }
 
+/// The records, and the size that may be told of them: that of what is masked would tell something.
 async fn prepare(
     source: &Source,
     user: &User,
     client: &Client,
     topic: &str,
     mut production: Production,
-) -> Result<Vec<ProducerRecord>, Refusal> {
+) -> Result<(Vec<ProducerRecord>, usize), Refusal> {
     if production.records.is_empty() {
         return Err(Refusal::bad_request("there are no records to write"));
     }
@@ -142,7 +144,7 @@ async fn prepare(
     };
     let (topic, masks) = (topic.to_owned(), source.masks.clone());
     let encoded = web::aside(move || {
-        let original = original.map(|(raw, decoder)| Original {
+        let original = original.map(|Fetched { raw, decoder, .. }| Original {
             shown: decoder.decode(&raw),
             raw,
             decoder,
@@ -165,7 +167,7 @@ fn encode(
     encoder: &Encoder,
     production: &Production,
     partitions: usize,
-) -> Result<Vec<ProducerRecord>, String> {
+) -> Result<(Vec<ProducerRecord>, usize), String> {
     let (mut records, mut bytes) = (Vec::new(), 0);
     let original = encoder.original.as_ref().map_or(0, |it| it.shown.text_size());
     for (draft, number) in production.records.iter().zip(1..) {
@@ -188,7 +190,12 @@ fn encode(
         }
         records.push(record);
     }
-    Ok(records)
+    let masked = encoder.original.as_ref().filter(|it| it.shown.is_masked());
+    let told = records
+        .iter()
+        .map(|record| masked.map_or_else(|| size(record), |it| it.shown.size()));
+    let told = told.sum();
+    Ok((records, told))
 }
 
 async fn latest_id(source: &Source, user: &User, subject: &str) -> Result<i32, Refusal> {
@@ -222,7 +229,7 @@ fn command(topic: &str, records: &[ProducerRecord]) -> String {
         if let Some(fields) = line.as_object_mut() {
             fields.retain(|name, it| name == "value" || !(it.is_null() || *it == json!([])));
         }
-        format!("{line}\n")
+        format!("{}\n", printable(&line))
     };
     let lines: String = records.iter().map(line).collect();
     format!(

@@ -17,12 +17,16 @@ use super::record::{Decoder, Record};
 use super::scan::Scan;
 use super::spans::Bound;
 use super::types::{Format, Span};
+use crate::bounds::Queues;
 
 /// One turn of decoding ends after this time, or with so many bytes of text.
 const TURN: Duration = Duration::from_millis(20);
 const TURN_BYTES: usize = 1 << 20;
 /// Ids that a reader asks the registry for: any five bytes that begin with a zero look like one.
 const SCHEMAS: usize = 256;
+
+/// One user leaves a thread of [`web::aside`] to the others.
+static DECODING: Queues = Queues::of(2);
 
 /// Where readers come from: it knows the schemas and the masks. Cheap to clone.
 #[derive(Clone)]
@@ -91,7 +95,7 @@ impl Source {
         wait: Duration,
     ) -> Result<Reader, Refusal> {
         Ok(Reader {
-            scan: Scan::new(client, topic, reading.isolation, wait)?,
+            scan: Scan::new(user, client, topic, reading.isolation, wait)?,
             decoding: self.decoding(user, reading.key_format, reading.value_format),
             filter: reading.filter,
             fetched: VecDeque::new(),
@@ -301,10 +305,12 @@ impl Reader {
             }
             (taken, made, failures)
         };
+        let user = self.decoding.user.name();
         let (taken, made, failures) = if self.filter.is_empty() {
+            let _turn = DECODING.turn(user).await;
             web::aside(work).await?
         } else {
-            super::paced(work).await?
+            super::paced(user, work).await?
         };
         self.fetched.drain(..taken);
         self.scanned += taken as i64;

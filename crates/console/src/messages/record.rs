@@ -109,6 +109,21 @@ impl Record {
         parts.map(|it| it.text.len()).sum::<usize>() + self.header_size()
     }
 
+    /// Its bytes, but for those that are masked: see [`Part::size`].
+    pub(super) fn size(&self) -> usize {
+        let names = self.headers.iter().map(|it| it.name.len());
+        self.parts().map(Part::size).chain(names).sum()
+    }
+
+    pub(super) fn is_masked(&self) -> bool {
+        self.parts().any(Part::is_masked)
+    }
+
+    fn parts(&self) -> impl Iterator<Item = &Part> {
+        let of_headers = self.headers.iter().map(|it| &it.value);
+        [&self.key, &self.value].into_iter().chain(of_headers).flatten()
+    }
+
     pub(super) fn header_size(&self) -> usize {
         let size = |it: &Header| 32 + it.name.len() + it.value.as_ref().map_or(0, |it| it.text.len());
         self.headers.iter().map(size).sum()
@@ -223,7 +238,7 @@ impl Decoder {
         let read = match format {
             Format::Auto => return self.recognised(bytes),
             Format::Avro | Format::Protobuf | Format::JsonSchema => self.framed(bytes),
-            Format::Json => json(bytes).map_err(|error| format!("it is no JSON: {error}")),
+            Format::Json => json(bytes),
             Format::Text => Ok(Part::of_text(format, String::from_utf8_lossy(bytes).into_owned())),
             Format::Hex => Ok(Part::of_text(format, hex(bytes))),
             Format::RawProtobuf => {
@@ -288,9 +303,9 @@ impl Decoder {
 }
 
 /// The text stays as it was written, with the order of its fields and all its digits.
-fn json(bytes: &[u8]) -> Result<Part, serde_json::Error> {
+fn json(bytes: &[u8]) -> Result<Part, String> {
     Ok(Part {
-        fields: Some(serde_json::from_slice(bytes)?),
+        fields: Some(crate::bounds::parsed(bytes)?),
         ..Part::of_text(Format::Json, String::from_utf8_lossy(bytes).into_owned())
     })
 }

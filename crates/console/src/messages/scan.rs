@@ -7,19 +7,26 @@ use std::time::{Duration, Instant};
 use client::{
     Client, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset, OffsetSpec, TopicPartition,
 };
-use web::Refusal;
+use futures_util::FutureExt as _;
+use web::{Permit, Refusal, User};
 
 use super::spans::{Log, total};
 use super::types::Span;
 
 /// A batch that decompresses to more is an error, which names its place.
 const BATCH_BYTES: usize = 32 << 20;
+/// A poll takes no more records once it has so many, or so many bytes: a small fetch may unpack to gigabytes.
+const POLL_RECORDS: usize = 1000;
+const POLL_BYTES: usize = 4 << 20;
 /// A reading that does not get on for this long has failed.
 const STALL: Duration = Duration::from_secs(30);
 /// Over fewer offsets than these it reads on rather than seeks.
 const NEAR: i64 = 1000;
 
 pub(super) struct Scan {
+    pub(super) user: User,
+    /// For the records of the last poll.
+    held: Option<Permit>,
     client: Client,
     pub(super) topic: Arc<str>,
     isolation: IsolationLevel,
@@ -34,6 +41,7 @@ pub(super) struct Scan {
 impl Scan {
     /// `wait` is how long brokers hold a fetch at the end of a log, and so hold up the next seek.
     pub(super) fn new(
+        user: &User,
         client: Client,
         topic: &str,
         isolation: IsolationLevel,
@@ -46,11 +54,13 @@ impl Scan {
             fetch_max_bytes: 4 << 20,
             max_partition_fetch_bytes: 256 << 10,
             max_decompressed_bytes: BATCH_BYTES,
-            max_poll_records: 1000,
+            max_poll_records: 1,
             fetch_max_wait: wait,
             ..ConsumerConfig::default()
         };
         Ok(Scan {
+            user: user.clone(),
+            held: None,
             consumer: Consumer::new(client.clone(), config)?,
             client,
             topic: topic.into(),
@@ -130,9 +140,25 @@ impl Scan {
         Ok(Some(records))
     }
 
+    /// Waits for one record, and adds those that are at hand.
+    async fn gather(&mut self, timeout: Duration) -> Result<Vec<ConsumerRecord>, Refusal> {
+        self.held = None;
+        let mut records = self.consumer.poll(timeout).await?;
+        let mut bytes: usize = records.iter().map(size).sum();
+        while (1..POLL_RECORDS).contains(&records.len())
+            && bytes < POLL_BYTES
+            && let Some(record) = self.consumer.recv().now_or_never().transpose()?
+        {
+            bytes += size(&record);
+            records.push(record);
+        }
+        self.held = Some(self.user.hold(bytes)?);
+        Ok(records)
+    }
+
     /// Waits for records. A span ends by the consumer's position: compaction and transactions leave offsets without any.
     pub(super) async fn poll(&mut self, timeout: Duration) -> Result<Vec<ConsumerRecord>, Refusal> {
-        let mut records = self.consumer.poll(timeout).await?;
+        let mut records = self.gather(timeout).await?;
         records.retain(|it| {
             let partition = it.partition.partition;
             self.open
@@ -168,6 +194,15 @@ impl Scan {
     }
 }
 
+fn size(record: &ConsumerRecord) -> usize {
+    let size = |part: Option<&[u8]>| part.map_or(0, <[u8]>::len);
+    let headers = record
+        .headers
+        .borrowed()
+        .map(|it| 2 + it.key.len() + size(it.value));
+    size(record.key.as_deref()) + size(record.value.as_deref()) + headers.sum::<usize>()
+}
+
 /// Finds single records; cheaply where they are asked for in rising order.
 pub(super) struct Finder {
     scan: Scan,
@@ -177,9 +212,9 @@ pub(super) struct Finder {
 }
 
 impl Finder {
-    pub(super) fn new(client: Client, isolation: IsolationLevel) -> Result<Finder, Refusal> {
+    pub(super) fn new(user: &User, client: Client, isolation: IsolationLevel) -> Result<Finder, Refusal> {
         Ok(Finder {
-            scan: Scan::new(client, "", isolation, Duration::from_millis(10))?,
+            scan: Scan::new(user, client, "", isolation, Duration::from_millis(10))?,
             covered: Span::default(),
             ahead: VecDeque::new(),
         })

@@ -140,7 +140,22 @@ impl Writer {
 
 /// One word for a shell.
 pub(super) fn quoted(text: &str) -> String {
+    if text.contains(char::is_control) {
+        return views::quoted(text);
+    }
     format!("'{}'", text.replace('\'', "'\\''"))
+}
+
+/// JSON without the control characters that it allows as they are: pasted, they would steer the terminal.
+pub(super) fn printable(json: &Value) -> String {
+    let mut text = String::new();
+    for letter in json.to_string().chars() {
+        match letter.is_control() {
+            true => text += &format!("\\u{:04x}", u32::from(letter)),
+            false => text.push(letter),
+        }
+    }
+    text
 }
 
 /// Leaves out the fields that say nothing.
@@ -173,6 +188,6 @@ pub(super) fn curl(headers: &HeaderMap, user: &User, path: &str, mut body: Value
     format!(
         "curl -N{signed} {} --json {}",
         quoted(&(site + path)),
-        quoted(&body.to_string())
+        quoted(&printable(&body))
     )
 }

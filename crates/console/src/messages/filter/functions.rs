@@ -10,6 +10,7 @@ use serde_json::{Number, Value};
 
 use super::evaluation::{Budget, Failure, because};
 use super::program::Program;
+use crate::bounds::json_weight;
 use crate::messages::record::weight;
 
 pub(super) const NAMES: [&str; 31] = [
@@ -171,7 +172,7 @@ fn of_text(name: &str, text: &str, rest: &[&Value], budget: &mut Budget) -> Resu
             Some(text.replace(old.as_str(), new).into())
         }
         ("json", []) => {
-            budget.pay(text.len() * 32)?;
+            budget.pay((text.len() * 32).max(json_weight(text.as_bytes())))?;
             serde_json::from_str(text).ok()
         }
         ("fromBase64", []) => {

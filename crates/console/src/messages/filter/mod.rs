@@ -36,7 +36,7 @@ impl Filter {
         let mut program = None;
         if !expression.trim().is_empty() {
             let source = expression.to_owned();
-            let parsed = super::paced(move || Program::new(&source)).await?;
+            let parsed = super::paced("", move || Program::new(&source)).await?;
             program = Some(parsed.map_err(Refusal::bad_request)?);
         }
         Ok(Filter {

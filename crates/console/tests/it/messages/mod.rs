@@ -1,5 +1,6 @@
 //! Reading and writing records through the console.
 
+mod hostile;
 mod masks;
 mod reading;
 mod rights;
