@@ -64,3 +64,19 @@ drive("without the engine the page says how to get it", async (page) => {
   await page.getByText("cargo install").waitFor();
   assert(await page.getByRole("button", { name: "Run" }).isDisabled());
 });
+
+drive("nothing of a link steers a terminal, and no cell is a formula after a semicolon", async (page) => {
+  await engine(page, OFFER, [
+    ["columns", '["a"]'],
+    ["rows", '[["a;=1;-2; @b"]]'],
+    ["done", '{"read":1,"cut":false}'],
+  ]);
+  await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+  await page.goto("sql?q=select%1b[201~%03id%0a%7f'");
+  await press(page, "Copy as a command");
+  await page.getByRole("button", { name: "Copied" }).waitFor();
+  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), "gracchus sql -- 'select [201~ id\n '\\'''");
+  await press(page, "Run");
+  await row(page, "@b").waitFor();
+  assert.equal((await exported(page, "Export CSV"))[1], `"a;'=1;-2;' @b"`);
+});

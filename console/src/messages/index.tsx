@@ -101,7 +101,7 @@ function OfTopic({ topic }: { topic: string }) {
           selected={selected}
           onSelect={select}
         />
-        {view.at && (
+        {/^\d+:\d+$/.test(view.at) && (
           <Pane
             topic={topic}
             place={view.at}

@@ -41,7 +41,11 @@ const EXAMPLES: Record<string, (from: string) => string> = {
     `select partition, offset, value\nfrom ${from}\nwhere value_text like '%error%'\nlimit 100`,
 };
 
-const commandLine = (sql: string) => `gracchus sql -- '${sql.trim().replaceAll("'", "'\\''")}'`;
+/** A link chooses the query, and control characters in it would steer the terminal that it is pasted into. */
+function commandLine(sql: string): string {
+  const printable = sql.trim().replace(/[^\P{Cc}\n]/gu, " ");
+  return `gracchus sql -- '${printable.replaceAll("'", "'\\''")}'`;
+}
 
 export function SqlPage() {
   const offer = useGet<Offer>("/sql");

@@ -101,12 +101,11 @@ export function jsonLine(columns: string[], { cells }: Row): string {
 export const jsonLines = ({ columns, rows }: Result) => rows.map((row) => `${jsonLine(columns, row)}\n`);
 
 export function csv({ columns, rows }: Result): string[] {
-  const field = (value: string | null) => {
-    if (value === null) return "";
-    // A spreadsheet would run it.
-    const isFormula = /^[=+\-@\t\r]/.test(value) && Number.isNaN(Number(value));
-    return `"${isFormula ? "'" : ""}${value.replaceAll('"', '""')}"`;
-  };
+  // A spreadsheet would run it. One that divides at semicolons or tabs begins a cell there, whatever the quotes say.
+  const harmless = (piece: string) =>
+    /^[ "]*[=+\-@]/.test(piece) && Number.isNaN(Number(piece)) ? `'${piece}` : piece;
+  const field = (value: string | null) =>
+    value === null ? "" : `"${value.replace(/[^;\t\r\n]+/g, harmless).replaceAll('"', '""')}"`;
   const lines = [columns, ...rows.map((row) => row.cells.map((cell) => text(cell)))];
   return lines.map((values) => `${values.map(field).join(",")}\r\n`);
 }
