@@ -287,7 +287,9 @@ impl DevArgs {
             host,
             port: 0,
         };
-        ports.add_others(address, port).context("--console-port")?;
+        ports
+            .add_others(address, port, &config.web.masks)
+            .context("--console-port")?;
         Ok(ports)
     }
 

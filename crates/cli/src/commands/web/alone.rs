@@ -91,7 +91,7 @@ pub(crate) async fn run(args: ConsoleArgs) -> anyhow::Result<()> {
         Ok(()) => {}
     }
     let mut ports = Ports::default();
-    ports.add_others(address, args.listen.map(|it| it.port))?;
+    ports.add_others(address, args.listen.map(|it| it.port), &args.masks)?;
     let (lines, mut signals) = (ports.lines().join("\n"), StopSignals::listen()?);
     let console = console::Settings {
         masks: args.masks,

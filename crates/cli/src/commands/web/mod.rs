@@ -50,9 +50,19 @@ impl Ports {
     }
 
     /// Serves there all that has no port yet. Without a port of somebody's choice: [`PORT`], or any that is free.
-    pub(crate) fn add_others(&mut self, mut address: Address, port: Option<u16>) -> anyhow::Result<()> {
+    /// The REST proxy knows no masks, and would show all to who opens the console: with any, it has to be asked for.
+    pub(crate) fn add_others(
+        &mut self,
+        mut address: Address,
+        port: Option<u16>,
+        masks: &[String],
+    ) -> anyhow::Result<()> {
         let has_port = |service: &Service| self.0.iter().any(|(_, services)| services.contains(service));
-        let others: Vec<Service> = ALL.into_iter().filter(|it| !has_port(it)).collect();
+        let is_wanted = |service: &Service| *service != Service::Rest || masks.is_empty();
+        let others: Vec<Service> = ALL
+            .into_iter()
+            .filter(|it| !has_port(it) && is_wanted(it))
+            .collect();
         if others.is_empty() {
             return Ok(());
         }
@@ -220,4 +230,18 @@ fn client_config(settings: &Properties) -> anyhow::Result<ClientConfig> {
         settings.iter().map(|(key, value)| (&**key, &**value)),
     )?;
     Ok(config)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_rest_proxy_comes_by_itself_beside_masks() {
+        for (masks, has_proxy) in [(vec![], true), (vec!["pay:value".to_owned()], false)] {
+            let (mut ports, address) = (Ports::default(), "localhost:0".parse().unwrap());
+            ports.add_others(address, Some(0), &masks).unwrap();
+            assert_eq!(ports.lines()[0].contains("REST"), has_proxy);
+        }
+    }
 }
