@@ -13,13 +13,14 @@ mod run;
 mod sim;
 mod tidy;
 mod verify;
+mod web;
 
 use anyhow::{Result, bail};
 use std::process::ExitCode;
 
 const HELP: &str = "cargo xtask CHORE
 
-  verify                  tidy, fmt, clippy, tests, doc, deny, generated docs, counts, dashboard; writes nothing
+  verify                  tidy, fmt, clippy, tests, doc, deny, generated docs, counts, dashboard, console; writes nothing
   verify --quick          tidy and fmt, then clippy and tests of what the change concerns: for the inner loop
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs
   tidy                    layers, sizes, the index of ARCHITECTURE.md, the opening of files; prints the lines of each room
@@ -50,6 +51,13 @@ const HELP: &str = "cargo xtask CHORE
   security [--only PREFIX]
                           foreign clients by every mechanism on secured nodes; weak TLS; a flood of strangers
   interop [--only LIST]   one data directory, Apache Kafka and us in turns; its tools over our files; one cluster of both
+  console [--nodes N]     the console in Chromium on one node or several, held to axe's rules; with GRACCHUS_SQL its SQL too
+  console --speed [PART..]
+                          its speed and cost beside the goals: idle, first, million, tail, topics; wants a quiet machine
+  console --screenshots   writes the pictures of docs/console.md
+  registry [--source DIR] Karapace's tests of compatibility, and Confluent's Python and Java serializers
+  rest [--source DIR]     kafka-rest's documented examples by curl. For these three GRACCHUS may name a binary: none is built
+  sql                     fmt, clippy and tests of sql/, then the console with that engine; builds DataFusion
   bench [ARGS..]          every broker under the same workloads, and docs/performance.md; ARGS go to its `bench`:
                           [--only REGEX] [--brokers LIST] [--repetitions N] [--minutes N] [--quick] [--publish] [--report]
                           [--excerpt FILE]
@@ -64,7 +72,7 @@ const HELP: &str = "cargo xtask CHORE
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
 Campaigns (crash, chaos, operations, scrub, crowds, growth, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
-interop, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
+interop, console, registry, rest, sql, conformance, sim, fuzz) note what they found in campaigns/NAME.tsv. What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
 ";
@@ -105,6 +113,10 @@ fn chore() -> Result<()> {
         ("features", []) => docs::write_features(),
         ("dist", []) => dist::dist(),
         (_, rest) if campaign::JUDGES.contains(&chore) => campaign::conformance(chore, rest),
+        ("console", rest) => web::console(rest),
+        ("registry", rest) => web::registry(rest),
+        ("rest", rest) => web::rest(rest),
+        ("sql", []) => web::sql(),
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),
         ("sim", rest) => sim::sim(rest),

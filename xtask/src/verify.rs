@@ -1,7 +1,7 @@
 //! `verify` and `fix`: the same list, once looking and once repairing.
 
 use crate::run::{cargo, has_subcommand, is_installed, root, run, step};
-use crate::{campaign, changed, docs, tidy};
+use crate::{campaign, changed, docs, tidy, web};
 use anyhow::{Result, bail};
 use std::process::Command;
 
@@ -29,7 +29,8 @@ pub(crate) fn verify() -> Result<()> {
     step("generated docs", docs::check)?;
     step("python", python)?;
     step("counts", counts)?;
-    step("dashboard", dashboard)
+    step("dashboard", dashboard)?;
+    step("console", console)
 }
 
 /// What costs seconds.
@@ -91,6 +92,15 @@ fn dashboard() -> Result<()> {
         return campaign::dashboard();
     }
     skipped_without("prometheus", is_ci())
+}
+
+/// The front end, where there is a Node to build it and a browser to drive it.
+fn console() -> Result<()> {
+    let needed = ["node", "npm", &web::chromium()];
+    match needed.iter().find(|program| !is_installed(program)) {
+        Some(missing) => skipped_without(missing, is_ci()),
+        None => web::check_console(),
+    }
 }
 
 fn is_ci() -> bool {

@@ -20,7 +20,7 @@ public final class Confluent {
     static final String RUN = "j" + System.currentTimeMillis();
     static final String AVRO = "KafkaAvro", PROTOBUF = "protobuf.KafkaProtobuf", JSON = "json.KafkaJsonSchema";
     static String bootstrap, url;
-    static int failures;
+    static int passes, failures;
 
     interface Case { void run(String topic) throws Exception; }
 
@@ -39,12 +39,14 @@ public final class Confluent {
         run("metadata-and-rules", Confluent::metadata);
         run("calls", Confluent::calls);
         run("import", Confluent::imported);
+        System.out.println(passes + " passed, " + failures + " failed");
         System.exit(failures == 0 ? 0 : 1);
     }
 
     static void run(String name, Case body) {
         try {
             body.run(RUN + "-" + name);
+            passes++;
             System.out.println("pass\t" + name);
         } catch (Exception | AssertionError error) {
             failures++;

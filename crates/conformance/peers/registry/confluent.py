@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
-"""Confluent's Python serializers and their client against a registry. A line for each case.
-
-Needs: pip install 'confluent-kafka[avro,json,protobuf,schemaregistry]'
-"""
+"""Confluent's Python serializers and their client against a registry. A line for each case."""
 
 import argparse
 import json
+import os
 import sys
 import time
 import traceback
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "suites", "lib"))
+import suite
+
+suite.in_venv("confluent-serializers", "confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2")
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, header_schema_id_serializer
@@ -177,7 +181,8 @@ def calls(subject):
 
 
 failures = 0
-for case in (avro, avro_references, protobuf_references, json_references, guid_in_a_header, context, metadata_and_groups, calls):
+cases = (avro, avro_references, protobuf_references, json_references, guid_in_a_header, context, metadata_and_groups, calls)
+for case in cases:
     try:
         case(f"{RUN}-{case.__name__}")
         print(f"pass\t{case.__name__}", flush=True)
@@ -185,4 +190,5 @@ for case in (avro, avro_references, protobuf_references, json_references, guid_i
         failures += 1
         print(f"FAIL\t{case.__name__}\t{error!r}", flush=True)
         traceback.print_exc()
+print(f"{len(cases) - failures} passed, {failures} failed")
 sys.exit(1 if failures else 0)

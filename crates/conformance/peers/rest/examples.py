@@ -131,7 +131,7 @@ def main():
                 print("FAIL" if wrong else "ok  ", " ".join(command.split()).replace(url, "")[-110:])
                 for line in wrong:
                     print("      ", line)
-        print(f"{path}: {passed} of {count} examples")
+        print(f"\t{path}: {passed} of {count} examples")
         failed += count - passed if count else 1
     return 1 if failed else 0
 
