@@ -101,6 +101,11 @@ export function Search({ label, value, onChange }: Labelled<string>) {
       ref={ref}
       type="search"
       className="search"
+      onKeyDown={(event) => {
+        if (event.key !== "ArrowDown") return;
+        event.preventDefault();
+        document.querySelector<HTMLElement>(".table.fill tbody :is(a, button)")?.focus();
+      }}
       aria-label={label}
       placeholder={label}
       spellCheck={false}
