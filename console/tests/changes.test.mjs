@@ -1,8 +1,8 @@
 // Daily work on a real cluster, each change through its plan.
 import assert from "node:assert/strict";
-import { apply, change, dialog, drive, fill, follow, look, press, row, unique } from "./drive.mjs";
+import { apply, change, dialog, drive, fill, follow, look, onCluster, press, row, tab, unique } from "./drive.mjs";
 
-const tab = (page, name) => follow(page.getByRole("navigation", { name: "Tabs" }), name);
+onCluster();
 
 drive("a topic is created, altered, emptied, cloned and deleted", async (page) => {
   const topic = unique("parcels");
@@ -66,7 +66,7 @@ drive("a group of any name is found, reset and deleted", async (page) => {
   await page.getByRole("heading", { name: "Groups" }).waitFor();
 });
 
-drive("a subject gets versions, which are checked and compared", async (page) => {
+drive("a subject gets versions, which are checked, compared and deleted", async (page) => {
   const subject = unique("parcel");
   const record = (...fields) =>
     JSON.stringify({ type: "record", name: "Parcel", fields: [{ name: "id", type: "long" }, ...fields] });
@@ -90,6 +90,15 @@ drive("a subject gets versions, which are checked and compared", async (page) =>
   await page.goto(`schemas?q=${subject}`);
   await row(page, "FULL").waitFor();
   await look(page, "schemas");
+  await follow(page, subject);
+  await press(page, "Delete version 2");
+  await apply(page, subject);
+  await page.getByRole("button", { name: "Delete version 2" }).waitFor({ state: "detached" });
+  await press(page, "Delete");
+  await apply(page, subject);
+  await page.getByRole("heading", { name: "Schemas" }).waitFor();
+  await row(page, subject).waitFor({ state: "detached" });
+  assert.deepEqual(await (await page.request.get("/subjects")).json(), []);
 });
 
 drive("a user gets a password and a quota", async (page) => {
@@ -148,21 +157,4 @@ drive("a plan that is cancelled leads back to its form", async (page) => {
   await page.getByText("What will happen").waitFor();
   await page.keyboard.press("Escape");
   assert.equal(await dialog(page).getByLabel("Name", { exact: true }).inputValue(), "never-made");
-});
-
-drive("the cluster's pages are accessible, also on a small screen", async (page) => {
-  await page.goto("");
-  await page.getByText("All is well").waitFor();
-  await look(page, "overview");
-  await follow(page, "Transactions");
-  await look(page, "transactions");
-  await follow(page, "Cluster");
-  for (const name of ["Brokers", "Quorum", "Disks", "Moves", "This node"]) {
-    await tab(page, name);
-    await look(page, name.toLowerCase().replace(" ", "-"));
-  }
-  await page.setViewportSize({ width: 390, height: 760 });
-  await follow(page, "Topics");
-  await look(page, "small");
-  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
 });

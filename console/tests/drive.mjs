@@ -1,77 +1,46 @@
-// A console in a real browser. CONSOLE_URL names one that runs, whose cluster the tests may change;
-// otherwise GRACCHUS names a binary, which is started as `dev`. CHROMIUM names the browser, SCREENSHOTS a folder for pictures.
+// The console of real nodes (nodes.mjs) in a real browser. CHROMIUM names the browser, SCREENSHOTS a folder for pictures.
 // With FRESH=1 the browser gets the pages of the last `npm run build`, so that the binary need not be built again.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { createInterface } from "node:readline";
-import { PassThrough } from "node:stream";
 import { after, before, test } from "node:test";
-import { gunzipSync } from "node:zlib";
 import axe from "axe-core";
-import { chromium } from "playwright-core";
+import { launch, newPage } from "./browser.mjs";
+import { Cluster, PATIENCE } from "./nodes.mjs";
 
-const { CONSOLE_URL, GRACCHUS, CHROMIUM = "/usr/bin/chromium", SCREENSHOTS, FRESH } = process.env;
-const WITH_ACLS = [
-  "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-  "super.users=User:ANONYMOUS",
-];
-const PATIENCE = 30_000;
+const { SCREENSHOTS } = process.env;
+const SETTINGS = {
+  "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+  "super.users": "User:ANONYMOUS",
+  "offsets.topic.num.partitions": 3,
+  "transaction.state.log.num.partitions": 3,
+  "share.coordinator.state.topic.num.partitions": 3,
+};
 
-let [origin, node, browser] = [];
+export const cluster = new Cluster();
+let browser;
 
-async function startNode() {
-  assert(GRACCHUS, "set CONSOLE_URL or GRACCHUS");
-  node = spawn(GRACCHUS, [
-    "dev",
-    "--ephemeral",
-    "--port",
-    "0",
-    ...WITH_ACLS.flatMap((setting) => ["--override", setting]),
-  ]);
-  const output = new PassThrough();
-  node.stdout.pipe(output, { end: false });
-  node.stderr.pipe(output, { end: false });
-  return new Promise((resolve, reject) => {
-    createInterface(output).on("line", (line) => {
-      const url = /http:\/\/\S+\/ui\//.exec(line);
-      if (url) resolve(url[0]);
-    });
-    node.on("error", reject).on("exit", () => reject(new Error("the node ended before it named its console")));
-    setTimeout(reject, PATIENCE, new Error("the node named no console")).unref();
+/** Starts the nodes and the browser for the tests of a file, and then has the cluster prepared. */
+export function onCluster({ settings, secured, prepare } = {}) {
+  before(async () => {
+    [browser] = await Promise.all([launch(), cluster.start({ settings: { ...SETTINGS, ...settings }, secured })]);
+    await prepare?.();
   });
-}
-
-before(async () => {
-  origin = new URL(CONSOLE_URL ?? (await startNode())).origin;
-  browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--no-sandbox"] });
-});
-
-after(async () => {
-  await browser?.close();
-  node?.kill();
-});
-
-function fromDisk(route) {
-  const name = route.request().url().split("/").pop();
-  const body = gunzipSync(readFileSync(new URL(`../../crates/console/pages/${name}.gz`, import.meta.url)));
-  return route.fulfill({ body, contentType: name.endsWith(".js") ? "text/javascript" : "text/css" });
+  after(() => Promise.all([browser?.close(), cluster.stop()]));
 }
 
 /** A test with a page of its own. It fails if the page throws, or does what its content security policy forbids. */
-export function drive(name, steps) {
-  test(name, async () => {
-    const page = await browser.newPage({ baseURL: `${origin}/ui/`, viewport: { width: 1360, height: 860 } });
+export function drive(name, steps, options = {}) {
+  test(name, options, async () => {
+    const page = await newPage(browser, cluster);
     const errors = [];
     page.setDefaultTimeout(PATIENCE);
     page.on("pageerror", (error) => errors.push(error.message));
     page.on("console", (message) => message.text().includes("Content Security Policy") && errors.push(message.text()));
-    if (FRESH) await page.route(/\/ui\/app\.(js|css)$/, fromDisk);
     try {
       await steps(page);
       assert.deepEqual(errors, []);
     } catch (error) {
       await picture(page, `failed-${name.replace(/\W+/g, "-")}`);
+      console.error(await page.locator("body").innerText());
       throw error;
     } finally {
       await page.close();
@@ -84,17 +53,15 @@ export const unique = (name) => `${name}-${Math.random().toString(36).slice(2, 7
 
 /** Plans and applies a change without the pages. */
 export async function change(wanted) {
-  const post = async (route, body) => {
-    const headers = { "content-type": "application/json" };
-    const response = await fetch(`${origin}/api/${route}`, { method: "POST", headers, body: JSON.stringify(body) });
-    assert(response.ok, await response.clone().text());
-    return response.json();
-  };
-  assert.deepEqual((await post("apply", (await post("plan", wanted)).change)).failures, []);
+  const plan = await cluster.post("/api/plan", wanted);
+  assert.deepEqual((await cluster.post("/api/apply", plan.change)).failures, []);
 }
 
 export const press = (within, name) => within.getByRole("button", { name, exact: true }).click();
 export const follow = (within, name) => within.getByRole("link", { name, exact: true }).click();
+export const tab = (page, name) => follow(page.getByRole("navigation", { name: "Tabs" }), name);
+export const fact = (page, name, value) =>
+  page.locator(".facts > div", { hasText: new RegExp(`^${name}${value}$`) }).waitFor();
 export const row = (page, text) => page.getByRole("row").filter({ hasText: text });
 export const dialog = (page) => page.getByRole("dialog").last();
 
@@ -117,8 +84,8 @@ export async function apply(page, name) {
     assert(await dialog(page).getByRole("button", { name: "Apply" }).isDisabled());
     await dialog(page).getByLabel("This cannot be undone").fill(name);
   }
-  await press(dialog(page), "Apply");
-  await dialog(page).waitFor({ state: "detached" });
+  await dialog(page).locator("[type=submit]").click();
+  await page.getByText("What will happen").waitFor({ state: "detached" });
   return text;
 }
 

@@ -1,7 +1,9 @@
 // The page SQL. The engine is not part of the binary, so its answers are made up.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { change, dialog, drive, follow, look, press, row, unique } from "./drive.mjs";
+import { change, dialog, drive, follow, look, onCluster, press, row, unique } from "./drive.mjs";
+
+onCluster();
 
 const OFFER = { installed: true, advice: null, rows: 10_000, seconds: 120 };
 

@@ -1,6 +1,8 @@
-// What a small, open and healthy cluster never shows. The node serves the pages; these answers are made up.
+// What a small and young cluster never shows. The node serves the pages; these answers are made up.
 import assert from "node:assert/strict";
-import { apply, drive, look, press, row } from "./drive.mjs";
+import { drive, look, onCluster, press, row } from "./drive.mjs";
+
+onCluster();
 
 const answer = (page, route, give) => page.route(`**/api/${route}`, (asked) => asked.fulfill(give(asked.request())));
 
@@ -25,32 +27,6 @@ drive("of 100,000 topics only those in sight are rendered and asked for", async 
   assert.match(page.url(), /q=topic-042&sort=-Size/);
 });
 
-drive("signing in leads on to the page asked for, and a session that ends leads back", async (page) => {
-  let user = null;
-  const refused = { status: 401, json: { error_code: 401, message: "wrong user or password" } };
-  await answer(page, "session", (request) => {
-    if (request.method() === "POST" && request.postDataJSON().password !== "right") return refused;
-    if (request.method() === "POST") user = request.postDataJSON().user;
-    return { json: { user, mechanisms: ["password", "token"], needs_sign_in: true } };
-  });
-  await answer(page, "users", () =>
-    user ? { status: 403, json: { error_code: 403, message: "ask for describe" } } : refused,
-  );
-  await page.goto("security");
-  await page.getByLabel("User").fill("alice");
-  await page.getByLabel("Password").fill("wrong");
-  await press(page, "Sign in");
-  await page.getByText("wrong user or password").waitFor();
-  await look(page, "sign-in");
-  await page.getByLabel("Password").fill("right");
-  await press(page, "Sign in");
-  await page.getByText("Not allowed: ask for describe").waitFor();
-  await look(page, "denied");
-  user = null;
-  await press(page, "Try again");
-  await page.getByLabel("Password").waitFor();
-});
-
 drive("an hour of figures is drawn", async (page) => {
   const times_ms = Array.from({ length: 360 }, (_, n) => Date.now() - (360 - n) * 10_000);
   const series = (name, size) => ({
@@ -68,45 +44,4 @@ drive("an hour of figures is drawn", async (page) => {
   await page.getByText("out 4 MiB/s").waitFor();
   await page.getByRole("img", { name: "Traffic over time" }).locator("canvas").waitFor();
   await look(page, "charts");
-});
-
-drive("a transaction that hangs is aborted where it begins", async (page) => {
-  const hanging = [
-    { topic: "orders", partition: 3, start_offset: 4711, producer_id: 9, last_timestamp: Date.now() - 7_200_000 },
-  ];
-  const transactions = [
-    {
-      id: "billing-1",
-      state: "Ongoing",
-      open: true,
-      started_ms: Date.now(),
-      timeout_ms: 60_000,
-      producer_id: 12,
-      coordinator: 1,
-      partitions: ["orders-0"],
-    },
-  ];
-  let applied;
-  await answer(page, "transactions", () => ({ json: { hanging: applied ? [] : hanging, transactions, left_out: [] } }));
-  await answer(page, "plan", (request) => ({
-    json: {
-      title: "Abort",
-      steps: [],
-      offsets: [],
-      warnings: [],
-      is_destructive: true,
-      change: request.postDataJSON(),
-    },
-  }));
-  await answer(page, "apply", (request) => {
-    applied = request.postDataJSON();
-    return { json: { message: "aborted", failures: [] } };
-  });
-  await page.goto("transactions");
-  await row(page, "4,711").waitFor();
-  await look(page, "hanging");
-  await press(row(page, "4,711"), "Abort");
-  await apply(page, "orders");
-  await page.getByText("None hangs").waitFor();
-  assert.deepEqual(applied, { kind: "abort_hanging", topic: "orders", partition: 3, start_offset: 4711 });
 });

@@ -1,0 +1,90 @@
+// Writes the pictures of docs/console.md: a small shop on three nodes, after some minutes of work for the charts.
+import { mkdirSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { launch, newPage } from "./browser.mjs";
+import { Cluster } from "./nodes.mjs";
+
+const FOLDER = fileURLToPath(new URL("../../docs/console/", import.meta.url));
+const SECONDS = Number(process.env.SHORT ?? 180);
+const TOPICS = {
+  orders: 6,
+  "orders.dead-letters": 1,
+  payments: 3,
+  shipments: 3,
+  customers: 3,
+  "page-views": 6,
+  "stock-levels": 3,
+  invoices: 2,
+};
+
+const one = (...all) => all[Math.floor(Math.random() * all.length)];
+const upTo = (most) => 1 + Math.floor(Math.random() * most);
+let orders = 48_000;
+
+function order() {
+  const customer = { id: `c-${1000 + upTo(8999)}`, country: one("DE", "FR", "IT", "NL", "ES") };
+  const value = {
+    id: ++orders,
+    status: one("placed", "paid", "paid", "shipped"),
+    total: upTo(30_000) / 100,
+    customer,
+    card: { brand: one("visa", "mastercard"), number: "4111111111111111" },
+  };
+  const headers = [{ key: "source", value: one("web", "app") }];
+  return `${JSON.stringify({ key: customer.id, value: JSON.stringify(value), headers })}\n`;
+}
+
+async function work(cluster) {
+  for (const [topic, partitions] of Object.entries(TOPICS)) {
+    await cluster.run(`topic create ${topic} -p ${partitions}`);
+    if (topic !== "orders") await cluster.run(`perf produce ${topic} -k 500 -s 240 -n ${upTo(partitions ** 3 * 300)}`);
+  }
+  const writer = cluster.spawn("produce orders -i json");
+  cluster.spawn("perf produce page-views -r 240 -s 400 -k 500");
+  cluster.spawn("perf produce payments -r 25 -s 240 -k 500");
+  cluster.spawn("consume page-views payments -g analytics -X group.protocol=consumer");
+  let tick = 0;
+  const some = () => Array.from({ length: 40 + 25 * Math.sin(tick++ / 12) + upTo(10) }, order).join("");
+  setInterval(() => writer.stdin.write(some()), 1000).unref();
+}
+
+const settings = {
+  "console.masks": "orders:value.card.number",
+  "offsets.topic.num.partitions": 6,
+};
+const [cluster, browser] = await Promise.all([new Cluster().start({ count: 3, settings }), launch()]);
+try {
+  await work(cluster);
+  // A group that falls behind and catches up. Its lag is noted once somebody has looked at it.
+  for (const end = Date.now() + SECONDS * 1000; Date.now() < end; await sleep(20_000)) {
+    await cluster.run(`consume orders -g billing -f -t 2 -n ${300 + upTo(900)}`);
+    await fetch(`${cluster.origin}/api/group/history?name=billing`);
+  }
+  const page = await newPage(browser, cluster, { width: 1200, height: 750 });
+  const press = (name) => page.getByRole("button", { name, exact: true }).click();
+  mkdirSync(FOLDER, { recursive: true });
+  for (const [name, address, steps] of [
+    ["overview", "", () => page.locator("canvas").first().waitFor()],
+    ["topics", "topics", () => page.getByText(/\d\/s/).first().waitFor()],
+    [
+      "messages",
+      `topics/orders?language=cel&filter=${encodeURIComponent("value.total > 250 && value.customer.country == 'IT'")}`,
+      () => page.locator('[aria-rowindex="4"] .key').click(),
+    ],
+    ["group", "groups/billing", () => page.locator("canvas").waitFor()],
+    ["plan", "groups/billing", () => press("Reset offsets").then(() => press("Review"))],
+    ["cluster", "cluster", () => page.getByText("active controller").waitFor()],
+  ]) {
+    await page.goto(address);
+    await steps();
+    await page.mouse.move(0, 0);
+    for (const colorScheme of ["light", "dark"]) {
+      await page.emulateMedia({ colorScheme });
+      await sleep(1000);
+      await page.screenshot({ path: `${FOLDER}${name}-${colorScheme}.png` });
+    }
+  }
+} finally {
+  await Promise.all([browser.close(), cluster.stop()]);
+}
