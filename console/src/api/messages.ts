@@ -36,6 +36,10 @@ time: number | null,
  */
 until: number | null, key: string, text: string, cel: string, key_format: Format, value_format: Format, 
 /**
+ * Fields for the rows, as `value.items.0.sku,key.id,headers.trace-id`.
+ */
+columns: string, 
+/**
  * Leaves out the records of open and aborted transactions.
  */
 committed: boolean, 
@@ -60,7 +64,11 @@ limit: number | null,
  */
 csv: boolean, };
 
-export type Row = { partition: number, offset: number, timestamp: number, key: string | null, value: string | null, format: Format | null, size: number, headers: number, };
+export type Row = { partition: number, offset: number, timestamp: number, key: string | null, value: string | null, format: Format | null, size: number, headers: number, 
+/**
+ * One for each that was asked for; none where the record has no such field.
+ */
+columns: Array<string | null>, };
 
 export type Found = { rows: Array<Row>, scanned: number, matched: number, 
 /**

@@ -36,6 +36,7 @@ export interface Gets {
 export interface Posts {
   /** Of the rows that are in sight; a name that is gone is left out. */
   "/api/topics/figures": { body: V.Names; answer: V.TopicRow[] };
+  "/api/topics/uses": { body: V.Names; answer: V.TopicUse[] };
   "/api/groups/figures": { body: V.Names; answer: V.GroupRow[] };
   "/api/plan": { body: V.Change; answer: V.Plan };
   /** Takes the `change` of a plan. */

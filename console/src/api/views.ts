@@ -67,7 +67,11 @@ partitions?: Array<number>,
 /**
  * Filled in by the plan.
  */
-exact?: Emptying, } | { "kind": "delete_topics", topics: Array<string>,
+exact?: Emptying,
+/**
+ * Only the records before this offset.
+ */
+before?: number, } | { "kind": "delete_topics", topics: Array<string>,
 /**
  * Filled in by the plan: a topic that is made anew meanwhile stays.
  */
@@ -641,6 +645,19 @@ written: number | null,
  * Records a second; known from the console's second look on.
  */
 rate?: number, };
+
+/**
+ * Who reads a topic, and whether it is still written to.
+ */
+export type TopicUse = { topic: string,
+/**
+ * Each with its lag in this topic alone.
+ */
+groups: Array<GroupRow>,
+/**
+ * The largest timestamp of its records.
+ */
+latest_ms: number | null, };
 
 /**
  * What its coordinator knows of a transactional id.

@@ -70,6 +70,7 @@ pub(crate) fn router(settings: Settings, registry: Registry) -> Router {
         .route("/api/node", get(node))
         .route("/api/topics", get(topics))
         .route("/api/topics/figures", post(topic_figures))
+        .route("/api/topics/uses", post(topic_uses))
         .route("/api/topic", get(topic))
         .route("/api/topic/readers", get(readers))
         .route("/api/topic/history", get(topic_history))
@@ -211,6 +212,14 @@ async fn topic_figures(State(api): Shared, user: User, sent: Sent<Names>) -> Ans
             .and_then(|it| api.histories.note(&user, Kind::Topic, &row.topic, it));
     }
     shown(rows)
+}
+
+async fn topic_uses(State(api): Shared, user: User, sent: Sent<Names>) -> Answer {
+    let names = names(&sent.0)?;
+    shown(
+        api.look(&user, views::groups::uses(user.client(), &names).boxed())
+            .await?,
+    )
 }
 
 async fn topic(State(api): Shared, user: User, name: Name) -> Answer {

@@ -106,7 +106,7 @@ async fn read(reader: &mut Reader, window: &[Span], order: Order) -> Result<Opti
     let (began, counts) = (Instant::now(), (reader.scanned, reader.failed));
     let (mut rows, mut latest) = (Vec::new(), HashMap::new());
     reader.aim(window).await?;
-    while let Some(more) = reader.next_as(|record, _| record.row()).await? {
+    while let Some(more) = reader.next_as(reader.rows()).await? {
         for row in more {
             let time = latest.entry(row.partition).or_insert(row.timestamp);
             *time = row.timestamp.max(*time);

@@ -24,6 +24,8 @@ use super::types::{Order, Span, Wanted};
 
 /// The most partitions or places that are named.
 const NAMED: usize = 100_000;
+/// The most fields that a row has.
+const COLUMNS: usize = 8;
 
 /// The query of a GET or the JSON of a POST, with a mistake in it refused like any other.
 pub(crate) struct Asked<T>(pub(crate) T);
@@ -89,6 +91,20 @@ impl Wanted {
         Ok((reader, spans))
     }
 
+    fn columns(&self) -> Result<Arc<[String]>, Refusal> {
+        let paths = self.columns.split(',').map(str::trim).filter(|it| !it.is_empty());
+        let paths: Vec<&str> = paths.take(COLUMNS + 1).collect();
+        let is_path = |it: &&str| {
+            it.len() <= 500 && matches!(it.split_once('.'), Some(("key" | "value" | "headers", _)))
+        };
+        if paths.len() > COLUMNS || !paths.iter().all(is_path) {
+            return Err(Refusal::bad_request(format!(
+                "name up to {COLUMNS} columns, as `value.customer.name, key.id, headers.trace-id`"
+            )));
+        }
+        Ok(paths.into_iter().map(str::to_owned).collect())
+    }
+
     pub(super) async fn reader(
         &self,
         source: &Source,
@@ -108,6 +124,7 @@ impl Wanted {
             filter: Arc::new(Filter::new(&self.key, &self.text, &self.cel).await?),
         };
         let mut reader = source.reader(user, user.new_client(), topic, reading, wait)?;
+        reader.columns = self.columns()?;
         reader.scan.only = self.places()?;
         Ok(reader)
     }

@@ -16,7 +16,7 @@ use super::masks::Masks;
 use super::record::{Decoder, Record};
 use super::scan::Scan;
 use super::spans::Bound;
-use super::types::{Format, Span};
+use super::types::{Format, Row, Span};
 use crate::bounds::Queues;
 
 /// One turn of decoding ends after this time, or with so many bytes of text.
@@ -98,6 +98,7 @@ impl Source {
             scan: Scan::new(user, client, topic, reading.isolation, wait)?,
             decoding: self.decoding(user, reading.key_format, reading.value_format),
             filter: reading.filter,
+            columns: Arc::default(),
             fetched: VecDeque::new(),
             scanned: 0,
             failed: 0,
@@ -155,6 +156,8 @@ impl Decoding {
 /// Gives out the records of its spans: in order within each partition, in no order between them.
 pub struct Reader {
     pub(super) scan: Scan,
+    /// The fields that each row has beside its key and value.
+    pub(super) columns: Arc<[String]>,
     decoding: Decoding,
     filter: Arc<Filter>,
     fetched: VecDeque<ConsumerRecord>,
@@ -197,10 +200,16 @@ impl Reader {
         self.scan.aim(spans).await
     }
 
+    /// What makes rows of its records.
+    pub(super) fn rows(&self) -> impl Fn(Record, ConsumerRecord) -> Row + use<> {
+        let columns = self.columns.clone();
+        move |record, _| record.row(&columns)
+    }
+
     /// As [`Reader::next`], with each record made into something while it is aside.
     pub(super) async fn next_as<T: Send + 'static>(
         &mut self,
-        make: fn(Record, ConsumerRecord) -> T,
+        make: impl Fn(Record, ConsumerRecord) -> T + Send + 'static,
     ) -> Result<Option<Vec<T>>, Refusal> {
         if self.fetched.is_empty() {
             let Some(records) = self.scan.next().await? else {
@@ -215,7 +224,7 @@ impl Reader {
     pub(super) async fn poll_as<T: Send + 'static>(
         &mut self,
         timeout: Duration,
-        make: fn(Record, ConsumerRecord) -> T,
+        make: impl Fn(Record, ConsumerRecord) -> T + Send + 'static,
     ) -> Result<Vec<T>, Refusal> {
         if self.fetched.is_empty() {
             self.fetched = self.scan.poll(timeout).await?.into();
@@ -277,7 +286,7 @@ impl Reader {
 
     async fn turn<T: Send + 'static>(
         &mut self,
-        make: fn(Record, ConsumerRecord) -> T,
+        make: impl Fn(Record, ConsumerRecord) -> T + Send + 'static,
     ) -> Result<Vec<T>, Refusal> {
         if self.fetched.is_empty() {
             return Ok(Vec::new());

@@ -129,11 +129,8 @@ impl Record {
         self.headers.iter().map(size).sum()
     }
 
-    pub(super) fn row(&self) -> Row {
-        let preview = |part: &Part| match part.text.char_indices().nth(PREVIEW) {
-            Some((end, _)) => format!("{}…", &part.text[..end]),
-            None => part.text.clone(),
-        };
+    pub(super) fn row(&self, columns: &[String]) -> Row {
+        let preview = |part: &Part| beginning(&part.text);
         Row {
             partition: self.partition,
             offset: self.offset,
@@ -143,7 +140,37 @@ impl Record {
             format: self.value.as_ref().map(|it| it.format),
             size: self.value.as_ref().map_or(0, Part::size),
             headers: self.headers.len(),
+            columns: columns.iter().map(|it| self.field(it)).collect(),
         }
+    }
+
+    /// The beginning of a field of the key or value, or of the last header of a name.
+    fn field(&self, path: &str) -> Option<String> {
+        let (part, path) = match path.split_once('.')? {
+            ("key", path) => (&self.key, path),
+            ("value", path) => (&self.value, path),
+            (_, name) => {
+                let header = self.headers.iter().rfind(|it| it.name == name)?;
+                return Some(beginning(&header.value.as_ref()?.text));
+            }
+        };
+        let fields = part.as_ref()?.fields.as_ref()?;
+        let found = path.split('.').try_fold(fields, |within, name| match within {
+            Value::Array(items) => items.get(name.parse::<usize>().ok()?),
+            _ => within.get(name),
+        })?;
+        Some(
+            found
+                .as_str()
+                .map_or_else(|| beginning(&found.to_string()), beginning),
+        )
+    }
+}
+
+fn beginning(text: &str) -> String {
+    match text.char_indices().nth(PREVIEW) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
     }
 }
 

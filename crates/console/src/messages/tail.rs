@@ -71,9 +71,7 @@ async fn follow(mut reader: Reader, user: &User, events: &Events, mut ends: Vec<
         let beat = Instant::now() + BEAT;
         while found.rows.len() < ROWS && Instant::now() < beat {
             let wait = beat.saturating_duration_since(Instant::now());
-            found
-                .rows
-                .extend(reader.poll_as(wait, |record, _| record.row()).await?);
+            found.rows.extend(reader.poll_as(wait, reader.rows()).await?);
             // Records that come one by one are not fetched one by one.
             if reader.is_idle() {
                 sleep_until(beat.min(Instant::now() + BEAT / 10)).await;

@@ -88,6 +88,8 @@ exchanged! {
         pub(super) cel: String,
         pub(super) key_format: Format,
         pub(super) value_format: Format,
+        /// Fields for the rows, as `value.items.0.sku,key.id,headers.trace-id`.
+        pub(super) columns: String,
         /// Leaves out the records of open and aborted transactions.
         pub(super) committed: bool,
         /// From an earlier answer; takes the place of partitions, offset and times.
@@ -112,6 +114,8 @@ exchanged! {
         pub(super) format: Option<Format>,
         pub(super) size: usize,
         pub(super) headers: usize,
+        /// One for each that was asked for; none where the record has no such field.
+        pub(super) columns: Vec<Option<String>>,
     }
 
     /// Records that were found, and how far the search is.

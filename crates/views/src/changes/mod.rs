@@ -44,8 +44,11 @@ pub fn plan<'a>(client: &'a Client, change: &'a Change) -> BoxFuture<'a, Planned
         Change::CloneTopic { from, topic } => topics::plan_clone(client, from, topic).boxed(),
         Change::AddPartitions { topic, partitions } => topics::plan_grow(client, topic, *partitions).boxed(),
         Change::EmptyTopic {
-            topic, partitions, ..
-        } => topics::plan_empty(client, topic, partitions.as_deref()).boxed(),
+            topic,
+            partitions,
+            before,
+            ..
+        } => topics::plan_empty(client, topic, partitions.as_deref(), *before).boxed(),
         Change::DeleteTopics { topics, .. } => topics::plan_delete(client, topics).boxed(),
         Change::AlterSettings { owner, settings } => settings::plan(client, owner, settings).boxed(),
         Change::ResetOffsets { group, topics, to } => groups::plan_reset(client, group, topics, to).boxed(),

@@ -203,8 +203,8 @@ async fn compaction(
     });
     if policy.is_some() && emptied < topic.partitions.len() {
         return Err(refusal(format!(
-            "{} is compacted: it needs `delete` in its {POLICY} for the while, and retention would take records of the other \
-             partitions then; empty all of it",
+            "{} is compacted: it needs `delete` in its {POLICY} for the while, and retention would take its other \
+             records then; empty all of it",
             topic.name
         )));
     }
@@ -223,10 +223,10 @@ fn own_value(policy: &ConfigEntry) -> Option<String> {
         .filter(|_| policy.source == ConfigSource::Topic)
 }
 
-pub(super) async fn plan_empty(client: &Client, name: &str, only: Option<&[i32]>) -> Planned {
-    let topic = one(client, name).await?;
-    check_deletable(client, std::slice::from_ref(&topic)).await?;
-    let mut chosen = keys(&topic);
+/// The partitions that are named, or else all.
+fn chosen(topic: &TopicDescription, only: Option<&[i32]>) -> Result<Vec<TopicPartition>, ClientError> {
+    let name = &topic.name;
+    let mut chosen = keys(topic);
     if let Some(only) = only {
         let only = std::collections::BTreeSet::from_iter(only);
         chosen.retain(|it| only.contains(&it.partition));
@@ -237,7 +237,22 @@ pub(super) async fn plan_empty(client: &Client, name: &str, only: Option<&[i32]>
             )));
         }
     }
-    let bounds = partitions::bounds(client, &chosen).await?;
+    Ok(chosen)
+}
+
+pub(super) async fn plan_empty(
+    client: &Client,
+    name: &str,
+    only: Option<&[i32]>,
+    until: Option<i64>,
+) -> Planned {
+    let topic = one(client, name).await?;
+    check_deletable(client, std::slice::from_ref(&topic)).await?;
+    let chosen = chosen(&topic, only)?;
+    let mut bounds = partitions::bounds(client, &chosen).await?;
+    for (start, end) in bounds.values_mut() {
+        *end = until.map_or(*end, |it| it.max(*start).min(*end));
+    }
     if let Some(silent) = chosen.iter().find(|it| !bounds.contains_key(it)) {
         return Err(refusal(format!(
             "no leader of {silent} answers; try again when one does"
@@ -256,11 +271,17 @@ pub(super) async fn plan_empty(client: &Client, name: &str, only: Option<&[i32]>
         topic: name.to_owned(),
         partitions: only.map(<[i32]>::to_vec),
         exact,
+        before: until,
     };
-    let line = Line::new("records delete")
-        .names(&partitions::scopes(&chosen))
-        .flag("all");
-    let mut plan = Plan::new(format!("Empty topic {name}"), line.text(client), change);
+    let line = Line::new("records delete").names(&partitions::scopes(&chosen));
+    let (title, line) = match until {
+        Some(offset) => (
+            format!("Delete records of {name}"),
+            line.option("before", &offset.to_string()),
+        ),
+        None => (format!("Empty topic {name}"), line.flag("all")),
+    };
+    let mut plan = Plan::new(title, line.text(client), change);
     plan.is_destructive = true;
     for (partition, (start, end)) in &bounds {
         plan.step(
@@ -269,7 +290,9 @@ pub(super) async fn plan_empty(client: &Client, name: &str, only: Option<&[i32]>
             Some(format!("begins at offset {end}")),
         );
     }
-    if let Some(policy) = compaction(client, &topic, chosen.len()).await? {
+    // Records that stay would be open to retention for the while.
+    let emptied = if until.is_some() { 0 } else { chosen.len() };
+    if let Some(policy) = compaction(client, &topic, emptied).await? {
         client
             .alter_configs(
                 &ConfigResource::Topic(name.to_owned()),

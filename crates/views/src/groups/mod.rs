@@ -10,7 +10,7 @@ use client::{Client, ClientError, CommittedOffset, GroupDescription, GroupMember
 use model::TopicPartition;
 
 use crate::asking::{in_time, kept, texts};
-use crate::{Group, GroupPartition, GroupRow, Member, Readers, partitions, topics};
+use crate::{Group, GroupPartition, GroupRow, Member, Readers, TopicUse, partitions, topics};
 use share::Keeping;
 
 /// Groups that one request asks about.
@@ -100,44 +100,79 @@ async fn with_members(
 pub async fn readers(client: &Client, topic: &str) -> Result<Readers, ClientError> {
     let all = topics::keys(&topics::one(client, topic).await?);
     let mut left_out = Vec::new();
-    let groups = in_time(reading(client, topic, &all)).await;
+    let groups = in_time(reading(client, &all)).await;
+    let groups = groups.map(|it| it.into_values().flatten().collect());
     Ok(Readers {
         groups: kept(&mut left_out, "groups", groups).unwrap_or_default(),
         left_out,
     })
 }
 
-async fn reading(client: &Client, topic: &str, all: &[TopicPartition]) -> Result<Vec<GroupRow>, ClientError> {
-    let bounds = partitions::bounds(client, all).await?;
-    let mut rows = Vec::new();
+/// Of those topics that are there: who reads them, and when they were last written to.
+pub async fn uses(client: &Client, names: &[String]) -> Result<Vec<TopicUse>, ClientError> {
+    let described = topics::still_there(client, names).await?;
+    let all: Vec<TopicPartition> = described.iter().flat_map(topics::keys).collect();
+    let mut groups = in_time(reading(client, &all)).await?;
+    let latest = in_time(partitions::offsets(client, &all, OffsetSpec::MaxTimestamp)).await;
+    let latest = latest.unwrap_or_default();
+    let uses = described.iter().map(|topic| {
+        let keys = topics::keys(topic);
+        let times = keys
+            .iter()
+            .filter_map(|it| Some(latest.get(it)?.as_ref().ok()?.timestamp));
+        TopicUse {
+            topic: topic.name.clone(),
+            groups: groups.remove(&topic.name).unwrap_or_default(),
+            latest_ms: times.max().filter(|it| *it >= 0),
+        }
+    });
+    Ok(uses.collect())
+}
+
+/// By topic, the groups that read those partitions.
+async fn reading(
+    client: &Client,
+    all: &[TopicPartition],
+) -> Result<BTreeMap<String, Vec<GroupRow>>, ClientError> {
+    let mut bounds: BTreeMap<&str, Vec<_>> = all.iter().map(|it| (&*it.topic, Vec::new())).collect();
+    for (partition, bound) in partitions::bounds(client, all).await? {
+        if let Some(of_topic) = bounds.get_mut(&*partition.topic) {
+            of_topic.push((partition, bound));
+        }
+    }
+    let mut rows: BTreeMap<String, Vec<GroupRow>> = BTreeMap::new();
     for groups in client.list_groups(&[], &[]).await?.chunks(AT_ONCE) {
         let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
         let committed = client.committed_offsets_of(&ids).await?;
         let described = with_members(client, groups).await?;
         for group in groups {
-            let lag = if group.group_type == "share" {
-                let mut offsets = client.share_offsets(&group.id).await.unwrap_or_default();
-                offsets.retain(|it, _| &*it.topic == topic);
-                (!offsets.is_empty()).then(|| share::lag(&offsets))
-            } else {
-                let offsets = committed
-                    .get(&group.id)
-                    .filter(|all| all.keys().any(|it| &*it.topic == topic));
-                offsets.map(|offsets| {
-                    let lags = bounds.iter().map(|(it, (start, end))| {
-                        end.saturating_sub(offsets.get(it).map_or(*start, |it| it.offset))
-                    });
-                    lags.reduce(i64::saturating_add)
-                })
+            let shared = match group.group_type.as_str() {
+                "share" => client.share_offsets(&group.id).await.ok(),
+                _ => None,
             };
+            let offsets = committed.get(&group.id);
             let members = described.get(&group.id).into_iter().flat_map(|it| &it.members);
-            let is_assigned = members
+            let read = members
                 .flat_map(|it| &it.assignment.partitions)
-                .any(|it| &*it.topic == topic);
-            if lag.is_some() || is_assigned {
+                .chain(offsets.iter().flat_map(|it| it.keys()))
+                .chain(shared.iter().flat_map(|it| it.keys()));
+            let read: BTreeSet<&str> = read.map(|it| &*it.topic).collect();
+            for (topic, bounds) in read.into_iter().filter_map(|it| Some((it, bounds.get(it)?))) {
+                let lag = if let Some(mut shared) = shared.clone() {
+                    shared.retain(|it, _| &*it.topic == topic);
+                    share::lag(&shared)
+                } else {
+                    let offsets = offsets.filter(|all| all.keys().any(|it| &*it.topic == topic));
+                    offsets.and_then(|offsets| {
+                        let lags = bounds.iter().map(|(it, (start, end))| {
+                            end.saturating_sub(offsets.get(it).map_or(*start, |it| it.offset))
+                        });
+                        lags.reduce(i64::saturating_add)
+                    })
+                };
                 let row = row(group);
-                rows.push(GroupRow {
-                    lag: lag.flatten(),
+                rows.entry(topic.to_owned()).or_default().push(GroupRow {
+                    lag,
                     members: members_of(&described, &row),
                     ..row
                 });

@@ -45,6 +45,10 @@ pub enum Change {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[cfg_attr(test, ts(optional))]
         exact: Option<Emptying>,
+        /// Only the records before this offset.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[cfg_attr(test, ts(optional))]
+        before: Option<i64>,
     },
     DeleteTopics {
         topics: Vec<String>,

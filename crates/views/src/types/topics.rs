@@ -130,6 +130,17 @@ pub struct Readers {
     pub left_out: Vec<LeftOut>,
 }
 
+/// Who reads a topic, and whether it is still written to.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(ts_rs::TS))]
+pub struct TopicUse {
+    pub topic: String,
+    /// Each with its lag in this topic alone.
+    pub groups: Vec<GroupRow>,
+    /// The largest timestamp of its records.
+    pub latest_ms: Option<i64>,
+}
+
 /// What has settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]

@@ -29,6 +29,7 @@ fn the_front_end_has_the_same_types() {
         TopicRow,
         TopicPage,
         Readers,
+        TopicUse,
         Setting,
         Group,
         Transactions,

@@ -256,3 +256,27 @@ async fn schemas_are_changed_by_plans_alone() {
     .await;
     seen(&served, "/api/registry/subjects?deleted=true", "", json!([])).await;
 }
+
+#[tokio::test]
+async fn records_are_deleted_before_an_offset() {
+    let (_nodes, served, client) = open(1);
+    create(&served, "t", json!({ "partitions": 1 })).await;
+    write(&client, "t", 5).await;
+    let deleting = plan(
+        &served,
+        json!({ "kind": "empty_topic", "topic": "t", "partitions": [0], "before": 3 }),
+    )
+    .await;
+    assert!(
+        deleting["command"].as_str().unwrap().contains("--before 3"),
+        "{deleting}"
+    );
+    apply(&served, &deleting).await;
+    seen(
+        &served,
+        "/api/topic?name=t",
+        "/topic/partitions/0/start",
+        json!(3),
+    )
+    .await;
+}

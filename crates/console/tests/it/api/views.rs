@@ -220,3 +220,26 @@ async fn a_move_is_shown_with_its_throttle_and_how_far_the_new_copy_is_and_can_b
     )
     .await;
 }
+
+#[tokio::test]
+async fn the_list_of_topics_tells_who_reads_each_and_when_it_was_written() {
+    let (_nodes, served, client) = open(1);
+    create(&served, "t", json!({ "partitions": 1 })).await;
+    write(&client, "t", 5).await;
+    change(
+        &served,
+        reset("g", "t:0", json!({ "kind": "offset", "offset": 2 })),
+    )
+    .await;
+    create(&served, "unread", json!({})).await;
+    let names = json!({ "names": ["t", "gone", "unread"] });
+    let uses = until(&served, "/api/topics/uses", names, |it| it[1].is_object()).await;
+    assert!(
+        uses[0]["groups"][0]["lag"] == 3 && uses[0]["latest_ms"].is_number(),
+        "{uses}"
+    );
+    assert_eq!(
+        uses[1],
+        json!({ "topic": "unread", "groups": [], "latest_ms": null })
+    );
+}

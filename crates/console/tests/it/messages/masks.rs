@@ -148,3 +148,15 @@ async fn what_is_masked_is_copied_only_under_the_same_masks_and_stars_are_never_
     let plan = scene.ask("dead/copy/plan", json!({})).await;
     assert_eq!(plan["targets"], json!([{"topic": "pay", "records": 2}]));
 }
+
+#[tokio::test]
+async fn columns_have_fields_and_headers_as_they_are_shown() {
+    let scene = payments().await;
+    let asked = "pay?order=oldest&columns=value.sum,value.card.number,headers.Authorization,value.card.cvc";
+    let found = scene.ask(asked, Value::Null).await;
+    assert_eq!(
+        found["rows"][0]["columns"],
+        json!(["9007199254740993", STARS, STARS, null])
+    );
+    assert_eq!(found["rows"][4]["columns"], json!([null, null, null, null]));
+}
