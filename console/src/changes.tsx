@@ -1,29 +1,43 @@
 // The one way in which a page changes the cluster: it proposes a change, whose plan is shown and then applied.
 import { type ReactNode, useRef, useState, useSyncExternalStore } from "react";
 import type { Change, OffsetMove, Plan, Step } from "./api/views";
-import { plural, words } from "./format";
-import { ALWAYS_RENDERED, type Column, Dialog, PlanDialog, type Shown, Table, numbers, useKey } from "./ui";
+import { count, plural, words } from "./format";
+import { reasons } from "./pages/registry";
+import {
+  ALWAYS_RENDERED,
+  type Brief,
+  BriefPlan,
+  type Column,
+  Dialog,
+  PlanDialog,
+  type Shown,
+  Table,
+  numbers,
+  useKey,
+} from "./ui";
 import { ask } from "./views";
 
 interface Proposal {
   title: string;
-  change: Change;
+  /** Several are changes to a topic each. */
+  change: Change | Change[];
   onDone?: () => void;
 }
 
 let proposed: Proposal | undefined;
-let changed = () => {};
+const listeners = new Set<() => void>();
 
 function show(proposal?: Proposal) {
   proposed = proposal;
-  changed();
+  for (const listener of listeners) listener();
 }
 
-export const propose = (title: string, change: Change, onDone?: () => void) => show({ title, change, onDone });
+export const propose = (title: string, change: Proposal["change"], onDone?: () => void) =>
+  show({ title, change, onDone });
 
 function subscribe(listener: () => void) {
-  changed = listener;
-  return () => {};
+  listeners.add(listener);
+  return () => void listeners.delete(listener);
 }
 
 export function Proposals() {
@@ -31,20 +45,52 @@ export function Proposals() {
   return proposal && <Proposed {...proposal} />;
 }
 
+/** A plan comes back without secrets, and has nothing to make exact in the changes that hold some. */
+async function planned(change: Change): Promise<Plan> {
+  const plan = await ask("/api/plan", change).catch((error: Error) => {
+    // The registry's reasons come in its own notation.
+    const [head, ...told] = error.message.split(/[:;] (?=\{(?:errorType|oldSchema|validateFields))/);
+    throw change.kind === "register_schema" && told.length
+      ? new Error([`${head}:`, ...reasons(told)].join("\n"))
+      : error;
+  });
+  return change.kind === "set_user" || change.kind === "alter_settings" ? { ...plan, change } : plan;
+}
+
+/** One after the other, until one fails. */
+async function applied(plans: Plan[]): Promise<string> {
+  const done: string[] = [];
+  for (const { change } of plans) {
+    const { message, failures } = await ask("/api/apply", change).catch((error: Error) => {
+      throw done.length ? new Error([...done, error.message].join("\n")) : error;
+    });
+    done.push(message);
+    if (failures.length) throw new Error([...done, ...failures].join("\n"));
+  }
+  return done.length > 3 ? `${plural(done.length, "change")} made` : done.join("; ");
+}
+
 function Proposed({ title, change, onDone }: Proposal) {
-  const exact = useRef(change);
+  const plans = useRef<Plan[]>([]);
   const plan = async () => {
-    const plan = await ask("/api/plan", change);
-    // A plan comes back without secrets, and has nothing to make exact in the changes that hold some.
-    if (change.kind !== "set_user" && change.kind !== "alter_settings") exact.current = plan.change;
-    return shown(plan);
+    plans.current = [];
+    for (const each of [change].flat()) plans.current.push(await planned(each));
+    return shown(plans.current);
   };
-  const apply = async () => {
-    const { message, failures } = await ask("/api/apply", exact.current);
-    if (failures.length) throw new Error([message, ...failures].join("\n"));
-    return message;
-  };
+  const apply = () => applied(plans.current);
   return <PlanDialog title={title} plan={plan} apply={apply} onDone={onDone} onClose={() => show()} />;
+}
+
+async function brief(change: Change): Promise<Brief> {
+  const plan = await planned(change);
+  const steps = [
+    ...plan.steps.map(
+      ({ what, before, after }) => `${what}: ${before == null ? "" : `${before} → `}${after ?? "gone"}`,
+    ),
+    ...plan.offsets.map((it) => `${it.topic}-${it.partition}: ${count(it.before)} → ${count(it.offset)}`),
+  ];
+  const told = steps.length > 20 ? [...steps.slice(0, 20), "…"] : steps;
+  return { ...shown([plan]), steps: [plan.title, told.join(" · ")], apply: () => applied([plan]) };
 }
 
 const STEPS: Column<Step>[] = [
@@ -61,7 +107,8 @@ const OFFSETS: Column<OffsetMove>[] = [
   numbers("Lag after", (move) => move.lag),
 ];
 
-function shown({ title, steps, offsets, warnings, command, is_destructive, change }: Plan): Shown {
+function shown(plans: Plan[]): Shown {
+  const [steps, offsets] = [plans.flatMap((plan) => plan.steps), plans.flatMap((plan) => plan.offsets)];
   const detail = (
     <>
       {steps.length > 0 && (
@@ -74,7 +121,14 @@ function shown({ title, steps, offsets, warnings, command, is_destructive, chang
       )}
     </>
   );
-  return { steps: [title], warnings, command, detail, confirm: is_destructive ? nameToType(change) : null };
+  const final = plans.find((plan) => plan.is_destructive);
+  return {
+    steps: plans.map((plan) => plan.title),
+    warnings: plans.flatMap((plan) => plan.warnings),
+    command: plans.map((plan) => plan.command).join("\n"),
+    detail,
+    confirm: final && (plans.length > 1 ? plural(plans.length, "topic") : nameToType(final.change)),
+  };
 }
 
 function nameToType(change: Change): string {
@@ -107,6 +161,7 @@ interface FormProps extends Closes {
 
 /** The fields of a change. They stay behind its plan, so that cancelling that leads back to them. */
 export function ChangeForm({ title, change, onClose, onDone, wide, children }: FormProps) {
+  const isReviewed = useSyncExternalStore(subscribe, () => !!proposed);
   const done = () => {
     onClose();
     onDone?.();
@@ -128,6 +183,9 @@ export function ChangeForm({ title, change, onClose, onDone, wide, children }: F
       onClose={onClose}
       onSubmit={() => change && propose(title, change, done)}
       actions={actions}
+      beneath={
+        !isReviewed && <BriefPlan fields={change && JSON.stringify(change)} plan={() => brief(change!)} onDone={done} />
+      }
     >
       {children}
     </Dialog>
@@ -163,10 +221,22 @@ export function Proposes({
   change,
   onDone,
   danger,
-}: Partial<Proposal> & { label: string; change: Change; danger?: boolean }) {
+}: Partial<Proposal> & { label: string; change: Proposal["change"]; danger?: boolean }) {
   return (
     <button className={danger ? "danger" : undefined} onClick={() => propose(title, change, onDone)}>
       {label}
+    </button>
+  );
+}
+
+/** The button at the end of a list's row that deletes it. */
+export function Deletes({ name, change }: { name: string; change: Change }) {
+  const title = `Delete ${name}`;
+  return (
+    <button className="quiet" aria-label={title} title={title} onClick={() => propose(title, change)}>
+      <svg className="icon" viewBox="0 0 16 16" aria-hidden>
+        <path d="M2.5 4h11M6 4V2.5h4V4M4 4l.6 9.5h6.8L12 4" />
+      </svg>
     </button>
   );
 }

@@ -1,6 +1,6 @@
-// What is asked for: where to begin, which partitions, the filter, the formats. Texts count from Enter or Search on.
+// What is asked for: where to begin, which partitions, the filter, the formats. Fields count from Enter or Search on.
 import { useEffect, useRef, useState } from "react";
-import { createPortal } from "react-dom";
+import { createPortal, flushSync } from "react-dom";
 import { preciseTime } from "../format";
 import { Checkbox, Dialog, Select, TextField, useKey } from "../ui";
 import { type Change, FORMATS, useSaved, type View } from "./view";
@@ -22,19 +22,37 @@ const EXAMPLES = [
   "timestamp > now - duration('15m') && partition == 0 && offset % 2 == 0",
 ];
 
+/** What begins as a condition on a message is taken for one. */
+const LIKE_CEL =
+  /^[\s!(]*(has\(|(key|value|headers)[.[].*([=<>(]| in )|(key|value|timestamp|partition|offset) *([=!]=|[<>]))/;
+
 const local = (ms: string) => (ms ? preciseTime(Number(ms)).slice(0, 19).replace(" ", "T") : "");
 const millis = (text: string) => (Date.parse(text) >= 0 ? String(Date.parse(text)) : "");
 
 export function Controls({ view, change, onSearch }: { view: View; change: Change; onSearch: () => void }) {
   const [typed, setTyped] = useState<Partial<View>>({});
   const [more, setMore] = useState(Boolean(view.key_format || view.value_format || view.committed || view.until));
+  const [isChosen, setChosen] = useState(false);
   const shown = { ...view, ...typed };
   const input = useRef<HTMLInputElement>(null);
   const applied = JSON.stringify({ ...view, at: "" });
   useEffect(() => setTyped({}), [applied]);
   useKey("/", () => input.current?.select());
   const type = (name: keyof View) => (text: string) => setTyped({ ...typed, [name]: text });
+  const typeFilter = (filter: string) => {
+    // Once a kind was chosen by hand, it stays.
+    const language = isChosen || !filter ? shown.language : LIKE_CEL.test(filter) ? "cel" : view.language;
+    setTyped({ ...typed, filter, language });
+  };
   const choose = (changes: Partial<View>) => change({ ...typed, ...changes });
+  // A text, a time and an offset count as they are typed; half a condition, or half of another field, would only be refused.
+  useEffect(() => {
+    const isWhole = ([name, text]: [string, string]) =>
+      name === "offset" || name === "time" ? /^\d{1,16}$/.test(text) : name === "language" ? !text : name === "filter";
+    if (!Object.keys(typed).length || !Object.entries(typed).every(isWhole)) return;
+    const timer = setTimeout(() => flushSync(() => change(typed)), 600);
+    return () => clearTimeout(timer);
+  }, [typed]);
   const by = view.offset ? "offset" : view.time ? "time" : "";
   const begin = (way: string) =>
     choose({
@@ -68,7 +86,7 @@ export function Controls({ view, change, onSearch }: { view: View; change: Chang
         <select
           aria-label="Kind of filter"
           value={shown.language}
-          onChange={(event) => type("language")(event.target.value)}
+          onChange={(event) => (setChosen(true), type("language")(event.target.value))}
         >
           <option value="">Text</option>
           <option value="cel">CEL</option>
@@ -77,10 +95,14 @@ export function Controls({ view, change, onSearch }: { view: View; change: Chang
           ref={input}
           className={isCel ? "grow mono" : "grow"}
           aria-label="Filter"
-          placeholder={isCel ? "value.total > 100 && key.startsWith('a')" : "Text in key, value or headers"}
+          placeholder={
+            isCel
+              ? "value.total > 100 && key.startsWith('a')"
+              : "Text in key, value or headers, or a condition such as value.total > 100"
+          }
           spellCheck={false}
           value={shown.filter}
-          onChange={(event) => type("filter")(event.target.value)}
+          onChange={(event) => typeFilter(event.target.value)}
           onKeyDown={(event) => event.key === "Escape" && event.currentTarget.blur()}
         />
         <button type="submit">Search</button>
@@ -119,6 +141,13 @@ export function Controls({ view, change, onSearch }: { view: View; change: Chang
           onChange={type("partitions")}
         />
         <TextField label="Key" size={14} placeholder="any" value={shown.key} onChange={type("key")} />
+        <TextField
+          label="Columns"
+          size={24}
+          placeholder="value.total, headers.trace-id"
+          value={shown.columns}
+          onChange={type("columns")}
+        />
         <button type="button" className="quiet" aria-expanded={more} onClick={() => setMore(!more)}>
           More options
         </button>

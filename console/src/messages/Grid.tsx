@@ -1,6 +1,16 @@
 // The table of messages. Only the rows in view exist. A browser's elements end at some millions of pixels, so the place
 // in the table is kept here, in rows, and the scroll bar stands for it in proportion.
-import { memo, type MouseEvent, useEffect, useEffectEvent, useId, useLayoutEffect, useRef, useState } from "react";
+import {
+  type CSSProperties,
+  memo,
+  type MouseEvent,
+  useEffect,
+  useEffectEvent,
+  useId,
+  useLayoutEffect,
+  useRef,
+  useState,
+} from "react";
 import type { Row } from "../api/messages";
 import { bytes, preciseTime } from "../format";
 import { useKey } from "../ui";
@@ -9,13 +19,19 @@ import { placeOf } from "./view";
 
 const ROW = 28;
 const TALLEST = 8_000_000;
-const COLUMNS = ["Time", "Partition", "Offset", "Key", "Value", "Size"];
+
+export type Act = "produce" | "tombstone";
 
 interface Props {
   feed: Feed;
+  /** The fields that stand between key and value. */
+  columns: string[];
   /** The place of the message that is open. */
   open: string;
   onOpen: (place: string) => void;
+  /** Of the buttons that a row has under the pointer. The open message has the same for the keyboard. */
+  onAct: (act: Act, place: string) => void;
+  isCompacted: boolean;
   selected: ReadonlySet<string>;
   onSelect: (places: string[], on: boolean) => void;
 }
@@ -67,7 +83,7 @@ function useScrolling(feed: Feed) {
   return { ref, top, setTop, fit, height, way, onScroll };
 }
 
-export function Grid({ feed, open, onOpen, selected, onSelect }: Props) {
+export function Grid({ feed, columns, open, onOpen, onAct, isCompacted, selected, onSelect }: Props) {
   const { ref, top, setTop, fit, height, way, onScroll } = useScrolling(feed);
   const [active, setActive] = useState(-1);
   const id = useId();
@@ -114,7 +130,9 @@ export function Grid({ feed, open, onOpen, selected, onSelect }: Props) {
     const index = Number(target.closest("[role=row]")?.getAttribute("aria-rowindex")) - 2;
     if (index < 0) return;
     feed.hold();
-    if (target.closest(".pick")) toggle(index, event.shiftKey && active >= 0 ? active : index);
+    const [act, row] = [target.closest("button")?.value as Act | undefined, feed.row(index)];
+    if (act && row) onAct(act, placeOf(row));
+    else if (target.closest(".pick")) toggle(index, event.shiftKey && active >= 0 ? active : index);
     else show(index);
     setActive(index);
   };
@@ -122,12 +140,23 @@ export function Grid({ feed, open, onOpen, selected, onSelect }: Props) {
     const [index, row] = [first + n, feed.row(first + n)];
     const place = row ? placeOf(row) : "none";
     const marks = `${index === active ? " active" : ""}${place === open ? " open" : ""}`;
-    return <Line key={index} id={id + index} index={index} row={row} marks={marks} isSelected={selected.has(place)} />;
+    return (
+      <Line
+        key={index}
+        id={id + index}
+        index={index}
+        row={row}
+        marks={marks}
+        isSelected={selected.has(place)}
+        isCompacted={isCompacted}
+      />
+    );
   });
   return (
     <div
       ref={ref}
       className="grid"
+      style={{ "--fields": columns.length + 1, "--value": `${Math.max(1, 4 - columns.length)}fr` } as CSSProperties}
       role="grid"
       aria-label="Messages"
       aria-rowcount={feed.length + 1}
@@ -148,11 +177,13 @@ export function Grid({ feed, open, onOpen, selected, onSelect }: Props) {
             <div role="columnheader">
               <span className="unseen">Selected</span>
             </div>
-            {COLUMNS.map((name) => (
-              <div key={name} role="columnheader" className={name.toLowerCase()}>
-                {name}
+            {["Time", "Partition", "Offset", "Key"].map(title)}
+            {columns.map((path, n) => (
+              <div key={n} role="columnheader" title={path}>
+                {path.replace(/^value\./, "")}
               </div>
             ))}
+            {["Value", "Size"].map(title)}
           </div>
           <div style={{ transform: `translateY(${Math.round((first - top) * ROW)}px)` }}>{lines}</div>
         </div>
@@ -161,15 +192,30 @@ export function Grid({ feed, open, onOpen, selected, onSelect }: Props) {
   );
 }
 
+const title = (name: string) => (
+  <div key={name} role="columnheader" className={name.toLowerCase()}>
+    {name}
+  </div>
+);
+
+const act = (act: Act, label: string, outline: string) => (
+  <button type="button" className="quiet" tabIndex={-1} value={act} aria-label={label} title={label}>
+    <svg className="icon" viewBox="0 0 16 16" aria-hidden>
+      <path d={outline} />
+    </svg>
+  </button>
+);
+
 interface LineProps {
   id: string;
   index: number;
   row: Row | undefined;
   marks: string;
   isSelected: boolean;
+  isCompacted: boolean;
 }
 
-const Line = memo(function Line({ id, index, row, marks, isSelected }: LineProps) {
+const Line = memo(function Line({ id, index, row, marks, isSelected, isCompacted }: LineProps) {
   const cell = (name: string, text: string | number | null) => (
     <div role="gridcell" className={text === null ? `${name} null` : name}>
       {text ?? "null"}
@@ -186,8 +232,19 @@ const Line = memo(function Line({ id, index, row, marks, isSelected }: LineProps
           {cell("partition", row.partition)}
           {cell("offset", row.offset)}
           {cell("key", row.key)}
+          {row.columns?.map((text, n) => (
+            <div key={n} role="gridcell">
+              {text}
+            </div>
+          ))}
           {cell("value", row.value)}
-          {cell("size", bytes(row.size))}
+          <div role="gridcell" className="size">
+            <span>{bytes(row.size)}</span>
+            {act("produce", "Edit and resend this message", "M2.5 13.5l.7-3L11 2.7 13.3 5l-7.8 7.8z")}
+            {isCompacted &&
+              row.key !== null &&
+              act("tombstone", "Delete the key of this message", "M4 4l8 8M12 4l-8 8")}
+          </div>
         </>
       ) : (
         cell("awaited", "…")

@@ -4,6 +4,8 @@ import { memo, useMemo, useState } from "react";
 import { Link } from "wouter";
 import { get, path, query } from "../api";
 import type { Detail, Shown } from "../api/messages";
+import type { Change as Planned } from "../api/views";
+import { propose } from "../changes";
 import { bytes, preciseTime } from "../format";
 import { Badge, CopyButton, Facts, Loaded, Notice, useSettled } from "../ui";
 import { coloured, dump, isJson } from "./text";
@@ -17,9 +19,13 @@ interface Props {
   change: Change;
   onAgain: (place: string) => void;
   onEdit: (detail: Detail) => void;
+  /** Of a compacted topic. */
+  onTombstone?: (detail: Detail) => void;
+  onDeleted: () => void;
 }
 
-export const Pane = memo(function Pane({ topic, place, keyFormat, valueFormat, change, onAgain, onEdit }: Props) {
+export const Pane = memo(function Pane(props: Props) {
+  const { topic, place, keyFormat, valueFormat, change, onAgain, onEdit } = props;
   // A key that is held down passes many messages.
   const [partition = "", offset = ""] = useSettled(place, 60).split(":");
   const at = messagesOf(topic) + path`/at/${partition}/${offset}`;
@@ -80,6 +86,7 @@ export const Pane = memo(function Pane({ topic, place, keyFormat, valueFormat, c
                   ))}
                 </dl>
               )}
+              <Deleting {...props} detail={detail} />
             </>
           );
         }}
@@ -87,6 +94,30 @@ export const Pane = memo(function Pane({ topic, place, keyFormat, valueFormat, c
     </section>
   );
 });
+
+function Deleting({ topic, detail, onTombstone, onDeleted }: Props & { detail: Detail }) {
+  const { partition, offset, key } = detail;
+  const change: Planned = { kind: "empty_topic", topic, partitions: [partition], before: offset + 1 };
+  return (
+    <div className="row">
+      {onTombstone ? (
+        key && (
+          <button type="button" className="small danger" onClick={() => onTombstone(detail)}>
+            Delete this key
+          </button>
+        )
+      ) : (
+        <button
+          type="button"
+          className="small danger"
+          onClick={() => propose(`Delete ${topic}-${partition} up to offset ${offset}`, change, onDeleted)}
+        >
+          Delete this and all before it
+        </button>
+      )}
+    </div>
+  );
+}
 
 export const hasFields = (part: Shown) => !part.cut && !["text", "hex", "integer"].includes(part.format);
 

@@ -1,9 +1,11 @@
 // Writing messages: one, one a line, or an export again; or one that is there, edited. A plan comes before each.
-import { useId, useState } from "react";
-import { post, useGet } from "../api";
+import { useEffect, useId, useState } from "react";
+import { get, post, useGet } from "../api";
 import type { Account, Detail, Draft, DraftHeader, Encoding, Input, Shown, WritePlan } from "../api/messages";
 import { bytes, count, plural, sum } from "../format";
-import { Dialog, Field, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
+import { type Version, versionPath } from "../pages/registry";
+import { BriefPlan, Checkbox, Dialog, Field, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
+import { example } from "./example";
 import { hasFields } from "./Pane";
 import { packed, pretty } from "./text";
 import { messagesOf } from "./view";
@@ -85,7 +87,40 @@ interface Props {
   onDone: () => void;
 }
 
-export function Produce({ topic, original, onClose, onDone }: Props) {
+/** A null value with the key of a message, in its partition. */
+export function Tombstone({ topic, original, onClose, onDone }: Props & { original: Detail }) {
+  const { partition, offset, key } = original;
+  const records: Draft[] = [{ key: input("same"), value: input("null"), headers: [], partition }];
+  const production = { records, original: { topic, partition, offset } };
+  const plan = async () => ({
+    steps: [`Write a null value for the key ${key?.text.slice(0, 200)} to ${topic}-${partition}.`],
+    warnings: ["Readers take the key as deleted. Its earlier values go when the topic is next compacted."],
+    command: (await post<WritePlan>(`${messagesOf(topic)}/produce/plan`, production)).command,
+  });
+  const apply = async () => accounted(await post<Account>(`${messagesOf(topic)}/produce`, production));
+  return <PlanDialog title="Delete this key" verb="Produce" {...{ plan, apply, onClose, onDone }} />;
+}
+
+/** Where the topic has subjects, a new message is written by them, and begins as an example of theirs. */
+function useSchemas(topic: string | null, setDraft: (change: (draft: Draft) => Draft) => void) {
+  useEffect(() => {
+    if (topic === null) return;
+    for (const part of ["key", "value"] as const) {
+      const subject = `${topic}-${part}`;
+      const isUntouched = (it: Input) => it.encoding === "text" && !it.text;
+      get<string[]>(`${messagesOf(topic)}/subjects`)
+        .then((all) => (all.includes(subject) ? get<Version>(versionPath(subject, "latest")) : null))
+        .then((latest) => {
+          if (!latest) return;
+          const begun = { ...input("schema", pretty(example(latest))), subject };
+          setDraft((draft) => (isUntouched(draft[part]) ? { ...draft, [part]: begun } : draft));
+        })
+        .catch(() => {});
+    }
+  }, [topic]);
+}
+
+export function Produce({ topic, original, onClose, onDone, onWritten }: Props & { onWritten: () => void }) {
   const [first] = useState<Draft>(() => ({
     key: original ? editable(original.key) : input("text"),
     value: original ? editable(original.value) : input("text"),
@@ -96,6 +131,9 @@ export function Produce({ topic, original, onClose, onDone }: Props) {
   const [target, setTarget] = useState(topic);
   const [amount, setAmount] = useState<(typeof AMOUNTS)[number][0]>("one");
   const [isPlanning, setPlanning] = useState(false);
+  const [stays, setStays] = useState(false);
+  useSchemas(original ? null : topic, setDraft);
+  const done = stays ? onWritten : onDone;
   const production = () => {
     // What was not touched keeps its bytes; what was laid out for editing is packed again.
     const sent = (now: Input, was: Input) =>
@@ -143,9 +181,17 @@ export function Produce({ topic, original, onClose, onDone }: Props) {
   // The partition of the original is that of its key in its topic.
   const anew = draft.partition === first.partition ? { partition: null } : {};
   const actions = (
-    <button type="submit" className="primary">
-      Review
-    </button>
+    <>
+      <Checkbox label="Keep open for the next" value={stays} onChange={setStays} />
+      <button type="submit" className="primary">
+        Review
+      </button>
+    </>
+  );
+  const isBegun = original || draft.value.text || draft.value.encoding === "null";
+  const fields = isBegun ? JSON.stringify([draft, target, amount]) : null;
+  const beneath = !isPlanning && (
+    <BriefPlan verb="Produce" fields={fields} plan={async () => ({ ...(await plan()), apply })} onDone={done} />
   );
   return (
     <>
@@ -155,6 +201,7 @@ export function Produce({ topic, original, onClose, onDone }: Props) {
         onClose={onClose}
         onSubmit={() => setPlanning(true)}
         actions={actions}
+        beneath={beneath}
       >
         {(original?.key?.masked || original?.value?.masked) && (
           <Notice>Stars that are left where they are stand for what was there: that is written, not the stars.</Notice>
@@ -209,7 +256,7 @@ export function Produce({ topic, original, onClose, onDone }: Props) {
           plan={plan}
           apply={apply}
           onClose={() => setPlanning(false)}
-          onDone={onDone}
+          onDone={done}
         />
       )}
     </>
@@ -227,6 +274,9 @@ interface PartProps {
 
 function PartField({ name, rows, topic, value, hasOriginal, onChange }: PartProps) {
   const subjects = useGet<string[]>(value.encoding === "schema" ? `${messagesOf(topic)}/subjects` : null);
+  const isKnown = subjects.data?.includes(value.subject);
+  const latest = useGet<Version>(isKnown ? versionPath(value.subject, "latest") : null).data;
+  const mayBeProtobuf = !latest || latest.schemaType === "PROTOBUF";
   const list = useId();
   const options: [Encoding, string][] = hasOriginal ? [...ENCODINGS, ["same", "As it is"]] : ENCODINGS;
   const choose = (encoding: Encoding) =>
@@ -262,13 +312,15 @@ function PartField({ name, rows, topic, value, hasOriginal, onChange }: PartProp
                 <option key={it} value={it} />
               ))}
             </datalist>
-            <TextField
-              label={`${name} Protobuf message`}
-              size={12}
-              placeholder="the first"
-              value={value.message}
-              onChange={(message) => onChange({ ...value, message })}
-            />
+            {mayBeProtobuf && (
+              <TextField
+                label={`${name} Protobuf message`}
+                size={12}
+                placeholder="the first"
+                value={value.message}
+                onChange={(message) => onChange({ ...value, message })}
+              />
+            )}
           </>
         )}
       </div>

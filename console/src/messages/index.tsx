@@ -1,26 +1,35 @@
 // The messages of a topic: what is asked for, the table, one message in full, and what can be done with them.
 import { useCallback, useEffect, useMemo, useState, useSyncExternalStore } from "react";
-import { query } from "../api";
+import { get, query } from "../api";
 import type { Detail } from "../api/messages";
 import { count, plural } from "../format";
 import { Failure, Notice, toast, useKey } from "../ui";
 import { Controls } from "./Controls";
 import { CopyPlan, Redrive } from "./Copy";
 import { type Feed, LiveFeed, SearchFeed, TableFeed } from "./feeds";
-import { Grid } from "./Grid";
+import { type Act, Grid } from "./Grid";
 import "./messages.css";
 import { Pane } from "./Pane";
-import { Produce } from "./Produce";
-import { type Asked, asked, isFiltered, messagesOf, useView } from "./view";
+import { Produce, Tombstone } from "./Produce";
+import { type Asked, asked, columnsOf, isFiltered, messagesOf, useView } from "./view";
 
 /** They have to fit into the address of an export. */
 const SELECTED = 2000;
 
-type Task = { kind: "produce"; original?: Detail } | { kind: "redrive" } | { kind: "again"; places: string };
+type Task =
+  | { kind: "produce"; original?: Detail }
+  | { kind: "redrive" }
+  | { kind: "again"; places: string }
+  | { kind: "tombstone"; original: Detail };
 
-export const Messages = ({ topic }: { topic: string }) => <OfTopic key={topic} topic={topic} />;
+interface Props {
+  topic: string;
+  isCompacted: boolean;
+}
 
-function OfTopic({ topic }: { topic: string }) {
+export const Messages = (props: Props) => <OfTopic key={props.topic} {...props} />;
+
+function OfTopic({ topic, isCompacted }: Props) {
   const [view, change] = useView();
   const [round, setRound] = useState(0);
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
@@ -48,6 +57,15 @@ function OfTopic({ topic }: { topic: string }) {
   useKey("n", () => setTask({ kind: "produce" }));
   const onAgain = useCallback((places: string) => setTask({ kind: "again", places }), []);
   const onEdit = useCallback((original: Detail) => setTask({ kind: "produce", original }), []);
+  const onTombstone = useCallback((original: Detail) => setTask({ kind: "tombstone", original }), []);
+  const onDeleted = useCallback(() => (change({ at: "" }), refresh()), []);
+  const onAct = (kind: Act, place: string) => {
+    const formats = query({ key_format: view.key_format, value_format: view.value_format });
+    get<Detail>(`${messagesOf(topic)}/at/${place.replace(":", "/")}${formats}`).then(
+      (original) => setTask({ kind, original }),
+      (error: Error) => toast(error.message, "bad"),
+    );
+  };
   const ends = {
     topic,
     onClose: () => setTask(null),
@@ -96,8 +114,11 @@ function OfTopic({ topic }: { topic: string }) {
         <Table
           key={identity}
           feed={feed}
+          columns={columnsOf(view)}
           open={view.at}
           onOpen={(at) => change({ at })}
+          onAct={onAct}
+          isCompacted={isCompacted}
           selected={selected}
           onSelect={select}
         />
@@ -110,10 +131,15 @@ function OfTopic({ topic }: { topic: string }) {
             change={change}
             onAgain={onAgain}
             onEdit={onEdit}
+            onTombstone={isCompacted ? onTombstone : undefined}
+            onDeleted={onDeleted}
           />
         )}
       </div>
-      {task?.kind === "produce" && <Produce {...ends} original={task.original} />}
+      {task?.kind === "produce" && (
+        <Produce {...ends} original={task.original} onWritten={() => view.live || refresh()} />
+      )}
+      {task?.kind === "tombstone" && <Tombstone {...ends} original={task.original} />}
       {task?.kind === "redrive" && <Redrive {...ends} wanted={scope} />}
       {task?.kind === "again" && (
         <CopyPlan {...ends} verb="Produce again" order={{ target: topic, wanted: { places: task.places } }} />

@@ -5,7 +5,16 @@ import { navigate } from "wouter/use-browser-location";
 import { path } from "../api";
 import type { Format, Row, Wanted } from "../api/messages";
 
-const OF_FILTER = ["filter", "language", "key", "partitions", "key_format", "value_format", "committed"] as const;
+const OF_FILTER = [
+  "filter",
+  "language",
+  "key",
+  "partitions",
+  "key_format",
+  "value_format",
+  "committed",
+  "columns",
+] as const;
 const NAMES = [...OF_FILTER, "order", "offset", "time", "until", "live", "at"] as const;
 
 export type View = Record<(typeof NAMES)[number], string>;
@@ -38,10 +47,16 @@ export function asked(view: View): Asked {
     [view.language === "cel" ? "cel" : "text"]: view.filter || undefined,
     key_format: (view.key_format || undefined) as Format | undefined,
     value_format: (view.value_format || undefined) as Format | undefined,
+    columns: view.columns || undefined,
     committed: view.committed ? true : undefined,
   };
 }
 
+export const columnsOf = (view: View) =>
+  view.columns
+    .split(",")
+    .map((it) => it.trim())
+    .filter(Boolean);
 export const isFiltered = (wanted: Asked) => Boolean(wanted.key || wanted.text || wanted.cel);
 export const messagesOf = (topic: string) => path`/messages/${topic}`;
 export const placeOf = (row: Pick<Row, "partition" | "offset">) => `${row.partition}:${row.offset}`;

@@ -4,7 +4,7 @@ import { ApiError } from "../api";
 import type { Acl } from "../api/views";
 import { ChangeForm, type Closes, Opens, Proposes } from "../changes";
 import { plural } from "../format";
-import { Badge, Checkbox, type Column, Empty, Loaded, Search, Select, Table, TextField, buttons } from "../ui";
+import { Badge, Checkbox, type Column, Csv, Empty, Loaded, Search, Select, Table, TextField, buttons } from "../ui";
 import { SELDOM, useView } from "../views";
 import { Counted, useSearched, useSelection } from "./lists";
 
@@ -75,6 +75,7 @@ function List({ acls, about }: { acls: Acl[]; about?: About }) {
       <div className="row">
         <Search label="Search ACLs" {...search} />
         <Counted found={found.length} of={acls.length} kind="ACL" />
+        <Csv name="acls" rows={() => [...found]} />
         <div className="row end">
           {chosen.length > 0 && (
             <Proposes

@@ -8,6 +8,7 @@ import { TopicLink } from "../links";
 import {
   Badge,
   type Column,
+  Csv,
   Facts,
   Loaded,
   Notice,
@@ -127,6 +128,10 @@ function Offsets({ group }: { group: Group }) {
       <HistoryChart of="group" name={group.group} />
       <div className="row">
         <Search label="Search topics and members" {...search} />
+        <Csv
+          name="offsets"
+          rows={() => found.map(({ members, ...row }) => ({ ...row, member: row.member ?? members?.join(" ") }))}
+        />
         {chosen.length > 0 && (
           <div className="row end">
             <Opens

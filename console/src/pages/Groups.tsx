@@ -2,10 +2,10 @@
 import { useMemo } from "react";
 import { useLocation } from "wouter";
 import type { GroupRow } from "../api/views";
-import { Proposes } from "../changes";
+import { Deletes, Proposes } from "../changes";
 import { count, plural, words } from "../format";
 import { GroupLink, groupAddress } from "../links";
-import { type Column, Loaded, Page, Search, Select, Table, numbers, useParameter } from "../ui";
+import { type Column, Csv, Loaded, Page, Search, Select, Table, buttons, numbers, useParameter } from "../ui";
 import { ask, useView } from "../views";
 import { Counted, State, useFigures, useSearched, useSelection } from "./lists";
 
@@ -42,7 +42,7 @@ function Groups({ groups }: { groups: GroupRow[] }) {
   const { found, search, nothing } = useSearched(rows, nameOf);
   const names = useMemo(() => found.map(nameOf), [found]);
   const { chosen, clear, selection } = useSelection(names);
-  const { figures, figure, onVisible, notice } = useFigures<GroupRow>({
+  const { figures, figure, onVisible, notice, load } = useFigures<GroupRow>({
     kind: "groups",
     names,
     bare: BARE.map((column) => column.title),
@@ -54,6 +54,9 @@ function Groups({ groups }: { groups: GroupRow[] }) {
       ...BARE,
       figure(numbers<GroupRow>("Members", (row) => figures.get(row.group)?.members)),
       figure(numbers<GroupRow>("Lag", (row) => figures.get(row.group)?.lag, count, 150)),
+      buttons<GroupRow>(60, ({ group }) => (
+        <Deletes name={group} change={{ kind: "delete_groups", groups: [group] }} />
+      )),
     ],
     [figures, names],
   );
@@ -78,6 +81,7 @@ function Groups({ groups }: { groups: GroupRow[] }) {
             />
           )}
           <Counted found={found.length} of={groups.length} kind="group" />
+          <Csv name="groups" rows={async () => (await load(names)).map((row) => ({ ...row, members: row.members }))} />
         </div>
       </div>
       {notice}

@@ -18,9 +18,22 @@ export function Settings({ owner }: { owner: Owner }) {
 /** `604800000` of `retention.ms` as `7 d`. */
 function readable(name: string, value: string | null): string | undefined {
   const n = Number(value);
+  if (n === -1 && /retention\.(ms|bytes)$/.test(name) && !name.includes("local")) return "no limit";
   if (!(n >= 1000)) return;
   if (n > 9e18) return "no limit";
   return name.endsWith(".ms") ? duration(n) : /\.bytes\b/.test(name) ? bytes(n) : undefined;
+}
+
+const TIMES: Record<string, number> = { ms: 1, s: 1000, m: 60_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+const SIZES: Record<string, number> = { b: 1, kib: 2 ** 10, mib: 2 ** 20, gib: 2 ** 30, tib: 2 ** 40 };
+
+const unitsOf = (name: string) => (name.endsWith(".ms") ? TIMES : /\.bytes\b/.test(name) ? SIZES : undefined);
+
+/** `7 d` of `retention.ms` as `604800000`. Anything else stays as it was typed. */
+function exact(name: string, typed: string): string {
+  const [, number, unit = ""] = /^\s*(\d+(?:\.\d+)?)\s*([a-z]+)\s*$/i.exec(typed) ?? [];
+  const n = Math.round(Number(number) * (unitsOf(name)?.[unit.toLowerCase()] ?? NaN));
+  return Number.isSafeInteger(n) ? String(n) : typed;
 }
 
 function Value({ of: { name, value, secret } }: { of: Setting }) {
@@ -29,6 +42,21 @@ function Value({ of: { name, value, secret } }: { of: Setting }) {
   return (
     <>
       <span className="mono">{value || NONE}</span> {short && <small>({short})</small>}
+    </>
+  );
+}
+
+/** One setting's value, which opens its form. */
+export function SettingButton({ owner, name }: { owner: Owner; name: string }) {
+  const setting = useView("/api/settings", owner, SELDOM).data?.find((row) => row.name === name);
+  const [open, setOpen] = useState(false);
+  if (!setting) return NONE;
+  return (
+    <>
+      <button className="value" title={`Change ${name}`} onClick={() => setOpen(true)}>
+        {readable(name, setting.value) ?? setting.value}
+      </button>
+      {open && <Edit owner={owner} setting={setting} onClose={() => setOpen(false)} />}
     </>
   );
 }
@@ -94,13 +122,16 @@ function List({ owner, settings }: { owner: Owner; settings: Setting[] }) {
 function Edit({ owner, setting, onClose }: Closes & { owner: Owner; setting: Setting }) {
   const { name, does, takes, layers, read_only, secret } = setting;
   const [value, setValue] = useState(setting.value ?? "");
+  const units = unitsOf(name);
   const hint = read_only
     ? "It is set in the node's file, and read when the node starts"
-    : [readable(name, value), takes].filter(Boolean).join(" · ");
+    : [readable(name, value), takes, units && `or with a unit, as ${units === TIMES ? "12 h" : "5 GiB"}`]
+        .filter(Boolean)
+        .join(" · ");
   return (
     <ChangeForm
       title={name}
-      change={read_only ? null : { kind: "alter_settings", owner, settings: { [name]: value } }}
+      change={read_only ? null : { kind: "alter_settings", owner, settings: { [name]: exact(name, value) } }}
       onClose={onClose}
     >
       {does && <p>{does}</p>}

@@ -42,12 +42,14 @@ function Versions({ subject, versions }: { subject: string; versions: string[] }
   const [other, setOther] = useParameter("against");
   const shown = useGet<Version>(versionPath(subject, chosen));
   const against = useGet<Version>(other ? versionPath(subject, other) : null);
+  const previous = versions[versions.indexOf(chosen) + 1];
   const remove = { kind: "delete_subject", subject, version: Number(chosen), permanent: false } as const;
   return (
     <>
       <div className="row">
         <Select label="Version" options={versions} value={chosen} onChange={choose} />
         <Select label="Compare with" options={[["", "nothing"], ...versions]} value={other} onChange={setOther} />
+        {previous && !other && <button onClick={() => setOther(previous)}>What changed</button>}
         {versions.length > 1 && (
           <div className="end">
             <Proposes

@@ -13,7 +13,7 @@ import { Acls } from "./Acls";
 import { HistoryChart } from "./Chart";
 import { Missing, State } from "./lists";
 import { TopicSchemas } from "./Schemas";
-import { Settings } from "./Settings";
+import { SettingButton, Settings } from "./Settings";
 import { AddPartitions, CloneTopic, MovePartition, MoveTopic } from "./topicForms";
 
 export function TopicPage({ name }: { name: string }) {
@@ -32,7 +32,7 @@ export function TopicPage({ name }: { name: string }) {
             <Summary view={view} />
             <Tabs
               tabs={{
-                Messages: <Messages topic={name} />,
+                Messages: <Messages topic={name} isCompacted={isCompacted(view.topic)} />,
                 Partitions: <Partitions view={view} />,
                 Consumers: <Readers name={name} />,
                 Producers: (
@@ -86,6 +86,8 @@ function Actions({ view: { topic, operations } }: { view: View }) {
   );
 }
 
+const isCompacted = ({ settings }: Topic) => !!settings["cleanup.policy"]?.includes("compact");
+
 /** A sum is not known if a part of it is not. */
 function total({ partitions }: Topic, figure: "records" | "bytes") {
   const parts = partitions.map((partition) => partition[figure]);
@@ -98,6 +100,10 @@ function Summary({ view }: { view: View }) {
     sum(partitions.map((row) => row.isr.length)),
     sum(partitions.map((row) => row.replicas.length)),
   ];
+  // Who may not see the settings is not refused again and again.
+  const isSeen = !view.operations || ["describe-configs", "all"].some((it) => view.operations?.includes(it));
+  const setting = (name: string) =>
+    isSeen ? <SettingButton owner={{ kind: "topic", name: view.topic.topic }} name={name} /> : undefined;
   const share = `${count(inSync)} of ${count(copies)}`;
   return (
     <Facts
@@ -108,7 +114,8 @@ function Summary({ view }: { view: View }) {
         Records: count(total(view.topic, "records")),
         Size: bytes(total(view.topic, "bytes")),
         Written: rate(view.rate),
-        Cleanup: settings["cleanup.policy"] ?? undefined,
+        Cleanup: setting("cleanup.policy"),
+        Retention: settings["cleanup.policy"] === "compact" ? undefined : setting("retention.ms"),
       }}
     />
   );
@@ -202,6 +209,7 @@ const READERS: Column<GroupRow>[] = [
     value: (row) => row.state,
     cell: (row) => (row.state ? <State state={row.state} /> : NONE),
   },
+  numbers("Members", (row) => row.members),
   numbers("Lag in this topic", (row) => row.lag, count, 160),
 ];
 

@@ -1,11 +1,11 @@
 // All topics. Their names come at once, their figures for the rows in sight.
 import { useMemo } from "react";
-import { useLocation } from "wouter";
-import type { TopicNames, TopicRow } from "../api/views";
-import { Opens, Proposes } from "../changes";
-import { bytes, count, plural, rate } from "../format";
-import { TopicLink, topicAddress } from "../links";
-import { Badge, Checkbox, type Column, Loaded, Page, Search, Table, numbers, useParameter } from "../ui";
+import { Link, useLocation } from "wouter";
+import type { TopicNames, TopicRow, TopicUse } from "../api/views";
+import { Deletes, Opens, Proposes } from "../changes";
+import { NONE, ago, bytes, count, plural, rate, sum } from "../format";
+import { GroupLink, TopicLink, topicAddress } from "../links";
+import { Badge, Checkbox, type Column, Csv, Loaded, Page, Search, Table, buttons, numbers, useParameter } from "../ui";
 import { SELDOM, ask, useView } from "../views";
 import { Counted, itself, useFigures, useSearched, useSelection } from "./lists";
 import { CreateTopic } from "./topicForms";
@@ -22,7 +22,30 @@ export function TopicsPage() {
   );
 }
 
-function columns(figures: ReadonlyMap<string, TopicRow>): Column<string>[] {
+/** The columns that take more work than the others, and are asked for more seldom. */
+const OF_USE = ["Last record", "Groups", "Lag"];
+
+function Groups({ of }: { of?: TopicUse }) {
+  const [first, ...more] = of?.groups.toSorted((a, b) => (b.lag ?? 0) - (a.lag ?? 0)) ?? [];
+  if (!of || !first) return NONE;
+  return (
+    <>
+      <GroupLink name={first.group} />{" "}
+      {more.length > 0 && (
+        <Link href={`${topicAddress(of.topic)}?tab=consumers`} title={more.map((row) => row.group).join(", ")}>
+          +{more.length} more
+        </Link>
+      )}
+    </>
+  );
+}
+
+function lagOf(use?: TopicUse) {
+  const lags = use?.groups.map((row) => row.lag) ?? [];
+  return lags.some((lag) => lag != null) ? sum(lags) : null;
+}
+
+function columns(figures: ReadonlyMap<string, TopicRow>, uses: ReadonlyMap<string, TopicUse>): Column<string>[] {
   const name = (topic: string) => {
     const row = figures.get(topic);
     return (
@@ -35,11 +58,15 @@ function columns(figures: ReadonlyMap<string, TopicRow>): Column<string>[] {
   };
   return [
     { title: "Topic", value: itself, cell: name },
-    numbers("Partitions", (topic) => figures.get(topic)?.partitions),
-    numbers("Copies", (topic) => figures.get(topic)?.replication_factor, count, 90),
-    numbers("Records", (topic) => figures.get(topic)?.records, count, 150),
-    numbers("Size", (topic) => figures.get(topic)?.bytes, bytes),
-    numbers("Written", (topic) => figures.get(topic)?.rate, rate),
+    numbers("Partitions", (topic) => figures.get(topic)?.partitions, count, 100),
+    numbers("Copies", (topic) => figures.get(topic)?.replication_factor, count, 75),
+    numbers("Records", (topic) => figures.get(topic)?.records, count, 125),
+    numbers("Size", (topic) => figures.get(topic)?.bytes, bytes, 95),
+    numbers("Written", (topic) => figures.get(topic)?.rate, rate, 85),
+    numbers("Last record", (topic) => uses.get(topic)?.latest_ms, ago, 115),
+    { title: "Groups", width: 170, cell: (topic) => <Groups of={uses.get(topic)} /> },
+    numbers("Lag", (topic) => lagOf(uses.get(topic)), count, 105),
+    buttons(60, (topic) => <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />),
   ];
 }
 
@@ -49,16 +76,23 @@ function Topics({ names }: { names: TopicNames }) {
   const all = useMemo(() => (internal ? names.internal.concat(names.topics) : names.topics), [names, internal]);
   const { found, search, nothing } = useSearched(all, itself);
   const { chosen, clear, selection } = useSelection(found);
-  const { figures, figure, onVisible, notice } = useFigures<TopicRow>({
+  const { figures, figure, onVisible, notice, load } = useFigures<TopicRow>({
     kind: "topics",
     names: found,
-    bare: ["Topic"],
+    bare: ["Topic", ...OF_USE],
     fetch: async (names, signal) =>
       (await ask("/api/topics/figures", { names }, signal)).map((row) => [row.topic, row]),
   });
+  const uses = useFigures<TopicUse>({
+    kind: "topics",
+    names: found,
+    only: OF_USE,
+    every: SELDOM / 2,
+    fetch: async (names, signal) => (await ask("/api/topics/uses", { names }, signal)).map((row) => [row.topic, row]),
+  });
   const shown = useMemo(
-    () => columns(figures).map((column) => (column.numeric ? figure(column) : column)),
-    [figures, found],
+    () => columns(figures, uses.figures).map((column) => (column.numeric && column.value ? figure(column) : column)),
+    [figures, uses.figures, found],
   );
   return (
     <>
@@ -71,6 +105,12 @@ function Topics({ names }: { names: TopicNames }) {
               <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: chosen }} />
               <Proposes
                 danger
+                label={`Empty ${plural(chosen.length, "topic")}`}
+                change={chosen.map((topic) => ({ kind: "empty_topic", topic }))}
+                onDone={clear}
+              />
+              <Proposes
+                danger
                 label={`Delete ${plural(chosen.length, "topic")}`}
                 change={{ kind: "delete_topics", topics: chosen }}
                 onDone={clear}
@@ -78,9 +118,10 @@ function Topics({ names }: { names: TopicNames }) {
             </>
           )}
           <Counted found={found.length} of={all.length} kind="topic" />
+          <Csv name="topics" rows={async () => (await load(found)).map(({ written, rate, ...row }) => row)} />
         </div>
       </div>
-      {notice}
+      {notice || uses.notice}
       <Table
         fill
         label="Topics"
@@ -88,7 +129,7 @@ function Topics({ names }: { names: TopicNames }) {
         columns={shown}
         rowKey={itself}
         {...selection}
-        onVisible={onVisible}
+        onVisible={(names) => (onVisible(names), uses.onVisible(names))}
         onOpen={(topic) => navigate(topicAddress(topic))}
         empty={nothing ?? "There are no topics that you may see. Create the first."}
       />

@@ -37,32 +37,36 @@ interface Wanted<T> {
   /** All that the list shows. */
   names: readonly string[];
   /** The columns that can be sorted without figures. */
-  bare: string[];
-  fetch: (names: string[], signal: AbortSignal) => Promise<[string, T][]>;
+  bare?: string[];
+  /** Or else: the only columns that are sorted by these figures. */
+  only?: string[];
+  every?: number;
+  fetch: (names: string[], signal?: AbortSignal) => Promise<[string, T][]>;
 }
 
 /** Figures cost the cluster something, so they are asked for the rows in sight, and for all only to sort by them. */
-export function useFigures<T>({ kind, names, bare, fetch }: Wanted<T>) {
+export function useFigures<T>({ kind, names, bare = [], only, every = OFTEN, fetch }: Wanted<T>) {
   const [figures, setFigures] = useState<ReadonlyMap<string, T>>(new Map());
   const [visible, setVisible] = useState<string[]>([]);
   const [order] = useParameter("sort");
-  const needsAll = order !== "" && !bare.includes(order.replace(/^-/, ""));
+  const by = order.replace(/^-/, "");
+  const needsAll = only ? only.includes(by) : by !== "" && !bare.includes(by);
   const all = useSettled(needsAll && names.length <= MOST_SORTED ? names : null, 200);
-  const load = async (names: readonly string[], signal: AbortSignal) => {
+  const load = async (names: readonly string[], signal?: AbortSignal) => {
     const rows: [string, T][] = [];
     for (let at = 0; at < names.length; at += AT_ONCE)
       rows.push(...(await fetch(names.slice(at, at + AT_ONCE), signal)));
     setFigures((known) => new Map([...known, ...rows]));
-    return null;
+    return rows.map(([, row]) => row);
   };
   const seen = useQuery({
-    queryKey: [kind, visible],
+    queryKey: [kind, only, visible],
     queryFn: ({ signal }) => load(visible, signal),
-    refetchInterval: OFTEN,
+    refetchInterval: every,
     gcTime: 0,
   });
   const rest = useQuery({
-    queryKey: [kind, "all", all],
+    queryKey: [kind, only, "all", all],
     queryFn: ({ signal }) => load(all ?? [], signal),
     refetchInterval: SELDOM,
     gcTime: 0,
@@ -85,7 +89,7 @@ export function useFigures<T>({ kind, names, bare, fetch }: Wanted<T>) {
   );
   /** A column of figures. Sorted by those of some rows only, others would come into sight without end. */
   const figure = <Row,>(column: Column<Row>) => (names.length > MOST_SORTED ? { ...column, value: unknown } : column);
-  return { figures, figure, onVisible, notice };
+  return { figures, figure, onVisible, notice, load };
 }
 
 /** What is selected and still listed: nothing that a search hides is acted on. */

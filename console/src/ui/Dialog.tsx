@@ -8,11 +8,13 @@ interface Props {
   onSubmit?: () => void;
   /** The buttons at its foot. */
   actions?: ReactNode;
+  /** Stays in sight between the fields and the buttons. */
+  beneath?: ReactNode;
   wide?: boolean;
   children: ReactNode;
 }
 
-export function Dialog({ title, onClose, onSubmit, actions, wide, children }: Props) {
+export function Dialog({ title, onClose, onSubmit, actions, beneath, wide, children }: Props) {
   const ref = useRef<HTMLDialogElement>(null);
   const id = useId();
   useLayoutEffect(() => {
@@ -42,6 +44,7 @@ export function Dialog({ title, onClose, onSubmit, actions, wide, children }: Pr
           </button>
         </div>
         <div className="dialog-body">{children}</div>
+        {beneath}
         {actions && <div className="dialog-foot">{actions}</div>}
       </form>
     </dialog>

@@ -1,10 +1,11 @@
 // Every change is shown before it is made: what will happen, what to beware of, and the same as a command line.
 import { useMutation, useQuery } from "@tanstack/react-query";
-import { type ReactNode, useId, useState } from "react";
+import { type ReactNode, useEffect, useId, useRef, useState } from "react";
 import { queries } from "../api";
 import { Dialog } from "./Dialog";
 import { TextField } from "./fields";
-import { Code, Failure, Loaded, Notice } from "./parts";
+import { useSettled } from "./hooks";
+import { Code, CopyButton, Failure, Loaded, Notice } from "./parts";
 import { toast } from "./toast";
 
 export interface Shown {
@@ -30,18 +31,81 @@ export interface PlanProps {
   onDone?: () => void;
 }
 
-export function PlanDialog({ title, verb = "Apply", plan, apply, onClose, onDone }: PlanProps) {
-  const [typed, setTyped] = useState("");
-  const planned = useQuery({ queryKey: ["plan", useId()], queryFn: plan, gcTime: 0, staleTime: "static" });
-  const applied = useMutation({
+function useApplied(apply: () => Promise<string>, onDone: () => void) {
+  return useMutation({
     mutationFn: apply,
     onSuccess: (done) => {
       toast(done);
-      onDone?.();
-      onClose();
+      onDone();
     },
     // Also after a failure, since a part may have been done; and after the page has had time to leave what is gone.
     onSettled: () => void setTimeout(() => queries.invalidateQueries(), 50),
+  });
+}
+
+/** A plan in a few lines, and what applies just that plan. */
+export interface Brief extends Shown {
+  apply: () => Promise<string>;
+}
+
+interface BriefProps {
+  /** All that the fields say. Null while they say nothing that could be done. */
+  fields: string | null;
+  verb?: string;
+  plan: () => Promise<Brief>;
+  onDone: () => void;
+}
+
+/** The plan of a form's fields while they are filled. What can be undone is applied from here, without a second dialog. */
+export function BriefPlan({ fields, verb = "Apply", plan, onDone }: BriefProps) {
+  const ref = useRef<HTMLDivElement>(null);
+  const settled = useSettled(fields, 350);
+  const planned = useQuery({
+    queryKey: ["plan", useId(), settled],
+    queryFn: () => (ref.current?.closest("form")?.matches(":valid") ? plan() : null),
+    enabled: settled !== null && settled === fields,
+    gcTime: 0,
+    staleTime: "static",
+  });
+  const brief = settled === fields ? planned.data : null;
+  const applied = useApplied(async () => (await brief?.apply()) ?? "", onDone);
+  useEffect(applied.reset, [fields]);
+  const error = applied.error ?? (settled === fields ? planned.error : null);
+  return (
+    <div ref={ref} className="brief">
+      <div tabIndex={0} role="group" aria-label="In brief" aria-live="polite">
+        {error && <p className="bad">{error.message}</p>}
+        {brief?.warnings.map((warning, n) => (
+          <p key={n} className="warn">
+            {warning}
+          </p>
+        ))}
+        {brief?.steps.map((step, n) => (
+          <p key={n}>{step}</p>
+        ))}
+        {!brief && !error && <p className="muted">What this does is shown here as you type.</p>}
+      </div>
+      <div className="stack">
+        <button
+          type="button"
+          disabled={!brief || !!brief.confirm || applied.isPending}
+          title={brief?.confirm ? "It cannot be undone: review it first" : undefined}
+          onClick={() => applied.mutate()}
+        >
+          {verb} now
+        </button>
+        {brief?.command && <CopyButton label="Copy command" text={brief.command} />}
+      </div>
+    </div>
+  );
+}
+
+export function PlanDialog({ title, verb = "Apply", plan, apply, onClose, onDone }: PlanProps) {
+  const [typed, setTyped] = useState("");
+  const planned = useQuery({ queryKey: ["plan", useId()], queryFn: plan, gcTime: 0, staleTime: "static" });
+  const applied = useApplied(apply, () => {
+    onDone?.();
+    onClose();
   });
   const confirm = planned.data?.confirm;
   const ready = planned.isSuccess && !applied.isPending && (!confirm || typed === confirm);

@@ -1,4 +1,5 @@
 // What pages are made of.
+export * from "./Csv";
 export * from "./Dialog";
 export * from "./fields";
 export * from "./hooks";
