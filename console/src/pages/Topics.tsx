@@ -4,7 +4,7 @@ import { Link, useLocation } from "wouter";
 import type { TopicNames, TopicRow, TopicUse } from "../api/views";
 import { Deletes, Opens, Proposes } from "../changes";
 import { NONE, ago, bytes, count, plural, rate, sum } from "../format";
-import { GroupLink, TopicLink, topicAddress } from "../links";
+import { TopicLink, topicAddress } from "../links";
 import { Badge, Checkbox, type Column, Csv, Loaded, Page, Search, Table, buttons, numbers, useParameter } from "../ui";
 import { SELDOM, ask, useView } from "../views";
 import { Counted, itself, useFigures, useSearched, useSelection } from "./lists";
@@ -26,17 +26,12 @@ export function TopicsPage() {
 const OF_USE = ["Last record", "Groups", "Lag"];
 
 function Groups({ of }: { of?: TopicUse }) {
-  const [first, ...more] = of?.groups.toSorted((a, b) => (b.lag ?? 0) - (a.lag ?? 0)) ?? [];
-  if (!of || !first) return NONE;
+  if (!of?.groups.length) return NONE;
+  const lags = of.groups.slice(0, 20).map((row) => `${row.group}: ${count(row.lag)} behind`);
   return (
-    <>
-      <GroupLink name={first.group} />{" "}
-      {more.length > 0 && (
-        <Link href={`${topicAddress(of.topic)}?tab=consumers`} title={more.map((row) => row.group).join(", ")}>
-          +{more.length} more
-        </Link>
-      )}
-    </>
+    <Link href={`${topicAddress(of.topic)}?tab=consumers`} title={lags.join("\n")}>
+      {plural(of.groups.length, "group")}
+    </Link>
   );
 }
 
@@ -59,14 +54,17 @@ function columns(figures: ReadonlyMap<string, TopicRow>, uses: ReadonlyMap<strin
   return [
     { title: "Topic", value: itself, cell: name },
     numbers("Partitions", (topic) => figures.get(topic)?.partitions, count, 100),
-    numbers("Copies", (topic) => figures.get(topic)?.replication_factor, count, 75),
-    numbers("Records", (topic) => figures.get(topic)?.records, count, 125),
+    numbers("Copies", (topic) => figures.get(topic)?.replication_factor, count, 70),
+    numbers("Records", (topic) => figures.get(topic)?.records, count, 120),
     numbers("Size", (topic) => figures.get(topic)?.bytes, bytes, 95),
     numbers("Written", (topic) => figures.get(topic)?.rate, rate, 85),
     numbers("Last record", (topic) => uses.get(topic)?.latest_ms, ago, 115),
-    { title: "Groups", width: 170, cell: (topic) => <Groups of={uses.get(topic)} /> },
-    numbers("Lag", (topic) => lagOf(uses.get(topic)), count, 105),
-    buttons(60, (topic) => <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />),
+    {
+      ...numbers<string>("Groups", (topic) => uses.get(topic)?.groups.length, count, 95),
+      cell: (topic) => <Groups of={uses.get(topic)} />,
+    },
+    numbers("Lag", (topic) => lagOf(uses.get(topic)), count, 100),
+    buttons(58, (topic) => <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />),
   ];
 }
 

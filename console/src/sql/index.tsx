@@ -37,8 +37,7 @@ const EXAMPLES: Record<string, (from: string) => string> = {
     `select date_trunc('minute', timestamp) as minute, count(*) as records\nfrom ${from}\n` +
     `where timestamp > now() - interval '1 hour'\ngroup by 1 order by 1`,
   "Frequent keys": (from) => `select key, count(*) as records\nfrom ${from}\ngroup by 1 order by 2 desc\nlimit 20`,
-  "Find a text": (from) =>
-    `select partition, offset, value\nfrom ${from}\nwhere value_text like '%error%'\nlimit 100`,
+  "Find a text": (from) => `select partition, offset, value\nfrom ${from}\nwhere value_text like '%error%'\nlimit 100`,
 };
 
 /** A link chooses the query, and control characters in it would steer the terminal that it is pasted into. */
