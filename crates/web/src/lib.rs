@@ -18,6 +18,7 @@ mod server;
 mod session;
 mod stall;
 pub mod testing;
+mod unread;
 mod user;
 
 pub use address::{Address, Listener};

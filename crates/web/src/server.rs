@@ -30,7 +30,7 @@ use crate::body::{BODY_MAX, Bounded, Share, too_large};
 use crate::guard::Arrival;
 use crate::seats::{Seat, Seats};
 use crate::stall::Watched;
-use crate::{Address, Cluster, Listener, Refusal, session_router};
+use crate::{Address, Cluster, Listener, Refusal, session_router, unread};
 
 /// The most that a request's head, and what is read ahead of a handler, may take.
 const BUFFER_MAX: usize = 128 << 10;
@@ -340,7 +340,9 @@ async fn answer(
             let share = Share::of(shared.body_bytes.clone());
             parts.extensions.insert(share.clone());
             let body = Body::new(Bounded::new(body, share.clone(), shared.settings.patience));
+            let uncounted = unread::uncounted(&parts);
             let Ok(response) = router.oneshot(Request::from_parts(parts, body)).await;
+            let response = unread::counted(response, uncounted, &shared.cluster, share.sender.get()).await;
             share
                 .refusal
                 .get()

@@ -146,3 +146,30 @@ async fn a_panic_ends_one_request_and_a_stop_ends_all() {
     drop(served);
     assert_eq!((to_end(open).len(), Arc::strong_count(&held)), (0, 1));
 }
+
+#[test]
+fn answers_that_nobody_reads_are_bounded_together() {
+    let large = Bytes::from(vec![b'x'; 100 << 20]);
+    let routes = axum::Router::new()
+        .route("/large", get(async move || large))
+        .route("/small", get(async || "small"));
+    let served = Served::start(web::Cluster::open("localhost:1"), routes);
+    let ask = |path: &str| {
+        let (mut socket, mut status) = (
+            begin(
+                &served,
+                &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+            ),
+            [0; 12],
+        );
+        socket.read_exact(&mut status).unwrap();
+        (String::from_utf8_lossy(&status[9..]).into_owned(), socket)
+    };
+    let asked = ["/large", "/large", "/small"].map(ask);
+    assert_eq!(asked.each_ref().map(|it| &*it.0), ["200", "429", "200"]);
+    drop(asked);
+    assert!((0..1000).any(|_| {
+        std::thread::sleep(Duration::from_millis(20));
+        ask("/large").0 == "200"
+    }));
+}
