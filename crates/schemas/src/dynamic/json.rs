@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use jsonschema::{Draft, PatternOptions, Registry, Retrieve, Uri, Validator};
 use serde_json::{Map, Value};
 
-use super::{Budget, MEMBER_BYTES, OBJECT_BYTES, Resolved, TEXT_BYTES_MAX, VALUE_BYTES};
+use super::{Budget, MEMBER_BYTES, OBJECT_BYTES, Resolved, TEXT_BYTES_MAX, VALUE_BYTES, pattern};
 
 const BASE: &str = "json-schema:///";
 /// About a second of a validator's work, and how deep it may recurse.
@@ -17,6 +17,8 @@ const RECURSION_MAX: usize = 400;
 const COPIES_MAX: usize = 1_000_000;
 /// What all patterns of a schema share once they are compiled.
 const PATTERN_BYTES_MAX: usize = 32 << 20;
+const ONE_PATTERN_BYTES_MAX: usize = 1 << 20;
+const VALIDATOR_BYTES_MAX: usize = 96 << 20;
 
 pub(super) struct Rules {
     resolved: Arc<Resolved>,
@@ -29,6 +31,30 @@ struct Compiled {
     draft: Draft,
     registry: Registry<'static>,
     validator: Validator,
+    longest_path: usize,
+}
+
+/// Of a schema with its imports.
+#[derive(Default)]
+struct Size {
+    patterns: usize,
+    /// Of a validator, in which each part has its whole path.
+    bytes: usize,
+    longest_path: usize,
+}
+
+impl Size {
+    fn add(&mut self, part: &Value, path: usize) {
+        self.bytes += 3 * path + if part.is_object() { 1500 } else { 100 };
+        self.longest_path = self.longest_path.max(path);
+        match part {
+            Value::Array(items) => items.iter().for_each(|item| self.add(item, path + 4)),
+            Value::Object(members) => members
+                .iter()
+                .for_each(|(name, it)| self.add(it, path + 1 + name.len())),
+            _ => {}
+        }
+    }
 }
 
 /// With the bytes that it gave so far: any number of URLs may mean the same import.
@@ -52,7 +78,8 @@ impl Retrieve for Imports {
     }
 }
 
-pub(super) fn decode(bytes: &[u8]) -> Result<Value, String> {
+/// About the memory that JSON takes as a tree.
+pub fn json_weight(bytes: &[u8]) -> usize {
     let (mut cost, mut is_quoted, mut is_escaped) = (bytes.len(), false, false);
     for byte in bytes {
         match byte {
@@ -66,7 +93,11 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Value, String> {
             _ => {}
         }
     }
-    Budget(Budget::MOST).spend(cost)?;
+    cost
+}
+
+pub(super) fn decode(bytes: &[u8]) -> Result<Value, String> {
+    Budget(Budget::MOST).spend(json_weight(bytes))?;
     serde_json::from_slice(bytes).map_err(|error| format!("it is not JSON: {error}"))
 }
 
@@ -79,22 +110,35 @@ impl Rules {
         })
     }
 
+    fn size(&self) -> Size {
+        let mut size = Size::default();
+        for schema in self
+            .resolved
+            .texts()
+            .filter_map(|text| decode(text.as_bytes()).ok())
+        {
+            size.patterns += count_patterns(&schema);
+            size.add(&schema, 0);
+        }
+        size
+    }
+
+    /// About what its validator will take.
+    pub(super) fn weight(&self) -> usize {
+        let size = self.size();
+        size.bytes.min(VALIDATOR_BYTES_MAX) + (size.patterns * ONE_PATTERN_BYTES_MAX).min(PATTERN_BYTES_MAX)
+    }
+
     fn compile(&self) -> Result<Compiled, Box<dyn Error>> {
+        let size = self.size();
+        if size.bytes > VALIDATOR_BYTES_MAX {
+            return Err("it has too many parts under too long names".into());
+        }
         let imports = || Imports(self.resolved.clone(), AtomicUsize::new(0));
         let draft = Draft::Draft7.detect(&self.root);
         let registry = Registry::new().retriever(imports()).draft(draft);
         let registry = registry.add(BASE, self.root.clone())?.prepare()?;
-        let texts = self
-            .resolved
-            .imports
-            .iter()
-            .map(|(_, text)| text)
-            .chain([&self.resolved.text]);
-        let mut patterns = 1;
-        for text in texts {
-            patterns += count_patterns(&decode(text.as_bytes())?);
-        }
-        let share = (PATTERN_BYTES_MAX / patterns).min(1 << 20);
+        let share = (PATTERN_BYTES_MAX / (1 + size.patterns)).min(ONE_PATTERN_BYTES_MAX);
         let patterns = PatternOptions::fancy_regex().backtrack_limit(20_000);
         let options = jsonschema::options().with_retriever(imports()).with_draft(draft);
         let options = options.with_pattern_options(patterns.size_limit(share).dfa_size_limit(share));
@@ -103,6 +147,7 @@ impl Rules {
             draft,
             registry,
             validator,
+            longest_path: size.longest_path,
         })
     }
 
@@ -154,8 +199,10 @@ impl Compiled {
             .lookup("#")?;
         let (schema, resolver, _) = root.into_inner();
         let resolver = resolver.in_subresource(self.draft.create_resource_ref(schema))?;
-        // The name of a member stands in for all of them: `propertyNames` is applied to it as often as they weigh.
-        let name = Value::from("name");
+        // The longest name of a member stands in for all of them, as what `propertyNames` is applied to.
+        let name = Value::from(longest_name(value));
+        // Each error has the path in the value and that in the schema.
+        let paths = (longest_name(value).len() + self.longest_path) / 256;
         let (mut open, mut steps) = (vec![(schema, value, resolver, self.draft, 0, 1_usize)], 0_usize);
         let mut copies = 0_usize;
         while let Some((schema, value, resolver, draft, depth, mut times)) = open.pop() {
@@ -182,13 +229,7 @@ impl Compiled {
                 let mut times = times;
                 if let ("propertyNames", Some(members)) = (keyword.as_str(), value.as_object()) {
                     applied.push((argument, &name));
-                    times = times.saturating_mul(
-                        members
-                            .keys()
-                            .map(|name| 1 + name.len() / 4)
-                            .sum::<usize>()
-                            .max(1),
-                    );
+                    times = times.saturating_mul(members.len().max(1));
                 }
                 own += applied.len();
                 for (schema, value) in applied {
@@ -200,10 +241,13 @@ impl Compiled {
             steps = steps.saturating_add(own.saturating_mul(times));
             if copies < COPIES_MAX {
                 let errors: usize = keywords.iter().map(errors).sum();
-                copies = copies.saturating_add(errors.saturating_mul(2 + weight(value)));
+                copies =
+                    copies.saturating_add(errors.saturating_mul(2 + weight(value) + paths * (depth + 1)));
             }
             if steps > STEPS_MAX || depth > RECURSION_MAX || open.len() > 1_000_000 {
-                return Err("its schema branches or refers too much for a value of this size".into());
+                return Err(
+                    "its schema branches, refers or matches too much for a value of this size".into(),
+                );
             }
         }
         Ok(copies)
@@ -224,16 +268,39 @@ fn cost(keyword: &str, argument: &Value, value: &Value) -> usize {
         "$ref" | "$dynamicRef" | "$recursiveRef" | "$id" | "id" => 10 + weight(argument),
         "enum" | "const" | "required" | "dependentRequired" => weight(argument),
         "uniqueItems" => weight(value),
-        "pattern" | "format" | "minLength" | "maxLength" | "contentEncoding" | "contentMediaType" => {
+        "pattern" => match (argument.as_str(), value.as_str()) {
+            (Some(pattern), Some(text)) => pattern::steps(pattern, text.len()).min(STEPS_MAX),
+            _ => 1,
+        },
+        "format" | "minLength" | "maxLength" | "contentEncoding" | "contentMediaType" => {
             1 + value.as_str().map_or(0, str::len) / 2
         }
-        "patternProperties" => names()
-            .saturating_mul(argument.as_object().map_or(0, Map::len))
-            .min(STEPS_MAX),
+        "patternProperties" => {
+            let mut steps = 1;
+            for name in value.as_object().into_iter().flat_map(Map::keys) {
+                for pattern in argument.as_object().into_iter().flat_map(Map::keys) {
+                    steps += pattern::steps(pattern, name.len()).min(STEPS_MAX);
+                    if steps > STEPS_MAX {
+                        return steps;
+                    }
+                }
+            }
+            steps
+        }
         "properties" | "additionalProperties" => names(),
         "dependencies" | "dependentSchemas" => weight(argument),
         _ => 1,
     }
+}
+
+fn longest_name(value: &Value) -> &str {
+    let members = value.as_object().into_iter().flatten();
+    let names = members.flat_map(|(name, member)| [name.as_str(), longest_name(member)]);
+    let within = value.as_array().into_iter().flatten().map(longest_name);
+    names
+        .chain(within)
+        .max_by_key(|name| name.len())
+        .unwrap_or_default()
 }
 
 /// How many errors about the value itself a keyword may make.

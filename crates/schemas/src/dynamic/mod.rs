@@ -5,10 +5,12 @@
 
 mod avro;
 mod json;
+mod pattern;
 mod protobuf;
 
 use serde_json::Value;
 
+pub use json::json_weight;
 pub use protobuf::{ProtoFile, guess_protobuf, proto_tokens};
 
 use crate::error::RegistryError;
@@ -50,6 +52,10 @@ pub enum Style {
 }
 
 impl Resolved {
+    fn texts(&self) -> impl Iterator<Item = &String> {
+        self.imports.iter().map(|(_, text)| text).chain([&self.text])
+    }
+
     fn check_size(&self) -> Result<(), String> {
         let imported: usize = self
             .imports
@@ -66,7 +72,7 @@ impl Resolved {
 }
 
 /// A schema that is ready to read and write records.
-pub struct Codec(Language);
+pub struct Codec(Language, usize);
 
 enum Language {
     Avro(avro::Types),
@@ -83,12 +89,36 @@ impl std::fmt::Debug for Codec {
 impl Codec {
     /// Parses a schema, or says what is wrong with it.
     pub fn new(resolved: &Resolved) -> Result<Codec, RegistryError> {
-        let language = resolved.check_size().and_then(|()| match resolved.schema_type {
-            SchemaType::Avro => avro::Types::new(resolved).map(Language::Avro),
-            SchemaType::Json => json::Rules::new(resolved).map(|rules| Language::Json(Box::new(rules))),
-            SchemaType::Protobuf => ProtoFile::new(resolved).map(|file| Language::Protobuf(file.linked)),
+        let codec = resolved.check_size().and_then(|()| {
+            let trees = || {
+                resolved
+                    .texts()
+                    .map(|it| json_weight(it.as_bytes()))
+                    .sum::<usize>()
+            };
+            Ok(match resolved.schema_type {
+                SchemaType::Avro => {
+                    let types = avro::Types::new(resolved)?;
+                    let weight = trees() + types.weight;
+                    Codec(Language::Avro(types), weight)
+                }
+                SchemaType::Json => {
+                    let rules = json::Rules::new(resolved)?;
+                    let weight = 4 * trees() + rules.weight();
+                    Codec(Language::Json(Box::new(rules)), weight)
+                }
+                SchemaType::Protobuf => {
+                    let file = ProtoFile::stored(resolved)?;
+                    Codec(Language::Protobuf(file.linked), file.weight)
+                }
+            })
         });
-        language.map(Codec).map_err(briefly)
+        codec.map_err(briefly)
+    }
+
+    /// About the most memory that it takes, also once it has been used: its text says little about that.
+    pub fn weight(&self) -> usize {
+        self.1
     }
 
     /// The language of its schema.
@@ -144,6 +174,11 @@ impl Codec {
         .map_err(briefly)?;
         Ok(out)
     }
+}
+
+/// JSON as a tree, unless that would take more than 64 MiB: it can take a hundred times its text.
+pub fn read_json(bytes: &[u8]) -> Result<Value, RegistryError> {
+    json::decode(bytes).map_err(briefly)
 }
 
 /// The id of the schema that a key or a value names, and what follows it.

@@ -437,3 +437,61 @@ fn protobuf_is_guessed_without_a_schema() {
     }
     assert!(guess_protobuf(&(0..5000).fold(Vec::new(), |inner, _| sized(1, &inner))).is_some());
 }
+
+#[test]
+fn a_pattern_is_paid_for_by_its_states_and_by_how_often_it_looks_around() {
+    let check = |pattern: &str, text: String| write(&rules(&json!({"pattern": pattern})), &json!(text));
+    for pattern in [
+        "a[ab]{5000}c",
+        "(a[])]{70}){70}c",
+        "^(?:(?=.*z).)*$",
+        "(?=.*z)",
+        r"(.*)\1c",
+    ] {
+        let error = check(pattern, "ab".repeat(200_000)).unwrap_err().to_string();
+        assert!(
+            error.contains("too much") || error.contains("cannot be used"),
+            "{pattern}: {error}"
+        );
+    }
+    for (pattern, length) in [
+        ("^[A-Za-z0-9+/]*={0,2}$", 2_000_000),
+        (r"^(?!\s*$)(?=.*a).+", 100_000),
+        ("^[a-z]{0,2000}$", 2000),
+    ] {
+        check(pattern, "a".repeat(length)).unwrap();
+    }
+    let named = json!({"ab".repeat(200_000): 1});
+    for schema in [
+        json!({"propertyNames": {"pattern": "(?=.*z)"}}),
+        json!({"patternProperties": {"a[ab]{5000}c": {}}}),
+    ] {
+        assert!(
+            write(&rules(&schema), &named)
+                .unwrap_err()
+                .to_string()
+                .contains("too much")
+        );
+    }
+    assert!(rules(&json!({"pattern": "a{9999}"})).weight() > 1 << 20);
+}
+
+#[test]
+fn long_names_are_not_copied_for_each_part_under_them() {
+    let (long, parts) = ("a".repeat(100_000), vec![json!({"type": "object"}); 3000]);
+    let error = write(
+        &rules(&json!({"properties": {&long: {"allOf": parts}}})),
+        &json!({}),
+    )
+    .unwrap_err();
+    assert!(error.to_string().contains("too long names"), "{error}");
+    let error = write(
+        &rules(&json!({"additionalProperties": {"anyOf": parts}})),
+        &json!({long: 1}),
+    )
+    .unwrap_err();
+    assert!(
+        error.to_string().contains("a smaller value is told where"),
+        "{error}"
+    );
+}

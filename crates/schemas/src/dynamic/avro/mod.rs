@@ -17,6 +17,8 @@ pub(super) use write::encode;
 pub(super) struct Types {
     all: Vec<Type>,
     root: usize,
+    /// Of its types and their names.
+    pub(super) weight: usize,
 }
 
 struct Type {
@@ -66,12 +68,7 @@ impl Types {
             budget: Budget(Budget::MOST / 2),
         };
         let mut root = 0;
-        for text in resolved
-            .imports
-            .iter()
-            .map(|(_, text)| text)
-            .chain([&resolved.text])
-        {
+        for text in resolved.texts() {
             root = parser.parse(&json::decode(text.as_bytes())?, "")?;
         }
         match parser.lacking.values().min() {
@@ -81,6 +78,7 @@ impl Types {
             None => Ok(Types {
                 all: parser.all,
                 root,
+                weight: Budget::MOST / 2 - parser.budget.0,
             }),
         }
     }

@@ -20,6 +20,8 @@ use super::{built_in, wire};
 use crate::dynamic::{Budget, NAME_BYTES_MAX, Resolved};
 use crate::protobuf::{copy_file, forget_json_names};
 
+use super::lenient::excuse;
+
 /// How long a chain of imports may be.
 const CHAIN_MAX: usize = 64;
 /// Each field and each value of an enum is held against each range.
@@ -37,11 +39,22 @@ pub struct ProtoFile {
     pub linked: FileDescriptor,
     /// The descriptor, if it came as one.
     bytes: Option<Vec<u8>>,
+    /// About the memory of what is linked.
+    pub(in crate::dynamic) weight: usize,
 }
 
 impl ProtoFile {
     /// Parses a text or a descriptor in base64, and those of the imports that it needs.
     pub fn new(resolved: &Resolved) -> Result<ProtoFile, String> {
+        ProtoFile::read(resolved, |_| {})
+    }
+
+    /// The same for a file that is registered already: other registries take some that no compiler would.
+    pub fn stored(resolved: &Resolved) -> Result<ProtoFile, String> {
+        ProtoFile::read(resolved, excuse)
+    }
+
+    fn read(resolved: &Resolved, prepare: fn(&mut FileDescriptorProto)) -> Result<ProtoFile, String> {
         resolved.check_size()?;
         let mut linker = Linker {
             texts: resolved
@@ -59,7 +72,9 @@ impl ProtoFile {
             name.push('_');
         }
         let (written, bytes) = parse(&name, &resolved.text)?;
-        linker.link(&name, written.clone(), 0)?;
+        let mut file = written.clone();
+        prepare(&mut file);
+        linker.link(&name, file, 0)?;
         let linked = linker
             .pool
             .get_file_by_name(&name)
@@ -68,6 +83,7 @@ impl ProtoFile {
             written,
             linked,
             bytes,
+            weight: Budget::MOST - linker.budget.0 + resolved.texts().map(String::len).sum::<usize>(),
         })
     }
 
@@ -155,7 +171,8 @@ impl Linker<'_> {
         let built_in = built_in::text(name);
         let text = self.texts.get(name).copied().or(built_in.as_deref());
         let text = text.ok_or_else(|| format!("the import `{name}` is not among the references"))?;
-        let (file, _) = parse(name, text).map_err(|error| format!("`{name}`: {error}"))?;
+        let (mut file, _) = parse(name, text).map_err(|error| format!("`{name}`: {error}"))?;
+        excuse(&mut file);
         self.link(name, file, depth)
     }
 
