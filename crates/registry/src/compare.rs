@@ -1,6 +1,7 @@
 //! A schema beside those of a subject: is it one of them, and may it follow them? Parses, so it runs aside.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use schemas::SchemaType;
 use schemas::dynamic::Resolved;
@@ -23,6 +24,8 @@ pub(crate) const LEVELS: [&str; 7] = [
 ];
 /// How much of the earlier versions one request may have parsed.
 const PARSED_BYTES_MAX: usize = 64 << 20;
+/// After so long no further version is taken up: each comparison is bounded, but there may be thousands.
+const PATIENCE: Duration = Duration::from_secs(10);
 
 /// A schema as a request has it.
 #[derive(Clone, Debug)]
@@ -46,6 +49,7 @@ pub(crate) struct Candidate<'a> {
     state: &'a State,
     subject: &'a str,
     bytes_left: usize,
+    began: Instant,
 }
 
 impl<'a> Candidate<'a> {
@@ -80,6 +84,7 @@ impl<'a> Candidate<'a> {
             state,
             subject: &offer.subject,
             bytes_left: PARSED_BYTES_MAX,
+            began: Instant::now(),
         })
     }
 
@@ -89,7 +94,11 @@ impl<'a> Candidate<'a> {
             Err(fault) => return Ok(Err(fault.message)),
         };
         let bytes = resolved.text.len() + resolved.imports.iter().map(|(_, text)| text.len()).sum::<usize>();
-        self.bytes_left = self.bytes_left.checked_sub(bytes).ok_or_else(|| {
+        let left = self
+            .bytes_left
+            .checked_sub(bytes)
+            .filter(|_| self.began.elapsed() < PATIENCE);
+        self.bytes_left = left.ok_or_else(|| {
             Fault::not_permitted(
                 "the versions of this subject are too large to compare with; delete old ones",
             )
@@ -125,10 +134,20 @@ impl<'a> Candidate<'a> {
 
     /// The id that it has in its context, under any subject.
     pub(crate) fn known_id(&self) -> Option<i32> {
-        let mut same = self.state.with_guid(guid::of(&self.content));
+        let same = self.state.with_guid(guid::of(&self.content));
         let context = subject::context(self.subject);
-        same.find(|it| it.context() == context && it.content == self.content)
+        // Other registries have given one id to two schemas; records with it would be misread.
+        let is_clear = |id| {
+            self.state
+                .with_id(id)
+                .all(|it| it.context() != context || it.content == self.content)
+        };
+        let mut ids = same
+            .filter(|it| it.context() == context)
             .map(|it| it.id)
+            .collect::<Vec<_>>();
+        ids.dedup();
+        ids.into_iter().find(|id| is_clear(*id))
     }
 
     /// Why it cannot follow these versions, the newest first; nothing if it can.

@@ -2,6 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use client::{BrokerError, ClientError, ErrorCode, Producer, ProducerConfig, ProducerRecord, Uuid};
@@ -27,6 +28,7 @@ pub(crate) struct Leader {
     /// Locked for a write. The producer may have been fenced, which only its next transaction tells.
     lead: Mutex<Option<(Producer, Option<Uuid>)>>,
     waiting: Arc<Semaphore>,
+    has_led: AtomicBool,
 }
 
 /// A write under way.
@@ -63,6 +65,7 @@ impl Leader {
         Leader {
             topic,
             lead: Mutex::default(),
+            has_led: AtomicBool::new(false),
             waiting: Arc::new(Semaphore::new(WAITING_MAX)),
         }
     }
@@ -119,7 +122,11 @@ impl Leader {
                     self.topic.create().await.map_err(Failure::Final)?;
                 }
                 self.topic.check_compacted().await.map_err(Failure::Final)?;
+                if !self.has_led.load(Ordering::Relaxed) {
+                    self.topic.check_transactions().await.map_err(Failure::Final)?;
+                }
                 let producer = self.take_over().await?;
+                self.has_led.store(true, Ordering::Relaxed);
                 state = self.topic.settled().await.map_err(Failure::Passing)?;
                 producer
             }
@@ -198,10 +205,15 @@ impl Write {
         if self.basis != (state.topic, state.next_offset) {
             *self = Write::decide(state.clone(), self.command.clone()).await?;
         }
-        let records = self.decision.records.iter().map(|record| ProducerRecord {
+        let keyed = self
+            .decision
+            .records
+            .iter()
+            .flat_map(|it| state.keys_of(it).into_iter().map(move |key| (key, it)));
+        let records = keyed.map(|(key, record)| ProducerRecord {
             topic: TOPIC.to_owned(),
             partition: Some(0),
-            key: Some(state.key_of(record).into()),
+            key: Some(key.into()),
             value: record.value().map(Into::into),
             ..ProducerRecord::default()
         });

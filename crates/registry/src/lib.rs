@@ -41,8 +41,8 @@ use topic::Topic;
 const RECENT: Duration = Duration::from_secs(10);
 /// How long that is looked into; a topic that is slower has its schemas served from memory.
 const GLANCE: Duration = Duration::from_secs(2);
-/// How much text of schemas is kept parsed.
-const CODEC_BYTES_MAX: usize = 8 << 20;
+/// What the schemas that are kept parsed may weigh.
+const CODEC_BYTES_MAX: usize = 128 << 20;
 
 /// The schemas of a cluster. Cheap to clone; reads nothing before it is asked.
 #[derive(Clone)]
@@ -87,23 +87,29 @@ impl Registry {
         self.codec_of(&asker.state, entry).await
     }
 
-    async fn codec_of(&self, state: &State, entry: &Entry) -> Result<Arc<Codec>, Fault> {
+    async fn codec_of(&self, state: &Arc<State>, entry: &Arc<Entry>) -> Result<Arc<Codec>, Fault> {
         let key = (state.topic, entry.offset);
         if let Some(known) = self.codecs.lock().parsed.get(&key) {
             return known.clone();
         }
-        let resolved = state.resolve(entry.context(), &entry.content)?;
-        let bytes =
-            1024 + resolved.text.len() + resolved.imports.iter().map(|(_, it)| it.len()).sum::<usize>();
-        let codec =
-            web::aside(move || Codec::new(&resolved).map(Arc::new).map_err(Fault::invalid_schema)).await?;
-        let mut codecs = self.codecs.lock();
-        if codecs.bytes + bytes > CODEC_BYTES_MAX {
-            *codecs = Codecs::default();
-        }
-        codecs.bytes += bytes;
-        codecs.parsed.insert(key, codec.clone());
-        codec
+        let (codecs, state, entry) = (self.codecs.clone(), state.clone(), entry.clone());
+        // Who waits for a thread holds no text, and may find the work done.
+        let parse = move || {
+            if let Some(known) = codecs.lock().parsed.get(&key) {
+                return known.clone();
+            }
+            let resolved = state.resolve(entry.context(), &entry.content)?;
+            let codec = Codec::new(&resolved).map(Arc::new).map_err(Fault::invalid_schema);
+            let bytes = (16 << 10) + codec.as_ref().map_or(0, |it| it.weight());
+            let mut codecs = codecs.lock();
+            if codecs.bytes + bytes > CODEC_BYTES_MAX {
+                *codecs = Codecs::default();
+            }
+            codecs.bytes += bytes;
+            codecs.parsed.insert(key, codec.clone());
+            codec
+        };
+        web::aside(parse).await?
     }
 
     /// The HTTP API without HTTP, as clients of version 8 get it: with `guid`, `ts` and `deleted`, and a `schemaType` for

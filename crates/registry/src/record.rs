@@ -2,11 +2,15 @@
 //!
 //! Keys are spelled to the byte as there: compaction knows a key by nothing else.
 
+use schemas::dynamic::json_weight;
 use schemas::{Reference, SchemaType};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::subject;
+
+/// What a record may take as a tree.
+const WEIGHT_MAX: usize = 32 << 20;
 
 /// The settings of a subject or a context, by their names in the record.
 pub(crate) type Config = Map<String, Value>;
@@ -131,6 +135,9 @@ impl Record {
     /// Reads a record, or says why it means nothing. That quotes nothing of it.
     pub(crate) fn read(key: &[u8], value: Option<&[u8]>) -> Result<Record, &'static str> {
         const BROKEN: &str = "its value does not fit its key";
+        if json_weight(key) + value.map_or(0, json_weight) > WEIGHT_MAX {
+            return Err("it would take too much memory");
+        }
         let key: Value = serde_json::from_slice(key).map_err(|_| "its key is no JSON")?;
         let value = value.map(serde_json::from_slice::<Config>).transpose();
         let value = value.map_err(|_| "its value is no JSON object")?;

@@ -8,7 +8,9 @@ use crate::state::{Entry, State};
 
 /// A version, with all that newer clients know; see [`for_old_clients`].
 pub(crate) fn version(entry: &Entry) -> Value {
-    let mut shown = registered(entry);
+    let mut shown = schema(entry);
+    shown["id"] = json!(entry.id);
+    shown["version"] = json!(entry.version);
     shown["subject"] = json!(entry.subject);
     shown["ts"] = json!(entry.timestamp);
     shown["deleted"] = json!(entry.deleted);

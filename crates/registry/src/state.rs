@@ -20,6 +20,9 @@ pub(crate) const IMPORTS_MAX: usize = 1000;
 const DEPTH_MAX: usize = 100;
 const IMPORTED_BYTES_MAX: usize = 8 << 20;
 
+/// Of one key.
+const SPELLINGS_MAX: usize = 8;
+
 /// A subject and a version of it.
 type Place = (String, i32);
 
@@ -81,8 +84,8 @@ pub(crate) struct State {
     versions: BTreeMap<Place, Arc<Entry>>,
     index: BTreeSet<(Handle, Place)>,
     highest_ids: BTreeMap<String, i32>,
-    /// The weight of each key that has a value, and how another registry spelled it, if differently.
-    keys: BTreeMap<String, (usize, Option<Vec<u8>>)>,
+    /// The weight of each key that has a value, and its spellings, the last used last; none if it has only ours.
+    keys: BTreeMap<String, (usize, Vec<Vec<u8>>)>,
 }
 
 impl State {
@@ -144,7 +147,8 @@ impl State {
 
     fn weigh(&mut self, record: &Record, spelled: &[u8], value: Option<&[u8]>) {
         let key = record.key();
-        self.bytes -= self.keys.remove(&key).map_or(0, |(weight, _)| weight);
+        let before = self.keys.remove(&key);
+        self.bytes -= before.as_ref().map_or(0, |(weight, _)| *weight);
         if let Some(value) = value {
             let text = match record {
                 Record::Schema(_, _, Some(it)) => &*it.content.schema,
@@ -153,8 +157,17 @@ impl State {
             let text = text.len() + text.matches(['"', '\n']).count();
             // All but the text is small objects, which take many times their JSON.
             let weight = 512 + 6 * spelled.len() + text + 32 * value.len().saturating_sub(text);
-            let spelling = (key.as_bytes() != spelled).then(|| spelled.to_vec());
-            self.keys.insert(key, (weight, spelling));
+            let mut spellings = match before {
+                Some((_, only_ours)) if only_ours.is_empty() => vec![key.clone().into_bytes()],
+                before => before.unwrap_or_default().1,
+            };
+            spellings.retain(|it| it != spelled);
+            spellings.truncate(SPELLINGS_MAX - 1);
+            if !spellings.is_empty() || key.as_bytes() != spelled {
+                spellings.push(spelled.to_vec());
+            }
+            let weight = weight + spellings.iter().map(Vec::len).sum::<usize>();
+            self.keys.insert(key, (weight, spellings));
             self.bytes += weight;
         }
     }
@@ -179,11 +192,15 @@ impl State {
         *highest = id.max(*highest);
     }
 
-    /// The key under which a record replaces what the topic has.
-    pub(crate) fn key_of(&self, record: &Record) -> Vec<u8> {
+    /// The keys under which a record replaces what the topic has. A tombstone needs every spelling, or compaction would
+    /// leave an older record to come back.
+    pub(crate) fn keys_of(&self, record: &Record) -> Vec<Vec<u8>> {
         let key = record.key();
-        let spelling = self.keys.get(&key).and_then(|(_, spelling)| spelling.clone());
-        spelling.unwrap_or_else(|| key.into_bytes())
+        match self.keys.get(&key).map_or(&[][..], |(_, spellings)| spellings) {
+            [] => vec![key.into_bytes()],
+            [.., last] if record.value().is_some() => vec![last.clone()],
+            all => all.to_vec(),
+        }
     }
 
     /// The highest id that a context has ever given.

@@ -210,6 +210,47 @@ impl Topic {
         Err(Fault::timeout())
     }
 
+    /// Refuses a cluster that is too small to begin with transactions: its brokers only say that no coordinator is there yet.
+    pub(crate) async fn check_transactions(&self) -> Result<(), Fault> {
+        const SETTING: &str = "transaction.state.log.replication.factor";
+        let client = self.client();
+        let lacking = async {
+            let log = client
+                .describe_topics(&["__transaction_state".to_owned()], 1)
+                .await
+                .ok()?
+                .pop()?
+                .1;
+            log.err()
+                .filter(|it| it.code == ErrorCode::UnknownTopicOrPartition)?;
+            let nodes = client.describe_cluster().await.ok()?.nodes;
+            let broker = [ConfigResource::Broker(
+                nodes.iter().find(|it| !it.is_fenced)?.broker.id,
+            )];
+            let settings = client
+                .describe_configs(&broker, ConfigDetail::Values)
+                .await
+                .ok()?
+                .pop()?
+                .1
+                .ok()?;
+            let wanted: usize = settings
+                .into_iter()
+                .find(|it| it.name == SETTING)?
+                .value?
+                .parse()
+                .ok()?;
+            (wanted > nodes.len()).then_some((wanted, nodes.len()))
+        };
+        match lacking.await {
+            Some((wanted, there)) => Err(Fault::store(format!(
+                "it is written in transactions, and with {SETTING}={wanted} those need {wanted} brokers, but the cluster has \
+                 {there}; start more, or set that and transaction.state.log.min.isr to {there}"
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Refuses a topic that would lose schemas, such as one that a producer had made by naming it.
     pub(crate) async fn check_compacted(&self) -> Result<(), Fault> {
         let (client, topic) = (self.client(), [ConfigResource::Topic(TOPIC.to_owned())]);

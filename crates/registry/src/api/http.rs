@@ -16,8 +16,8 @@ use crate::fault::Fault;
 use crate::{Registry, shown};
 
 const BODY_MAX: usize = 4 << 20;
-/// How many values a body may have: each takes many times its text.
-const VALUES_MAX: usize = 200_000;
+/// What a body may take as a tree.
+const WEIGHT_MAX: usize = 8 << 20;
 const MEDIA_TYPES: [&str; 3] = [
     "application/vnd.schemaregistry.v1+json",
     "application/vnd.schemaregistry+json",
@@ -59,7 +59,7 @@ async fn serve(State(registry): State<Registry>, user: User, head: Parts, body: 
 }
 
 async fn respond(registry: &Registry, user: &User, head: &Parts, body: Body) -> Answer {
-    let mut given = Value::Null;
+    let (mut given, mut _room) = (Value::Null, None);
     if matches!(head.method.as_str(), "POST" | "PUT") {
         let media_type = header(head, &CONTENT_TYPE).split(';').next().unwrap_or_default();
         let media_type = media_type.trim().to_ascii_lowercase();
@@ -67,9 +67,12 @@ async fn respond(registry: &Registry, user: &User, head: &Parts, body: Body) -> 
             return Err(Fault::new(415, "HTTP 415 Unsupported Media Type"));
         }
         let bytes = to_bytes(body, BODY_MAX).await.map_err(|_| Fault::too_large())?;
-        if bytes.iter().filter(|it| matches!(it, b',' | b'{' | b'[')).count() > VALUES_MAX {
+        let weight = schemas::dynamic::json_weight(&bytes);
+        if weight > WEIGHT_MAX {
             return Err(Fault::too_large());
         }
+        // The schema in it is copied once.
+        _room = Some(user.room().grown(2 * weight)?);
         if !bytes.is_empty() {
             let read = serde_json::from_slice(&bytes);
             given = read.map_err(|error| Fault::new(400, format!("the body is no JSON: {error}")))?;

@@ -150,9 +150,16 @@ impl Call<'_> {
     /// An answer about a version, with its text in the `format` that is asked for.
     async fn formatted(&self, entry: &Arc<Entry>, mut shown: Value) -> Answer {
         if let Some(format) = self.request.text("format").map(str::to_owned) {
-            let resolved = self.asker.state.resolve(entry.context(), &entry.content)?;
-            let text = web::aside(move || Parsed::stored(&resolved).map(|it| it.formatted(&format)));
-            shown["schema"] = text.await?.map_err(Fault::invalid_schema)?.into();
+            // Who waits for a thread holds no text.
+            shown["schema"] = Value::Null;
+            let (state, entry) = (self.asker.state.clone(), entry.clone());
+            let text = web::aside(move || {
+                let parsed = Parsed::stored(&state.resolve(entry.context(), &entry.content)?);
+                parsed
+                    .map(|it| it.formatted(&format))
+                    .map_err(Fault::invalid_schema)
+            });
+            shown["schema"] = text.await??.into();
         }
         Ok(shown)
     }

@@ -52,7 +52,7 @@ impl Parsed {
         Ok(Self(match resolved.schema_type {
             SchemaType::Avro => Language::Avro(avro::Schema::new(resolved, scrutiny)?),
             SchemaType::Json => Language::Json(json::Schema::new(resolved, scrutiny)?),
-            SchemaType::Protobuf => Language::Protobuf(Box::new(protobuf::Schema::new(resolved)?)),
+            SchemaType::Protobuf => Language::Protobuf(Box::new(protobuf::Schema::new(resolved, scrutiny)?)),
         }))
     }
 

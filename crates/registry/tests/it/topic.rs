@@ -144,3 +144,102 @@ async fn what_compaction_leaves_means_the_same_and_a_new_topic_is_read_anew() {
     create(&client, "_schemas", "delete").await;
     assert_eq!(it.register("e", record("lost")).await, "E50001");
 }
+
+#[tokio::test]
+async fn protobuf_that_only_another_registry_would_take_is_served_and_evolved() {
+    let brokers = TestCluster::start().unwrap();
+    let (client, it) = (Client::of(&brokers.bootstrap_servers()).unwrap(), node(&brokers));
+    let proto =
+        |text: &str| json!({"schemaType": "PROTOBUF", "schema": format!("syntax = 'proto3'; {text}")});
+    let old = proto(
+        "message M { reserved 2; int32 x = 19000; E e = 1; int32 b = 2; } enum E { ONE = 1; UNO = 1; }",
+    );
+    let mut stored = old.clone();
+    for (name, value) in [("subject", json!("p")), ("version", json!(1)), ("id", json!(1))] {
+        stored[name] = value;
+    }
+    create(&client, "_schemas", "compact").await;
+    write(&client, &[(key("p", 1), stored.to_string())]).await;
+
+    assert!(it.ask("GET /schemas/ids/1?format=serialized").await["schema"].is_string());
+    assert_eq!(it.send("POST /subjects/p", old.clone()).await["id"], 1);
+    assert_eq!(it.register("p", old.clone()).await, 1);
+    assert_eq!(it.register("new", old).await, "E42201");
+    let cluster = web::Cluster::open(&brokers.bootstrap_servers());
+    let user = cluster.sign_in(web::Credentials::None).await.unwrap();
+    let codec = it.registry.codec(&user, 1).await.unwrap();
+    assert_eq!(
+        codec.decode(&[0, 16, 7], Default::default()).unwrap(),
+        json!({"e": "E_UNNAMED_0", "b": 7})
+    );
+
+    assert_eq!(
+        it.register("p", proto("message M { string b = 2; }")).await,
+        "E409"
+    );
+    assert_eq!(it.register("p", proto("message M { int32 b = 2; }")).await, 2);
+    let mut importer = proto("import 'm.proto'; message N { M m = 1; }");
+    importer["references"] = json!([{"name": "m.proto", "subject": "p", "version": 1}]);
+    assert_eq!(it.register("importer", importer).await, 3);
+}
+
+#[tokio::test]
+async fn a_version_is_deleted_under_every_spelling_of_its_key() {
+    let brokers = TestCluster::start().unwrap();
+    let (client, it) = (Client::of(&brokers.bootstrap_servers()).unwrap(), node(&brokers));
+    let (key, value) = schema("a", 1, 1, r#""int""#);
+    let oldest = r#"{"subject":"a","version":1,"magic":0,"keytype":"SCHEMA"}"#.to_owned();
+    create(&client, "_schemas", "compact").await;
+    write(&client, &[(oldest, value.clone()), (key, value)]).await;
+    assert_eq!(it.ask("DELETE /subjects/a/versions/1").await, 1);
+    assert_eq!(it.ask("DELETE /subjects/a/versions/1?permanent=true").await, 1);
+    let compacted: BTreeMap<_, _> = read(&client).await.into_iter().collect();
+    assert!(compacted.values().all(|it| !it.contains("int")), "{compacted:?}");
+}
+
+#[tokio::test]
+async fn a_cluster_too_small_for_transactions_says_so() {
+    let setting = "transaction.state.log.replication.factor";
+    let brokers = TestCluster::start_with(1, &[(setting, "3")]).unwrap();
+    let answer = node(&brokers)
+        .served
+        .json("POST", "/subjects/a/versions", record("x"))
+        .await;
+    assert!(answer.text().contains(&format!("{setting}=3")), "{answer:?}");
+}
+
+#[tokio::test]
+async fn json_is_bounded_by_what_it_takes_as_a_tree() {
+    let brokers = TestCluster::start().unwrap();
+    let (client, it) = (Client::of(&brokers.bootstrap_servers()).unwrap(), node(&brokers));
+    let heavy = json!(vec![json!({"": 0}); 60_000]);
+    let config = r#"{"keytype":"CONFIG","subject":"a","magic":0}"#.to_owned();
+    create(&client, "_schemas", "compact").await;
+    write(&client, &[(config, json!({"x": heavy}).to_string())]).await;
+    assert_eq!(it.ask("GET /config/a").await, "E40408");
+    assert_eq!(
+        it.register("a", json!({"schema": r#""int""#, "x": heavy})).await,
+        "E42209"
+    );
+    // Signs in a string make no tree.
+    let commas = json!({"type": "int", "doc": ",".repeat(300_000)});
+    assert_eq!(it.register("a", json!({"schema": commas.to_string()})).await, 1);
+}
+
+#[tokio::test]
+async fn an_id_that_two_schemas_were_given_is_not_given_again() {
+    let brokers = TestCluster::start().unwrap();
+    let (client, it) = (Client::of(&brokers.bootstrap_servers()).unwrap(), node(&brokers));
+    create(&client, "_schemas", "compact").await;
+    write(
+        &client,
+        &[schema("a", 1, 7, r#""int""#), schema("b", 1, 7, r#""long""#)],
+    )
+    .await;
+    assert_eq!(
+        it.ask("GET /schemas/ids/7?subject=b").await["schema"],
+        r#""long""#
+    );
+    assert_eq!(it.register("c", json!({"schema": r#""long""#})).await, 8);
+    assert_eq!(it.register("d", json!({"schema": r#""long""#})).await, 8);
+}

@@ -15,6 +15,7 @@ use prost_reflect::DynamicMessage;
 use prost_reflect::prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto};
 use schemas::dynamic::{ProtoFile, Resolved};
 
+use super::Scrutiny;
 use options::Unknown;
 use print::Spelling;
 
@@ -26,11 +27,15 @@ pub(super) struct Schema {
 }
 
 impl Schema {
-    pub(super) fn new(resolved: &Resolved) -> Result<Self, String> {
-        let mut file = ProtoFile::new(resolved)?;
+    pub(super) fn new(resolved: &Resolved, scrutiny: Scrutiny) -> Result<Self, String> {
+        let read = match scrutiny {
+            Scrutiny::New => ProtoFile::new,
+            Scrutiny::Stored => ProtoFile::stored,
+        };
+        let mut file = read(resolved)?;
         if let Some(descriptor) = file.descriptor()? {
             let text = print::file(&options::spelled(descriptor)?, Spelling::Written)?;
-            file = ProtoFile::new(&Resolved {
+            file = read(&Resolved {
                 text,
                 ..resolved.clone()
             })?;
@@ -45,7 +50,7 @@ impl Schema {
             ..resolved.clone()
         };
         if stored.text != resolved.text {
-            ProtoFile::new(&stored)?;
+            read(&stored)?;
         }
         Ok(Self {
             file,
@@ -68,7 +73,7 @@ impl Schema {
                 text,
                 ..self.resolved.clone()
             };
-            print::file(&ProtoFile::new(&normal)?.written, Spelling::Written)
+            print::file(&ProtoFile::stored(&normal)?.written, Spelling::Written)
         };
         normal().unwrap_or_else(|_| self.canonical())
     }
@@ -120,7 +125,12 @@ fn resolve_messages(messages: &mut [DescriptorProto], linked: &[DescriptorProto]
 }
 
 fn resolve_fields(fields: &mut [FieldDescriptorProto], linked: &[FieldDescriptorProto]) {
-    for (field, linked) in fields.iter_mut().zip(linked) {
+    // A stored file may have fields that were not linked.
+    let mut all = linked.iter().peekable();
+    for field in fields {
+        let Some(linked) = all.next_if(|it| it.name == field.name) else {
+            continue;
+        };
         field.r#type = linked.r#type;
         field.type_name.clone_from(&linked.type_name);
         field.extendee.clone_from(&linked.extendee);

@@ -7,11 +7,14 @@ fn schema(text: &str, imports: &[(&str, &str)]) -> Result<Schema, String> {
         .iter()
         .map(|(name, text)| (name.to_string(), text.to_string()))
         .collect();
-    Schema::new(&Resolved {
-        schema_type: schemas::SchemaType::Protobuf,
-        text: text.to_owned(),
-        imports,
-    })
+    Schema::new(
+        &Resolved {
+            schema_type: schemas::SchemaType::Protobuf,
+            text: text.to_owned(),
+            imports,
+        },
+        Scrutiny::New,
+    )
 }
 
 fn parsed(text: &str) -> Schema {
