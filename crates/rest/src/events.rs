@@ -10,7 +10,8 @@ use axum::body::Body;
 use axum::http::header;
 use axum::response::IntoResponse;
 use client::{
-    Client, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset, OffsetSpec, TopicPartition,
+    Bytes, Client, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset, OffsetSpec,
+    TopicPartition,
 };
 use futures_util::{StreamExt, stream};
 use model::acl::Operation;
@@ -117,11 +118,15 @@ pub(crate) async fn events(call: &Call) -> Answer {
         }
         let text = reader.next().await.unwrap_or_else(|failure| {
             reader.left = 0;
-            format!("event: error\ndata: {}\n\n", failure.to_json())
+            format!("event: error\ndata: {}\n\n", failure.to_json()).into()
         });
         Some((text, reader))
     });
-    let body = Body::from_stream(stream::iter([first]).chain(rest).map(Ok::<_, Infallible>));
+    let body = Body::from_stream(
+        stream::iter([Bytes::from(first)])
+            .chain(rest)
+            .map(Ok::<_, Infallible>),
+    );
     let headers = [
         (header::CONTENT_TYPE, "text/event-stream"),
         (header::HeaderName::from_static("x-accel-buffering"), "no"),
@@ -216,7 +221,7 @@ impl Reader {
     }
 
     /// Some events, or a sign of life.
-    async fn next(&mut self) -> Result<String, Failure> {
+    async fn next(&mut self) -> Result<Bytes, Failure> {
         while self.held.is_empty() && Instant::now() < self.next_look {
             let left = self.next_look.saturating_duration_since(Instant::now());
             self.held = self.consumer.poll(left).await?.into();
@@ -230,7 +235,7 @@ impl Reader {
         if Instant::now() >= self.next_look {
             self.take_partitions(&Start::Cursor(Cursor::new())).await?;
             self.next_look = Instant::now() + self.service.limits.keep_alive;
-            return Ok(": alive\n\n".to_owned());
+            return Ok(": alive\n\n".into());
         }
         let (mut cursor, format) = (self.cursor.clone(), self.format);
         let writer = Box::new(move |schemas: &Schemas, record: &ConsumerRecord| {
@@ -248,7 +253,7 @@ impl Reader {
                 .insert(record.partition.partition, record.offset.saturating_add(1));
         }
         self.left -= shown.len();
-        Ok(shown.concat())
+        Ok(self.user.room().holding(shown.concat().into())?)
     }
 }
 

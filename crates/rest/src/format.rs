@@ -10,7 +10,7 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use client::Bytes;
 use registry::Registry;
 use schemas::SchemaType;
-use schemas::dynamic::{Codec, Style};
+use schemas::dynamic::{Codec, Style, read_json};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use web::User;
@@ -133,7 +133,7 @@ impl Encoder {
             Encoder::Plain(Format::Text) => text()?.into_bytes(),
             Encoder::Plain(_) => compact(data).into_bytes(),
             Encoder::Schema(id, codec) => {
-                let value = serde_json::from_str(data).map_err(|it| Failure::new(UNFIT_FOR_SCHEMA, it))?;
+                let value = read_json(data.as_bytes()).map_err(|it| Failure::new(UNFIT_FOR_SCHEMA, it))?;
                 let encoded = codec.encode(*id, &value, Style::AvroJson, None);
                 encoded.map_err(|it| Failure::new(UNFIT_FOR_SCHEMA, it))?
             }

@@ -22,6 +22,9 @@ use web::Cluster;
 /// A batch that decompresses to more is not read.
 const BATCH_BYTES_MAX: usize = 32 << 20;
 
+/// After so long on a thread that all share, a request takes up no further record before the others have had their turn.
+const TURN: Duration = Duration::from_millis(50);
+
 /// The bounds of what lives between requests. Consumer instances and streams are counted by [`web::Permit`].
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Instant;
 
 use base64::Engine;
 use client::ConsumerRecord;
@@ -98,7 +99,7 @@ pub(crate) async fn show(
     }
     let recurses = !schemas.0.is_empty();
     let mut write = move || {
-        let (mut shown, mut size) = (Vec::new(), 0);
+        let (mut shown, mut size, began) = (Vec::new(), 0, Instant::now());
         for record in &records {
             match writer(&schemas, record) {
                 Ok(text) => {
@@ -108,7 +109,7 @@ pub(crate) async fn show(
                 Err(failure) if shown.is_empty() => return Err(failure),
                 Err(_) => break,
             }
-            if size >= SHOWN_BYTES_MAX {
+            if size >= SHOWN_BYTES_MAX || recurses && began.elapsed() > 10 * crate::TURN {
                 break;
             }
         }

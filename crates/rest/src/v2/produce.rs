@@ -1,6 +1,7 @@
 //! Records in one request. None is sent unless all can be encoded; from there on each has its own outcome.
 
 use std::collections::BTreeSet;
+use std::time::Instant;
 
 use axum::http::StatusCode;
 use client::ProducerRecord;
@@ -16,6 +17,8 @@ use crate::format::{Encoder, Format, Raw, register};
 use crate::producers::Outlet;
 
 const RECORDS_MAX: usize = 20_000;
+/// About what each takes beside its key and its value.
+const RECORD_BYTES: usize = 300;
 /// Defaults of a schema can make a record much larger than its JSON.
 const ENCODED_BYTES_MAX: usize = 32 << 20;
 
@@ -43,6 +46,7 @@ pub(super) async fn produce(call: &Call) -> Answer {
         .unwrap_or(Format::Binary);
     let request: Request = call.json().await?;
     let mut records = records_of(&request.records)?;
+    let mut room = call.user.room().grown(records.len() * RECORD_BYTES)?;
     if let Some(index) = call.number("partition")? {
         records.iter_mut().for_each(|it| it.partition = Some(index));
     }
@@ -64,13 +68,23 @@ pub(super) async fn produce(call: &Call) -> Answer {
         values = encoder(call, format, ("value", NO_VALUE_SCHEMA), schema).await?;
     }
     let ids = [keys.id(), values.id()];
-    let encoded = move || encode(records, &keys, &values);
-    let records = if ids == [None; 2] {
-        encoded()
-    } else {
-        web::aside(encoded).await?
-    }?;
-    deliver(&outlet, records, ids).await
+    let mut encoding = Encoding {
+        left: records.into_iter(),
+        keys,
+        values,
+        done: Vec::new(),
+        size: 0,
+    };
+    // In turns: each record's work is bounded, but there may be thousands, and the caller may have left.
+    while encoding.left.len() > 0 {
+        let before = encoding.size;
+        encoding = match ids {
+            [None, None] => encoding.advanced(),
+            _ => web::aside(move || encoding.advanced()).await?,
+        }?;
+        room = room.grown(encoding.size - before)?;
+    }
+    deliver(&outlet, encoding.done, ids).await
 }
 
 fn records_of(list: &Raw) -> Result<Vec<Record>, Failure> {
@@ -105,29 +119,48 @@ async fn encoder(
     Encoder::of_id(registry, &call.user, id, Some(format)).await
 }
 
-fn encode(records: Vec<Record>, keys: &Encoder, values: &Encoder) -> Result<Vec<ProducerRecord>, Failure> {
-    let mut size = 0;
-    let encode = |it: Record| {
-        let (key, value) = (
-            keys.encode(it.key.as_deref())?,
-            values.encode(it.value.as_deref())?,
-        );
-        size += key.iter().chain(&value).map(|it| it.len()).sum::<usize>();
-        if size > ENCODED_BYTES_MAX {
-            return Err(Failure::new(
-                TOO_LARGE,
-                "the records come to more than 32 MiB; send fewer",
-            ));
-        }
-        let partition = it.partition;
-        Ok(ProducerRecord {
-            partition,
+/// The records of a request on their way to bytes.
+struct Encoding {
+    left: std::vec::IntoIter<Record>,
+    keys: Encoder,
+    values: Encoder,
+    done: Vec<ProducerRecord>,
+    size: usize,
+}
+
+impl Encoding {
+    /// Goes on for a turn.
+    fn advanced(mut self) -> Result<Encoding, Failure> {
+        let began = Instant::now();
+        for Record {
             key,
             value,
-            ..ProducerRecord::default()
-        })
-    };
-    records.into_iter().map(encode).collect()
+            partition,
+        } in self.left.by_ref()
+        {
+            let (key, value) = (
+                self.keys.encode(key.as_deref())?,
+                self.values.encode(value.as_deref())?,
+            );
+            self.size += key.iter().chain(&value).map(|it| it.len()).sum::<usize>();
+            if self.size > ENCODED_BYTES_MAX {
+                return Err(Failure::new(
+                    TOO_LARGE,
+                    "the records come to more than 32 MiB; send fewer",
+                ));
+            }
+            self.done.push(ProducerRecord {
+                partition,
+                key,
+                value,
+                ..ProducerRecord::default()
+            });
+            if began.elapsed() > crate::TURN {
+                break;
+            }
+        }
+        Ok(self)
+    }
 }
 
 async fn deliver(

@@ -254,3 +254,35 @@ async fn a_producer_is_shared_until_it_has_seen_many_topics_or_was_idle() {
         assert_eq!(seen.unwrap().len(), producers);
     }
 }
+
+#[tokio::test]
+async fn records_are_encoded_in_turns_and_none_unfolds_without_bound() {
+    let Scene { http, nodes: _nodes } = scene();
+    create_topic(&http, "t", 1).await;
+    let heavy = json!({"value_schema": "{}", "records": [{"value": vec![json!({"": 0}); 100_000]}]});
+    assert_eq!(code(&produce_as(&http, "jsonschema", "t", heavy).await), 42203);
+
+    // Each `{}` is 2^16 nulls and no byte: all would take many minutes.
+    let mut schema =
+        json!({"type": "record", "name": "R0", "fields": [{"name": "a", "type": "null", "default": null}]});
+    for level in 1..=16 {
+        let fields = json!([{"name": "a", "type": schema, "default": {}}, {"name": "b", "type": format!("R{}", level - 1), "default": {}}]);
+        schema = json!({"type": "record", "name": format!("R{level}"), "fields": fields});
+    }
+    let body = |count: usize| json!({"value_schema": schema.to_string(), "records": vec![json!({"value": {}}); count]});
+    create_topic(&http, "u", 1).await;
+    assert_eq!(produce_as(&http, "avro", "u", body(1)).await.status, 200);
+    let (slow, mut sockets) = (body(20_000).to_string(), Vec::new());
+    for _ in 0..4 {
+        let headers = format!(
+            "content-type: application/vnd.kafka.avro.v2+json\r\ncontent-length: {}\r\n",
+            slow.len()
+        );
+        let mut socket = begin(&http, "POST /topics/u", &headers).await;
+        socket.write_all(slow.as_bytes()).await.unwrap();
+        sockets.push(socket);
+    }
+    for _ in 0..3 {
+        assert_eq!(produce_as(&http, "avro", "u", body(1)).await.status, 200);
+    }
+}
