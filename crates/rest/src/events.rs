@@ -253,7 +253,7 @@ impl Reader {
                 .insert(record.partition.partition, record.offset.saturating_add(1));
         }
         self.left -= shown.len();
-        Ok(self.user.room().holding(shown.concat().into())?)
+        Ok(self.user.holding(shown.concat().into())?)
     }
 }
 

@@ -72,7 +72,7 @@ async fn respond(registry: &Registry, user: &User, head: &Parts, body: Body) -> 
             return Err(Fault::too_large());
         }
         // The schema in it is copied once.
-        _room = Some(user.room().grown(2 * weight)?);
+        _room = Some(user.hold(2 * weight)?);
         if !bytes.is_empty() {
             let read = serde_json::from_slice(&bytes);
             given = read.map_err(|error| Fault::new(400, format!("the body is no JSON: {error}")))?;

@@ -124,7 +124,7 @@ impl Call<'_> {
         let page = request.page(self.asker.listed(entries).await?, PAGE_MAX)?;
         // Before the work, which would be in vain without room for the answer.
         let texts: usize = page.iter().map(|it| it.content.schema.len()).sum();
-        let _room = self.asker.user.room().grown(texts.min(PAGE_BYTES_MAX))?;
+        let _room = self.asker.user.hold(texts.min(PAGE_BYTES_MAX))?;
         let (mut bytes, mut all) = (0, Vec::new());
         for entry in page {
             let shown = shown::version(entry);

@@ -369,10 +369,7 @@ pub(super) async fn records(call: &Call) -> Answer {
     }
     let writer = Box::new(move |schemas: &Schemas, record: &ConsumerRecord| write(schemas, record, format));
     let shown = showing::show(&call.service.registry, &call.user, records, Some(format), writer).await?;
-    let text = call
-        .user
-        .room()
-        .holding(format!("[{}]", shown.join(",")).into())?;
+    let text = call.user.holding(format!("[{}]", shown.join(",")).into())?;
     let body = handing_over(turn, shown.len(), text);
     Ok(([(header::CONTENT_TYPE, format.media_type())], body).into_response())
 }

@@ -46,7 +46,8 @@ pub(super) async fn produce(call: &Call) -> Answer {
         .unwrap_or(Format::Binary);
     let request: Request = call.json().await?;
     let mut records = records_of(&request.records)?;
-    let mut room = call.user.room().grown(records.len() * RECORD_BYTES)?;
+    let listed = records.len() * RECORD_BYTES;
+    let mut _held = call.user.hold(listed)?;
     if let Some(index) = call.number("partition")? {
         records.iter_mut().for_each(|it| it.partition = Some(index));
     }
@@ -77,12 +78,11 @@ pub(super) async fn produce(call: &Call) -> Answer {
     };
     // In turns: each record's work is bounded, but there may be thousands, and the caller may have left.
     while encoding.left.len() > 0 {
-        let before = encoding.size;
         encoding = match ids {
             [None, None] => encoding.advanced(),
             _ => web::aside(move || encoding.advanced()).await?,
         }?;
-        room = room.grown(encoding.size - before)?;
+        _held = call.user.hold(listed + encoding.size)?;
     }
     deliver(&outlet, encoding.done, ids).await
 }

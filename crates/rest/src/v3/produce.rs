@@ -55,7 +55,7 @@ impl Writer {
             .await?;
         // Defaults of a schema can make it much larger than its JSON, and the producer may be full.
         let size = record.key.iter().chain(&record.value).map(|it| it.len()).sum();
-        let _room = self.context.user.room().grown(size)?;
+        let _room = self.context.user.hold(size)?;
         self.outlet.check(record.partition).await?;
         told["cluster_id"] = self.cluster_id.as_str().into();
         told["topic_name"] = self.context.topic.as_str().into();
