@@ -34,10 +34,12 @@ impl User {
     }
 }
 
-/// The size up to which the answer to a request is sent whatever else is held. Pages are in the binary.
+/// The size up to which the answer to a request is sent whatever else is held. The console's pages are in the
+/// binary, and its API counts its answers itself.
 pub(crate) fn uncounted(request: &Parts) -> u64 {
+    let path = request.uri.path();
     match request.method.is_safe() {
-        true if request.uri.path().starts_with("/ui/") => u64::MAX,
+        _ if path.starts_with("/ui/") || path.starts_with("/api/") => u64::MAX,
         true => 64 << 10,
         false => RECEIPT_MAX,
     }
