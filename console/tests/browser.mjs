@@ -5,7 +5,7 @@ import { chromium } from "playwright-core";
 
 const { CHROMIUM = "/usr/bin/chromium", FRESH } = process.env;
 
-export const launch = () => chromium.launch({ executablePath: CHROMIUM, args: ["--no-sandbox"] });
+export const launch = (...flags) => chromium.launch({ executablePath: CHROMIUM, args: ["--no-sandbox", ...flags] });
 
 function fromDisk(route) {
   const name = route.request().url().split("/").pop();
@@ -13,7 +13,8 @@ function fromDisk(route) {
   return route.fulfill({ body, contentType: name.endsWith(".js") ? "text/javascript" : "text/css" });
 }
 
-export async function newPage(browser, { origin }, viewport = { width: 1360, height: 860 }) {
+export async function newPage(browser, { origin }) {
+  const viewport = { width: 1360, height: 860 };
   const page = await browser.newPage({ baseURL: `${origin}/ui/`, viewport, timezoneId: "UTC" });
   if (FRESH) await page.route(/\/ui\/app\.(js|css)$/, fromDisk);
   return page;

@@ -40,7 +40,9 @@ export class Cluster {
   nodes = [];
   #children = new Set();
 
-  constructor() {
+  /** `variables` go into the environment of nodes and tools. */
+  constructor(variables = {}) {
+    this.variables = variables;
     process.on("exit", () => {
       for (const child of this.#children) child.kill("SIGKILL");
       rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 });
@@ -112,7 +114,7 @@ export class Cluster {
   }
 
   #call(words) {
-    const env = { ...process.env, GRACCHUS_BOOTSTRAP_SERVER: this.bootstrap };
+    const env = { ...process.env, ...this.variables, GRACCHUS_BOOTSTRAP_SERVER: this.bootstrap };
     return [GRACCHUS, Array.isArray(words) ? words : words.split(" "), { env, maxBuffer: 1 << 28 }];
   }
 

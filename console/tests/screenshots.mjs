@@ -38,7 +38,7 @@ function order() {
 async function work(cluster) {
   for (const [topic, partitions] of Object.entries(TOPICS)) {
     await cluster.run(`topic create ${topic} -p ${partitions}`);
-    if (topic !== "orders") await cluster.run(`perf produce ${topic} -k 500 -s 240 -n ${upTo(partitions ** 3 * 300)}`);
+    if (topic !== "orders") await cluster.run(`perf produce ${topic} -k 500 -s 240 -n ${upTo(partitions * 400)}`);
   }
   const writer = cluster.spawn("produce orders -i json");
   cluster.spawn("perf produce page-views -r 240 -s 400 -k 500");
@@ -53,7 +53,11 @@ const settings = {
   "console.masks": "orders:value.card.number",
   "offsets.topic.num.partitions": 6,
 };
-const [cluster, browser] = await Promise.all([new Cluster().start({ count: 3, settings }), launch()]);
+// Letters without coloured edges make smaller files.
+const [cluster, browser] = await Promise.all([
+  new Cluster().start({ count: 3, settings }),
+  launch("--disable-lcd-text"),
+]);
 try {
   await work(cluster);
   // A group that falls behind and catches up. Its lag is noted once somebody has looked at it.
@@ -61,7 +65,7 @@ try {
     await cluster.run(`consume orders -g billing -f -t 2 -n ${300 + upTo(900)}`);
     await fetch(`${cluster.origin}/api/group/history?name=billing`);
   }
-  const page = await newPage(browser, cluster, { width: 1200, height: 750 });
+  const page = await newPage(browser, cluster);
   const press = (name) => page.getByRole("button", { name, exact: true }).click();
   mkdirSync(FOLDER, { recursive: true });
   for (const [name, address, steps] of [
@@ -78,6 +82,7 @@ try {
   ]) {
     await page.goto(address);
     await steps();
+    await page.locator("[aria-busy=true]").waitFor({ state: "detached" });
     await page.mouse.move(0, 0);
     for (const colorScheme of ["light", "dark"]) {
       await page.emulateMedia({ colorScheme });

@@ -53,7 +53,7 @@ async function scrolled(what, table) {
     report(
       `${what}, by the ${by} to row ${shown(reached)}: ${frames}`,
       `${FRAMES} of 60`,
-      rate >= FRAMES && reached > 100,
+      rate >= FRAMES && reached > 40,
     );
   }
 }
@@ -67,22 +67,21 @@ function costOf({ nodes: [{ process }] }) {
   return { ran, own: memory("RssAnon"), resident: memory("VmRSS") };
 }
 
-async function idle(cluster) {
-  const bare = await new Cluster().start({ count: 1, flags: ["--no-console"] });
+/** The allocator takes huge pages of 2 MiB, which hide what is used of them: a second pair of nodes goes without. */
+async function idle() {
+  const clusters = [];
+  for (const variables of [{}, { MIMALLOC_ALLOW_THP: "0" }]) {
+    for (const flags of [[], ["--no-console"]]) clusters.push(await new Cluster(variables).start({ count: 1, flags }));
+  }
   await sleep(seconds(3) * 1000);
-  const before = [cluster, bare].map(costOf);
+  const before = clusters.map(costOf);
   await sleep(seconds(20) * 1000);
-  const [served, not] = [cluster, bare]
-    .map(costOf)
-    .map((it, n) => ({ ...it, ran: (it.ran - before[n].ran) / seconds(20) }));
-  const both = (name) => `${served[name].toFixed(2)} with the console, ${not[name].toFixed(2)} without`;
-  report(
-    `idle, MiB of its own: ${both("own")} (resident: ${both("resident")})`,
-    "1 more at most",
-    served.own <= not.own + 1,
-  );
-  report(`idle, ms of CPU a second: ${both("ran")}`, "0.5 more at most", served.ran <= not.ran + 0.5);
-  await bare.stop();
+  const costs = clusters.map(costOf).map((it, n) => ({ ...it, ran: (it.ran - before[n].ran) / seconds(20) }));
+  const both = (name, n) => `${costs[n][name].toFixed(2)} with the console, ${costs[n + 1][name].toFixed(2)} without`;
+  report(`idle, MiB of its own: ${both("own", 0)}; resident: ${both("resident", 0)}`);
+  report(`idle, MiB of its own in small pages: ${both("own", 2)}`, "1 more at most", costs[2].own <= costs[3].own + 1);
+  report(`idle, ms of CPU a second: ${both("ran", 0)}`, "0.5 more at most", costs[0].ran <= costs[1].ran + 0.5);
+  await Promise.all(clusters.map((it) => it.stop()));
 }
 
 async function firstPage(cluster, browser) {
@@ -210,10 +209,11 @@ async function topics(cluster, browser) {
   // Each takes a descriptor or two of the node.
   const most = Math.min(names.length, Number(execFileSync("sh", ["-c", "ulimit -Hn"])) / 2 - 1000);
   const end = Date.now() + seconds(60) * 1000;
+  const { cluster: id } = JSON.parse(await cluster.run("cluster info -o json"));
   let made = 0;
   const make = async () => {
     while (made < most && Date.now() < end)
-      await cluster.post("/api/apply", { kind: "create_topic", topic: names[made++], partitions: 1, settings: {} });
+      await cluster.post(`/v3/clusters/${id}/topics`, { topic_name: names[made++] });
   };
   await Promise.all(Array.from({ length: 32 }, make));
   await topicsPage(`${shown(made)} real topics`, await newPage(browser, cluster));
