@@ -49,7 +49,7 @@ function options({ unit, series }: Figures, theme: string, height: number): uPlo
       {
         ...axis,
         size: 70,
-        space: 24,
+        space: Math.min(24, height / 6),
         ...(incrs && { incrs }),
         values: (_plot, ticks) => ticks.map((tick) => show(tick)),
       },
