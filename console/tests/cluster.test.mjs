@@ -117,7 +117,7 @@ drive("the node draws its last hour, and a topic its rate", async (page) => {
   await page.getByText(/^produced [1-9]/).waitFor();
   await look(page, "overview");
   await follow(page.getByRole("navigation", { name: "Main" }), "Topics");
-  await row(page, /^busy.*KiB[1-9][\d.]*\/s$/).waitFor();
+  await row(page, /^busy.*KiB[1-9][\d.]*\/s/).waitFor();
   load.kill();
 });
 

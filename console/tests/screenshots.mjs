@@ -1,5 +1,5 @@
 // Writes the pictures of docs/console.md: a small shop on three nodes, after some minutes of work for the charts.
-import { mkdirSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { launch, newPage } from "./browser.mjs";
@@ -66,6 +66,7 @@ try {
     await fetch(`${cluster.origin}/api/group/history?name=billing`);
   }
   const page = await newPage(browser, cluster);
+  const devtools = await page.context().newCDPSession(page);
   const press = (name) => page.getByRole("button", { name, exact: true }).click();
   mkdirSync(FOLDER, { recursive: true });
   for (const [name, address, steps] of [
@@ -87,7 +88,8 @@ try {
     for (const colorScheme of ["light", "dark"]) {
       await page.emulateMedia({ colorScheme });
       await sleep(1000);
-      await page.screenshot({ path: `${FOLDER}${name}-${colorScheme}.png` });
+      const { data } = await devtools.send("Page.captureScreenshot", { format: "webp", quality: 90 });
+      writeFileSync(`${FOLDER}${name}-${colorScheme}.webp`, data, "base64");
     }
   }
 } finally {

@@ -204,6 +204,7 @@ async function topics(cluster, browser) {
         .names.map((topic) => ({ topic, partitions: 1, bytes: 0 })),
     }),
   );
+  await page.route("**/api/topics/uses", (route) => route.fulfill({ json: [] }));
   await topicsPage("100,000 topics that are made up", page);
 
   // Each takes a descriptor or two of the node.
