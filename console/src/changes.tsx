@@ -11,6 +11,7 @@ import {
   Dialog,
   PlanDialog,
   type Shown,
+  StalePlan,
   Table,
   numbers,
   useKey,
@@ -57,9 +58,20 @@ async function planned(change: Change): Promise<Plan> {
   return change.kind === "set_user" || change.kind === "alter_settings" ? { ...plan, change } : plan;
 }
 
+/** Changes that put one value in the place of another: what they do, and whether that loses something, goes by the old one. */
+const REPLACING = new Set<Change["kind"]>(["alter_settings", "reset_offsets", "move_replicas", "alter_quota"]);
+
+/** A plan may have been on the screen for long. */
+async function checkCurrent(plan: Plan) {
+  if (!REPLACING.has(plan.change.kind)) return;
+  const basis = ({ steps, offsets }: Plan) => JSON.stringify([...steps, ...offsets].map((it) => it.before));
+  if (basis(await planned(plan.change)) !== basis(plan)) throw new StalePlan();
+}
+
 /** One after the other, until one fails. */
 async function applied(plans: Plan[]): Promise<string> {
   const done: string[] = [];
+  for (const plan of plans) await checkCurrent(plan);
   for (const { change } of plans) {
     const { message, failures } = await ask("/api/apply", change).catch((error: Error) => {
       throw done.length ? new Error([...done, error.message].join("\n")) : error;

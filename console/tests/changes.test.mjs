@@ -24,7 +24,7 @@ drive("a topic is created, altered, emptied, cloned and deleted", async (page) =
   await row(page, "2 h").waitFor();
 
   await press(page, "Add partitions");
-  await apply(page);
+  await apply(page, topic);
   await tab(page, "Partitions");
   await page.locator('table[aria-rowcount="4"]').waitFor();
 

@@ -108,3 +108,19 @@ drive("a field is a column, and records are deleted up to one", async (page) => 
   await confirm(page, topic);
   await page.getByText("3 messages").waitFor();
 });
+
+drive("a plan that somebody has overtaken is made anew, and not applied", async (page) => {
+  const topic = await orders();
+  await page.goto(`topics/${topic}`);
+  await page.getByTitle("Change retention.ms").click();
+  await fill(page, { Value: "30d" });
+  await page.getByText("→ 2592000000").waitFor();
+  await change({ kind: "alter_settings", owner: { kind: "topic", name: topic }, settings: { "retention.ms": "-1" } });
+  const kept = async () => (await (await page.request.get(`/api/topic?name=${topic}`)).json()).topic.settings;
+  while ((await kept())["retention.ms"] !== "-1");
+  await press(page, "Apply now");
+  await page.getByText("Nothing was done").waitFor();
+  await page.getByText("deleted, for good").waitFor();
+  assert(await page.getByRole("button", { name: "Apply now" }).isDisabled());
+  assert.equal((await kept())["retention.ms"], "-1");
+});

@@ -7,6 +7,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+/// With the console, the registry and the REST proxy.
+const BYTES_MAX: u64 = 40_000_000;
 const SHELLS: [&str; 3] = ["bash", "fish", "zsh"];
 const FILES: [&str; 2] = ["gracchus.service", "server.properties"];
 
@@ -48,6 +50,10 @@ pub(crate) fn dist() -> Result<()> {
         .arg("."))?;
     println!("{}: {}", binary.display(), megabytes(&binary)?);
     println!("{}: {}", archive.display(), megabytes(&archive)?);
+    ensure!(
+        fs::metadata(&binary)?.len() < BYTES_MAX,
+        "the binary has grown beyond {BYTES_MAX} bytes; see what Cargo.toml compiles for size"
+    );
     Ok(())
 }
 

@@ -153,7 +153,11 @@ export type Emptying = {
 /**
  * The topic's.
  */
-id: string, before: Array<Position>, };
+id: string,
+/**
+ * Whether the plan has said that its policy is widened for the while.
+ */
+is_compacted: boolean, before: Array<Position>, };
 
 /**
  * A figure, or words.

@@ -1,10 +1,10 @@
 // Writing messages: one, one a line, or an export again; or one that is there, edited. A plan comes before each.
-import { useEffect, useId, useState } from "react";
+import { useEffect, useId, useRef, useState } from "react";
 import { get, post, useGet } from "../api";
 import type { Account, Detail, Draft, DraftHeader, Encoding, Input, Shown, WritePlan } from "../api/messages";
 import { bytes, count, plural, sum } from "../format";
 import { type Version, versionPath } from "../pages/registry";
-import { BriefPlan, Checkbox, Dialog, Field, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
+import { type Brief, BriefPlan, Checkbox, Dialog, Field, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
 import { example } from "./example";
 import { hasFields } from "./Pane";
 import { packed, pretty } from "./text";
@@ -165,7 +165,9 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
     };
   };
   const plan = async () => {
-    const plan = await post<WritePlan>(`${messagesOf(target)}/produce/plan`, production());
+    // What is written is what was planned, though an example of the schema may come into the fields later.
+    const [path, planned] = [`${messagesOf(target)}/produce`, production()];
+    const plan = await post<WritePlan>(`${path}/plan`, planned);
     const steps = plan.targets.map(
       (it) => `Write ${plural(it.records, "message")} of ${bytes(plan.bytes)} to ${it.topic}.`,
     );
@@ -174,9 +176,12 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
       steps,
       warnings: isTombstone ? ["In a compacted topic, a null value deletes its key."] : [],
       command: plan.command,
+      apply: async () => accounted(await post<Account>(path, planned)),
     };
   };
-  const apply = async () => accounted(await post<Account>(`${messagesOf(target)}/produce`, production()));
+  const reviewed = useRef<Brief>(null);
+  const review = async () => (reviewed.current = await plan());
+  const apply = async () => (await reviewed.current?.apply()) ?? "";
   const set = (changes: Partial<Draft>) => setDraft((draft) => ({ ...draft, ...changes }));
   // The partition of the original is that of its key in its topic.
   const anew = draft.partition === first.partition ? { partition: null } : {};
@@ -190,9 +195,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
   );
   const isBegun = original || draft.value.text || draft.value.encoding === "null";
   const fields = isBegun ? JSON.stringify([draft, target, amount]) : null;
-  const beneath = !isPlanning && (
-    <BriefPlan verb="Produce" fields={fields} plan={async () => ({ ...(await plan()), apply })} onDone={done} />
-  );
+  const beneath = !isPlanning && <BriefPlan verb="Produce" fields={fields} plan={plan} onDone={done} />;
   return (
     <>
       <Dialog
@@ -253,7 +256,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
         <PlanDialog
           title={`Produce to ${target}`}
           verb="Produce"
-          plan={plan}
+          plan={review}
           apply={apply}
           onClose={() => setPlanning(false)}
           onDone={done}

@@ -31,13 +31,19 @@ export interface PlanProps {
   onDone?: () => void;
 }
 
-function useApplied(apply: () => Promise<string>, onDone: () => void) {
+/** Thrown by an `apply` that has changed nothing, since the plan no longer holds. It is planned again then. */
+export class StalePlan extends Error {
+  override message = "Nothing was done: somebody has changed this since the plan. Look at the new plan.";
+}
+
+function useApplied(apply: () => Promise<string>, planAgain: () => unknown, onDone: () => void) {
   return useMutation({
     mutationFn: apply,
     onSuccess: (done) => {
       toast(done);
       onDone();
     },
+    onError: (error) => (error instanceof StalePlan ? planAgain() : undefined),
     // Also after a failure, since a part may have been done; and after the page has had time to leave what is gone.
     onSettled: () => void setTimeout(() => queries.invalidateQueries(), 50),
   });
@@ -68,7 +74,7 @@ export function BriefPlan({ fields, verb = "Apply", plan, onDone }: BriefProps) 
     staleTime: "static",
   });
   const brief = settled === fields ? planned.data : null;
-  const applied = useApplied(async () => (await brief?.apply()) ?? "", onDone);
+  const applied = useApplied(async () => (await brief?.apply()) ?? "", planned.refetch, onDone);
   useEffect(applied.reset, [fields]);
   const error = applied.error ?? (settled === fields ? planned.error : null);
   return (
@@ -103,7 +109,7 @@ export function BriefPlan({ fields, verb = "Apply", plan, onDone }: BriefProps) 
 export function PlanDialog({ title, verb = "Apply", plan, apply, onClose, onDone }: PlanProps) {
   const [typed, setTyped] = useState("");
   const planned = useQuery({ queryKey: ["plan", useId()], queryFn: plan, gcTime: 0, staleTime: "static" });
-  const applied = useApplied(apply, () => {
+  const applied = useApplied(apply, planned.refetch, () => {
     onDone?.();
     onClose();
   });

@@ -246,6 +246,7 @@ pub(super) async fn plan_move(client: &Client, moves: &[Placement], throttle: Op
             .map(|id| format!("broker {id} is not there: moves to it wait until it is")),
     );
     if ways.values().any(|(from, to)| to.len() < from.len()) {
+        plan.is_destructive = true;
         plan.warnings.push("some partitions have fewer copies afterwards; under min.insync.replicas, acks=all may be refused".to_owned());
     }
     if throttle.is_some() {

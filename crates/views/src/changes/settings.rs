@@ -149,6 +149,16 @@ fn loss(name: &str, before: Option<&str>, after: Option<&str>) -> Option<String>
             let is_less = bound(after).unwrap_or(0) < bound(before).unwrap_or(u64::MAX);
             is_less.then(|| format!("records beyond the new {name} are deleted, for good"))
         }
+        "delete.retention.ms" | "cleaner.delete.retention.ms" => {
+            let is_less = bound(after).unwrap_or(0) < bound(before).unwrap_or(u64::MAX);
+            is_less.then(|| "readers that are further behind than that never hear of deleted keys".to_owned())
+        }
+        "unclean.leader.election.enable" => {
+            let is_on = |text: Option<&str>| text.is_some_and(|it| it.to_ascii_lowercase().contains("true"));
+            (is_on(after) && !is_on(before)).then(|| {
+                "a copy that lacks acknowledged records may come to lead, and they are lost then".to_owned()
+            })
+        }
         "cleanup.policy" => {
             let gains = |word: &&str| {
                 after.is_none_or(|it| it.contains(word)) && !before.is_some_and(|it| it.contains(word))
@@ -194,6 +204,14 @@ mod tests {
             ("retention.ms", "-1", "log.retention.hours=168 (built in)", true),
             ("cleanup.policy", "compact", "compact,delete", true),
             ("cleanup.policy", "compact,delete", "delete", false),
+            ("delete.retention.ms", "5", "0", true),
+            ("unclean.leader.election.enable", "false", "TRUE", true),
+            (
+                "unclean.leader.election.enable",
+                "true",
+                "false (built in)",
+                false,
+            ),
             ("segment.ms", "5", "1", false),
         ] {
             assert_eq!(

@@ -150,6 +150,7 @@ pub(super) async fn plan_grow(client: &Client, topic: &str, partitions: i32) -> 
     );
     let warning = "keys go to other partitions from then on, and may be read out of order; partitions cannot be taken away again";
     plan.warnings.push(warning.to_owned());
+    plan.is_destructive = true;
     Ok(plan)
 }
 
@@ -263,8 +264,12 @@ pub(super) async fn plan_empty(
         partition: it.partition,
         offset: *end,
     });
+    // Records that stay would be open to retention for the while.
+    let emptied = if until.is_some() { 0 } else { chosen.len() };
+    let policy = compaction(client, &topic, emptied).await?;
     let exact = Some(Emptying {
         id: topic.id.to_string(),
+        is_compacted: policy.is_some(),
         before: before.collect(),
     });
     let change = Change::EmptyTopic {
@@ -273,15 +278,11 @@ pub(super) async fn plan_empty(
         exact,
         before: until,
     };
-    let line = Line::new("records delete").names(&partitions::scopes(&chosen));
-    let (title, line) = match until {
-        Some(offset) => (
-            format!("Delete records of {name}"),
-            line.option("before", &offset.to_string()),
-        ),
-        None => (format!("Empty topic {name}"), line.flag("all")),
+    let title = match until {
+        Some(_) => format!("Delete records of {name}"),
+        None => format!("Empty topic {name}"),
     };
-    let mut plan = Plan::new(title, line.text(client), change);
+    let mut plan = Plan::new(title, deleting_lines(client, &bounds), change);
     plan.is_destructive = true;
     for (partition, (start, end)) in &bounds {
         plan.step(
@@ -290,9 +291,7 @@ pub(super) async fn plan_empty(
             Some(format!("begins at offset {end}")),
         );
     }
-    // Records that stay would be open to retention for the while.
-    let emptied = if until.is_some() { 0 } else { chosen.len() };
-    if let Some(policy) = compaction(client, &topic, emptied).await? {
+    if let Some(policy) = policy {
         client
             .alter_configs(
                 &ConfigResource::Topic(name.to_owned()),
@@ -306,11 +305,24 @@ pub(super) async fn plan_empty(
         let [widen, back] = [set("compact,delete"), back].map(|line| line.option("topic", name).text(client));
         plan.command = format!("{widen}\n{}\n{back}", plan.command);
         plan.warnings.push(format!(
-            "the topic is compacted: its {POLICY} is compact,delete for a moment, and then as before"
+            "the topic is compacted: its {POLICY} is compact,delete for a moment, and then as before; if this node ends just then, set it back"
         ));
     }
     plan.warnings.extend(what_hangs_on(client, name).await);
     Ok(plan)
+}
+
+/// By offsets, since `--all` would also take what has come after the plan.
+fn deleting_lines(client: &Client, bounds: &BTreeMap<TopicPartition, (i64, i64)>) -> String {
+    let mut by_end = BTreeMap::<i64, Vec<&TopicPartition>>::new();
+    for (partition, (_, end)) in bounds {
+        by_end.entry(*end).or_default().push(partition);
+    }
+    let lines = by_end.into_iter().map(|(end, all)| {
+        let line = Line::new("records delete").names(&partitions::scopes(all));
+        line.option("before", &end.to_string()).text(client)
+    });
+    Vec::from_iter(lines).join("\n")
 }
 
 /// Who would miss the records of a topic.
@@ -350,21 +362,32 @@ pub(super) async fn empty(client: &Client, name: &str, exact: &Emptying) -> Done
     });
     let wanted: BTreeMap<_, _> = wanted.collect();
     let mut tally = Tally::default();
-    let deleted = match compaction(client, &topic, wanted.len()).await? {
+    let policy = compaction(client, &topic, wanted.len()).await?;
+    if policy.is_some() != exact.is_compacted {
+        let was = if exact.is_compacted { "was" } else { "was not" };
+        return Err(refusal(format!(
+            "the {POLICY} of {name} {was} `compact` at the plan, and has changed; see that it is as it should be, and plan again"
+        )));
+    }
+    let deleted = match policy {
         None => client.delete_records(&wanted).await?,
         Some(policy) => {
             let resource = ConfigResource::Topic(name.to_owned());
-            client
+            // A change whose answer is lost may have been made: it is taken back all the same.
+            let deleted = match client
                 .alter_configs(&resource, &widened(), CreateMode::Create)
-                .await?;
-            let deleted = delete_once_allowed(client, &wanted).await;
+                .await
+            {
+                Ok(_) => delete_once_allowed(client, &wanted).await,
+                Err(error) => Err(error),
+            };
             let back = [(
                 POLICY.to_owned(),
                 own_value(&policy).map_or(ConfigChange::Delete, ConfigChange::Set),
             )];
             if let Err(error) = client.alter_configs(&resource, &back, CreateMode::Create).await {
                 return Err(refusal(format!(
-                    "the {POLICY} of {name} is still compact,delete, so that old records expire; set it back: {error}"
+                    "the {POLICY} of {name} may still be compact,delete, so that old records expire; set it back: {error}"
                 )));
             }
             deleted?

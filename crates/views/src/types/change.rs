@@ -159,6 +159,8 @@ pub enum Change {
 pub struct Emptying {
     /// The topic's.
     pub id: String,
+    /// Whether the plan has said that its policy is widened for the while.
+    pub is_compacted: bool,
     pub before: Vec<Position>,
 }
 

@@ -280,3 +280,39 @@ async fn records_are_deleted_before_an_offset() {
     )
     .await;
 }
+
+#[tokio::test]
+async fn a_policy_is_widened_only_where_the_plan_said_so() {
+    let (_nodes, served, client) = open(1);
+    create(&served, "t", json!({ "partitions": 1 })).await;
+    write(&client, "t", 3).await;
+    let emptying = plan(&served, json!({ "kind": "empty_topic", "topic": "t" })).await;
+    assert!(
+        emptying["command"].as_str().unwrap().contains("--before 3"),
+        "{emptying}"
+    );
+    let (owner, settings) = (
+        json!({ "kind": "topic", "name": "t" }),
+        json!({ "cleanup.policy": "compact" }),
+    );
+    change(
+        &served,
+        json!({ "kind": "alter_settings", "owner": owner, "settings": settings }),
+    )
+    .await;
+    seen(
+        &served,
+        "/api/topic?name=t",
+        "/topic/settings/cleanup.policy",
+        json!("compact"),
+    )
+    .await;
+    refused(&served, "/api/apply", emptying["change"].clone(), "plan again").await;
+    seen(
+        &served,
+        "/api/topic?name=t",
+        "/topic/partitions/0/start",
+        json!(0),
+    )
+    .await;
+}
