@@ -281,7 +281,8 @@ impl DevArgs {
         let served = config.web_callers().ok().filter(|_| config.web.is_insecure);
         let host = served.map_or(HOST, |listener| &listener.endpoint.host);
         let host = if host.is_empty() { "0.0.0.0" } else { host }.to_owned();
-        let port = self.console_port.or(self.port.filter(|port| *port == 0));
+        let takes_any = self.port == Some(0) || self.needs_console_port(config);
+        let port = self.console_port.or(takes_any.then_some(0));
         let address = web::Address {
             has_tls: false,
             host,
@@ -291,6 +292,16 @@ impl DevArgs {
             .add_others(address, port, &config.web.masks)
             .context("--console-port")?;
         Ok(ports)
+    }
+
+    /// Whether the node itself is to listen where the console usually does. It binds later, and would find that taken.
+    fn needs_console_port(&self, config: &NodeConfig) -> bool {
+        let given = self.given(variables()).unwrap_or_default();
+        let probes = given
+            .get("http.listener")
+            .and_then(|it| it.rsplit(':').next()?.trim().parse().ok());
+        let mut ports = config.listeners.iter().map(|it| it.endpoint.port).chain(probes);
+        ports.any(|port| port == super::web::PORT)
     }
 
     fn host(&self) -> &str {
@@ -512,6 +523,22 @@ mod tests {
         let bound: Vec<_> = node.listeners.iter().map(|it| it.endpoint.to_string()).collect();
         let advertised: Vec<_> = node.advertised.iter().map(ToString::to_string).collect();
         (bound.join(","), advertised.join(","))
+    }
+
+    #[test]
+    fn the_console_leaves_its_usual_port_to_the_node() {
+        for (line, yields) in [
+            (&["--override", "http.listener=:8080"][..], true),
+            (&["--port", "8080"], true),
+            (&["--override", "http.listener=localhost:18080"], false),
+        ] {
+            let args = Line::parse_from([&["dev"], line].concat()).args;
+            assert_eq!(
+                args.needs_console_port(&node(line, &[]).unwrap()),
+                yields,
+                "{line:?}"
+            );
+        }
     }
 
     #[test]

@@ -149,7 +149,11 @@ impl Page {
         }
         let mut commands = Vec::new();
         for line in lines {
-            let parts = without_comment(line).0.split(['|', '&', '>', ';']);
+            let mut is_quoted = false;
+            let parts = without_comment(line).0.split(|sign| {
+                is_quoted ^= sign == '"';
+                !is_quoted && matches!(sign, '|' | '&' | '>' | ';')
+            });
             commands.extend(parts.map(|part| part.trim().to_owned()));
         }
         commands

@@ -127,7 +127,10 @@ impl Terminal {
         let shown = self.localized(&command.shown.join("\n"));
         let server = SERVERS.iter().find(|(start, _)| line.starts_with(start));
         if let Some(&(_, chooses_port)) = server.filter(|_| command.code == 0) {
-            let line = match line.starts_with("gracchus dev") && !line.contains("console") {
+            let line = match line.starts_with("gracchus dev")
+                && !line.contains("console")
+                && !line.contains("http.listener")
+            {
                 true => format!("{line} --console-port {}", self.http_port),
                 false => line,
             };
