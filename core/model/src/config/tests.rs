@@ -16,7 +16,7 @@ fn broker(name: &str) -> &'static ConfigKey {
 
 #[test]
 fn the_table_has_the_keys_of_kafka_and_our_own() {
-    let own = |key: &&ConfigKey| key.doc.contains("Gracchus's own");
+    let own = |key: &&ConfigKey| key.doc.contains("Gracchus's own") || key.name.starts_with("confluent.");
     assert_eq!(broker_keys().filter(|key| !own(key)).count(), 350);
     assert_eq!(
         topic_keys().iter().filter(|key| !own(key)).count(),
