@@ -78,6 +78,17 @@ function step(event: KeyboardEvent<HTMLElement>) {
   target?.focus();
 }
 
+/**
+ * Whether scrolling has passed over most of a screen at once, as by dragging the bar, and goes on. Each frame has new rows then, too
+ * many to make in time: they show only their names.
+ */
+function useLeaping(first: number, shown: number, isScrolling: boolean) {
+  const before = useRef({ first, isLeaping: false });
+  const isLeaping = isScrolling && (before.current.isLeaping || Math.abs(first - before.current.first) > shown / 2);
+  useEffect(() => void (before.current = { first, isLeaping }));
+  return isLeaping;
+}
+
 export function Table<T>(props: Props<T>) {
   const { label, columns, rowKey, fill, onSelect, onVisible } = props;
   const [inAddress, local] = [useParameter("sort"), useState("")];
@@ -98,6 +109,7 @@ export function Table<T>(props: Props<T>) {
     const timer = setTimeout(() => onVisible?.(rows.slice(first, end)), 80);
     return () => clearTimeout(timer);
   }, [rows, first, end]);
+  const isLeaping = useLeaping(first, end - first, virtual.isScrolling);
   const [searched] = useParameter("q");
   useEffect(() => {
     scroller.current?.scrollTo({ top: 0 });
@@ -119,9 +131,16 @@ export function Table<T>(props: Props<T>) {
         <Head {...props} order={order} setOrder={setOrder} />
         <tbody>
           {gap(first)}
-          {rows.slice(first, end).map((row, n) => (
-            <KeptRow key={rowKey(row)} {...props} row={row} index={first + n} />
-          ))}
+          {rows.slice(first, end).map((row, n) =>
+            isLeaping ? (
+              <tr key={`\0${n}`} aria-rowindex={first + n + 2}>
+                {onSelect && <td />}
+                <td colSpan={columns.length}>{columns[0]?.value?.(row)}</td>
+              </tr>
+            ) : (
+              <KeptRow key={rowKey(row)} {...props} row={row} index={first + n} />
+            ),
+          )}
           {gap(rows.length - end)}
         </tbody>
       </table>
