@@ -13,6 +13,7 @@ use std::io::{self, BufReader};
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use datafusion::common::exec_err;
 use rustix::process::{Resource, Rlimit, Signal, set_parent_process_death_signal, setrlimit};
 
 use crate::pipe::{Pipe, Query, Said};
@@ -48,9 +49,16 @@ fn serve(pipe: &Arc<Pipe>) -> datafusion::error::Result<()> {
     let running = std::thread::Builder::new()
         .stack_size(STACK_BYTES)
         .spawn(move || runtime.block_on(query::run(&query, &pipe)))?;
-    running
-        .join()
-        .unwrap_or_else(|_| datafusion::common::exec_err!("the engine has met a fault of its own"))
+    running.join().unwrap_or_else(|panic| {
+        // Arrow panics where the system refuses it memory.
+        match panic
+            .downcast_ref::<String>()
+            .is_some_and(|it| it.contains("allocate"))
+        {
+            true => exec_err!("the query needs more memory than it may have; ask for less at once"),
+            false => exec_err!("the engine has met a fault of its own"),
+        }
+    })
 }
 
 /// Functions such as `repeat` allocate past DataFusion's own account, and a broker on the same machine comes first.
