@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::{Client, ClientConfig, ClientError};
 use parking_lot::Mutex;
-use security::jaas;
+use security::jaas::{self, quoted};
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
@@ -193,12 +193,6 @@ impl Login {
 async fn log_in(config: &ClientConfig) -> Result<Client, ClientError> {
     Client::new(config.clone())?.connect(PATIENCE).await?;
     Client::new(config.clone())
-}
-
-/// One value of JAAS, whatever the text has in it.
-fn quoted(text: &str) -> String {
-    let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
-    format!("\"{}\"", escaped.replace('\n', "\\n").replace('\r', "\\r"))
 }
 
 fn claims(token: &str) -> Option<Value> {

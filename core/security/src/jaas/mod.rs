@@ -116,7 +116,8 @@ impl fmt::Debug for Entry {
     }
 }
 
-fn quoted(text: &str) -> String {
+/// One value of an option, whatever the text has in it.
+pub fn quoted(text: &str) -> String {
     let text = text.replace('\\', "\\\\").replace('"', "\\\"");
     format!("\"{}\"", text.replace('\n', "\\n").replace('\r', "\\r"))
 }
