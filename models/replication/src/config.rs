@@ -69,6 +69,8 @@ pub enum Bug {
     IgnoresLeaderEpoch,
     /// Who was elected uncleanly answers followers before its log is durable.
     ServesBeforeRecovered,
+    /// The leader takes a refusal as final although the partition epoch stays, and an earlier attempt can still be accepted.
+    RefusalIsFinal,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -84,6 +86,8 @@ pub struct Config {
     pub budget: Budget,
     /// One fetch at a time may arrive late, when everything has changed.
     pub late_fetches: bool,
+    /// A late fetch may arrive any number of times, and an AlterPartition may have an earlier attempt that arrives late.
+    pub duplicates: bool,
     pub bug: Option<Bug>,
     /// Merge states that differ only in names of replicas and epochs. Off where a counterexample is to be read.
     pub merge: bool,

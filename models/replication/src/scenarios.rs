@@ -24,6 +24,7 @@ const BASE: Config = Config {
     max_lag: 2,
     budget: NOTHING,
     late_fetches: false,
+    duplicates: false,
     bug: None,
     merge: true,
 };
@@ -52,6 +53,12 @@ fn all_sound() -> Vec<(&'static str, Config)> {
         ("a kill, then a cut, short", short(Budget { kills: 1, ..cut })),
         ("late fetches, short", Config { late_fetches: true, ..short(cut) }),
         ("late fetches and moves, short", Config { late_fetches: true, ..short(Budget { moves: 2, ..NOTHING }) }),
+        ("duplicates and a fence, short", Config { duplicates: true, ..short(Budget { fences: 1, ..NOTHING }) }),
+        ("duplicates, a fence and a cut, short", Config { duplicates: true, ..short(Budget { fences: 1, ..cut }) }),
+        (
+            "duplicates of late fetches too, short",
+            Config { duplicates: true, late_fetches: true, ..short(Budget { fences: 1, ..NOTHING }) },
+        ),
         ("page cache, short", Config { fsync: false, ..short(cut) }),
         ("one Apache node, short", Config { kinds: MIXED, ..short(Budget { moves: 1, ..cut }) }),
         ("one Apache node and two cuts, short", Config { kinds: MIXED, ..short(Budget { power_cuts: 2, ..NOTHING }) }),
@@ -137,6 +144,7 @@ fn all_bugs() -> Vec<(Bug, Config)> {
         (Bug::TruncationUndone, merged(with(Budget { power_cuts: 1, ..fence }))),
         (Bug::IgnoresLeaderEpoch, Config { max_lag: 3, ..merged(short(Budget { moves: 2, ..NOTHING })) }),
         (Bug::ServesBeforeRecovered, merged(short(Budget { fences: 2, unclean_elections: 1, ..cut }))),
+        (Bug::RefusalIsFinal, Config { duplicates: true, ..merged(short(fence)) }),
     ]
 }
 
@@ -222,7 +230,12 @@ mod tests {
 
     #[test]
     fn nothing_that_was_acknowledged_is_lost_in_the_small_scenarios() {
-        let small = ["three power cuts, short", "a kill, then a cut, short", "two Apache nodes and one cut, short"];
+        let small = [
+            "three power cuts, short",
+            "a kill, then a cut, short",
+            "two Apache nodes and one cut, short",
+            "duplicates and a fence, short",
+        ];
         let chosen = all_sound().into_iter().filter(|(name, _)| small.contains(name));
         let sound = chosen.filter(|(name, config)| explore(name, *config));
         assert_eq!(sound.count(), small.len());
