@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use metadata::image::{LeaderRecovery, Partition};
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Uuid};
+use wire::internal::metadata_log::PartitionChangeRecord;
 
 use crate::brokers::BrokerError;
 use crate::leadership::{Change, Presence};
@@ -103,6 +104,14 @@ pub fn alter_partition(
         if !seen.insert((proposal.topic_id, proposal.partition)) {
             return Err(ProposalError::OldPartitionEpoch);
         }
+        if !context.are_eligible(partition, proposal) {
+            // An earlier attempt may still be on its way. It must not be accepted once the replica is eligible again, for
+            // by then the leader may have committed records without it.
+            if partition.partition_epoch < i32::MAX {
+                records.push(next_epoch(proposal, partition).into());
+            }
+            return Err(ProposalError::IneligibleReplica);
+        }
         let mut change = Change::new(
             context,
             Presence::default(),
@@ -126,6 +135,16 @@ pub fn alter_partition(
     };
     let reply = proposals.iter().map(&mut decide).collect();
     Decision::granted(records, reply)
+}
+
+/// A record that changes nothing but the partition epoch.
+fn next_epoch(proposal: &ProposedPartition, partition: &Partition) -> PartitionChangeRecord {
+    PartitionChangeRecord {
+        partition_id: proposal.partition,
+        topic_id: proposal.topic_id,
+        isr: Some(partition.isr.iter().map(|member| member.0).collect()),
+        ..PartitionChangeRecord::default()
+    }
 }
 
 impl Context<'_> {
@@ -159,6 +178,10 @@ impl Context<'_> {
         if recovery == LeaderRecovery::Recovering && (goes_back || members.len() > 1) {
             return Err(ProposalError::InvalidRecovery);
         }
+        Ok(recovery)
+    }
+
+    fn are_eligible(&self, partition: &Partition, proposal: &ProposedPartition) -> bool {
         let is_eligible = |(member, epoch): &(BrokerId, Option<BrokerEpoch>)| {
             let registered = self
                 .image
@@ -167,10 +190,6 @@ impl Context<'_> {
                 .filter(|broker| broker.is_active() && broker.has_directory_of(partition));
             registered.is_some_and(|broker| epoch.is_none_or(|epoch| epoch == broker.epoch))
         };
-        if proposal.isr.iter().all(is_eligible) {
-            Ok(recovery)
-        } else {
-            Err(ProposalError::IneligibleReplica)
-        }
+        proposal.isr.iter().all(is_eligible)
     }
 }

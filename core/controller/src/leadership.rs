@@ -238,10 +238,9 @@ impl<'a> Change<'a> {
         if !self.elr_enabled() || self.target.leader.is_some() {
             self.target.last_known_elr.clear();
         } else if self.target.isr.is_empty() && !self.was.isr.is_empty() {
-            let held = self
-                .was
-                .leader
-                .filter(|leader| self.target.replicas.contains(leader));
+            // A partition that lost its leader before ELR was enabled has kept that replica in its ISR.
+            let last = self.was.leader.or(self.was.isr.last().copied());
+            let held = last.filter(|leader| self.target.replicas.contains(leader));
             self.target.last_known_elr = held.into_iter().collect();
         }
     }

@@ -63,8 +63,61 @@ heartbeat 3 stop
     t: 1 leads, in sync 1
 propose 1 t 1,2
     IneligibleReplica
+    t: 1 leads, in sync 1
 propose 1 t 1,3
     IneligibleReplica
+    t: 1 leads, in sync 1
+",
+    );
+}
+
+// M21: the first attempt is delayed, the retry is refused, and the leader commits without the follower.
+#[test]
+fn without_a_new_epoch_at_a_refusal_a_delayed_attempt_would_be_accepted() {
+    check(
+        3,
+        "\
+topic t 1,2,3
+    t: 1 leads, in sync 1 2 3
+heartbeat 2 fence
+    fenced
+    broker 2 is fenced
+    t: 1 leads, in sync 1 3
+propose 1 t 1,2,3
+    IneligibleReplica
+    t: 1 leads, in sync 1 3
+heartbeat 2 serve
+    serves
+    broker 2 serves
+propose 1 t 1,2,3 partition-epoch-1
+    InvalidUpdateVersion
+",
+    );
+}
+
+#[test]
+fn enabling_eligible_replicas_on_a_leaderless_partition_keeps_its_last_known_leader() {
+    check(
+        2,
+        "\
+level eligible.leader.replicas.version 0 safely-down
+    set
+topic t 2
+    t: 2 leads, in sync 2
+heartbeat 2 stop-now
+    may stop
+    broker 2 is fenced
+    t: nobody leads, in sync 2
+level eligible.leader.replicas.version 1 up
+    set
+register 2 nothing
+    registered
+    broker 2 is fenced
+    t: nobody leads, led last 2
+heartbeat 2 serve
+    serves
+    broker 2 serves
+    t: 2 leads, recovering, in sync 2
 ",
     );
 }
@@ -89,6 +142,7 @@ heartbeat 2 serve
     broker 2 serves
 propose 1 t 1,2!
     IneligibleReplica
+    t: 1 leads, in sync 1
 propose 1 t 1,2?
     accepted
     t: 1 leads, in sync 1 2
@@ -355,6 +409,7 @@ lose 2 t
     t: 1 leads, in sync 1
 propose 1 t 1,2
     IneligibleReplica
+    t: 1 leads, in sync 1
 place 2 t 2
     noted
     t: 1 leads, in sync 1
