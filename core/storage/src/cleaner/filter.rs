@@ -1,7 +1,7 @@
 //! What is left of a batch (rules 114 to 119).
 
 use bytes::Bytes;
-use model::Offset;
+use model::{LeaderEpoch, Offset};
 use wire::records::{Batch, Compression, RecordError, Rewrite, StoredRecord};
 
 use super::latest::LatestOffsets;
@@ -19,11 +19,14 @@ pub(super) enum Fate {
     Goes,
 }
 
-/// Whether a batch is the last of its segment: that stays, empty if need be, so that the segment reaches to the next one, and
-/// the end of a log to where it was (rule 118).
+/// Whether a batch marks a boundary, and stays for that, empty if need be (rule 118).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Position {
+    /// The last of its segment: the segment reaches to the next one, and the end of a log to where it was.
     Last,
+    /// The first of its leader epoch. Followers learn from it where the epoch before ends; if that seemed later, a former
+    /// leader would keep uncommitted records.
+    EpochStart,
     Before,
 }
 
@@ -38,6 +41,8 @@ pub(super) struct Filter {
     pub(super) transactions: Transactions,
     /// The aborted transactions whose markers stay, in order.
     pub(super) aborted: Vec<AbortedTransaction>,
+    /// The newest leader epoch whose start needs no further batch.
+    pub(super) epoch: LeaderEpoch,
 }
 
 impl Filter {
@@ -49,6 +54,11 @@ impl Filter {
         config: &LogConfig,
     ) -> Result<Fate, RecordError> {
         let header = batch.header();
+        let position = match header.leader_epoch > self.epoch {
+            true => Position::EpochStart,
+            false => position,
+        };
+        self.epoch = self.epoch.max(header.leader_epoch);
         if header.attributes.is_control() {
             return self.judge_marker(batch, position, config);
         }
@@ -159,7 +169,7 @@ impl Filter {
 
     /// Nothing of its records is left.
     fn without_records(&self, batch: &Batch, position: Position) -> Fate {
-        match position == Position::Last || self.is_last_of_producer(batch) {
+        match position != Position::Before || self.is_last_of_producer(batch) {
             true if batch.header().record_count == 0 => Fate::Stays,
             true => Fate::Becomes(batch.emptied()),
             false => Fate::Goes,

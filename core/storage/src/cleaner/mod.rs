@@ -25,7 +25,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::Offset;
+use model::{LeaderEpoch, Offset};
 use wire::records::BatchHeader;
 
 use crate::log::{Exchange, LogToClean, ReadError};
@@ -155,6 +155,9 @@ impl Cleaning {
         // Each record has an offset of its own.
         let records = dirt.upto.0.abs_diff(dirt.first_offset.0);
         let hasher = KeyHasher::new(secret);
+        // A follower lets the first epoch begin at the log start offset, which is all that a log of one epoch needs.
+        let oldest_epoch = log.reader.epoch_of(log.reader.log_start_offset());
+        let only_epoch = oldest_epoch.filter(|_| oldest_epoch == log.reader.latest_epoch());
         Some(Cleaning {
             filter: Filter {
                 latest: LatestOffsets::new(hasher, limits.map_bytes, limits.load_factor, records),
@@ -163,6 +166,7 @@ impl Cleaning {
                 producers: log.producers.clone(),
                 transactions: Transactions::default(),
                 aborted: Vec::new(),
+                epoch: only_epoch.unwrap_or(LeaderEpoch::NONE),
             },
             read_bytes: limits.read_bytes.max(READ_MIN),
             work: Work::Tidying,

@@ -289,8 +289,9 @@ impl Log {
             if !self.can_join(&plan, header.last_offset()) {
                 break;
             }
-            if !self.config.cleanup.compact {
-                // A gap came with the copy behind it: in the leader's log the epoch begins before it.
+            // A mirrored gap belongs to the epoch of the batch behind it. So does a gap at the start of the log, where an
+            // unknown epoch would let a former leader keep uncommitted records.
+            if !self.config.cleanup.compact || next == self.view.log_start_offset {
                 plan.begin_epoch(header.leader_epoch, next);
             }
             plan.add(

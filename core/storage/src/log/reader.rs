@@ -287,6 +287,18 @@ impl LogReader {
         Ok(())
     }
 
+    /// Whether the newest records are known to be younger than `time_ms`: by their timestamps, which producers choose, and by
+    /// their file, which a follower may have written long after the leader. May wait for the disk.
+    pub fn has_append_after(&self, time_ms: i64) -> bool {
+        let newest = self.segments.iter().rev().find(|segment| segment.size() > 0);
+        newest.is_some_and(|segment| {
+            matches!(segment.date(), Ok(Some(date)) if date > time_ms)
+                && segment
+                    .modified_ms()
+                    .is_ok_and(|ms| ms.is_none_or(|ms| ms > time_ms))
+        })
+    }
+
     /// The bytes of all segments.
     pub fn size(&self) -> u64 {
         self.segments.iter().map(|segment| segment.size()).sum()

@@ -182,11 +182,23 @@ impl Opening {
         let known = self.epochs.entries();
         let Some(first) = known.first() else { return Ok(()) };
         let is_covered = first.start_offset <= start;
-        if is_covered && !self.begins_without_epoch()? {
+        let begins_without_epoch = self.begins_without_epoch()?;
+        if is_covered && !begins_without_epoch {
             return Ok(());
         }
+        let mut found = self.epochs_of_batches()?;
+        if !begins_without_epoch {
+            // Compaction may have removed the first batches of an epoch: the file is right about the starts that it has,
+            // and the oldest epoch reaches back to the start of the log.
+            found.retain(|(_, start_offset)| *start_offset <= first.start_offset);
+            match found.first_mut() {
+                Some((_, start_offset)) => *start_offset = start.min(*start_offset),
+                None if first.start_offset < self.log_end_offset => found.push((first.leader_epoch, start)),
+                None => {}
+            }
+        }
         let mut whole = LeaderEpochs::empty(self.dir.join(EPOCH_FILE));
-        for (leader_epoch, start_offset) in self.epochs_of_batches()? {
+        for (leader_epoch, start_offset) in found {
             whole.note(leader_epoch, start_offset);
         }
         for entry in known

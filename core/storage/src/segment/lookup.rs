@@ -193,13 +193,18 @@ impl Segment {
         }
         // The size first: what is appended from here on voids the date.
         let size = self.size();
-        let modified = self.disk.modified_ms(&self.files.log());
-        let modified = modified.map_err(|error| self.unreadable(error))?;
+        let modified = self.modified_ms()?;
         self.write().modified = modified.map(|ms| (ms, size));
         Ok(modified)
     }
 
-    /// The same as far as it is known without the disk.
+    /// When its file was last written, if the disk tells.
+    pub(crate) fn modified_ms(&self) -> Result<Option<i64>, ReadError> {
+        let modified = self.disk.modified_ms(&self.files.log());
+        modified.map_err(|error| self.unreadable(error))
+    }
+
+    /// [`Segment::date`] as far as it is known without the disk.
     pub(crate) fn known_date(&self) -> Option<i64> {
         let state = self.read();
         match state.largest? {

@@ -184,3 +184,28 @@ fn epochs_of_records_that_are_back_after_a_crash_are_found_again() {
     let (log, _) = reopen(&disk, small(), Shutdown::Unclean, 45);
     assert_eq!(epochs_of(&log), expected);
 }
+
+#[test]
+fn a_start_keeps_the_epoch_starts_that_compaction_has_removed_from_the_batches() {
+    let config = LogConfig {
+        cleanup: CleanupPolicy {
+            delete: false,
+            compact: true,
+        },
+        ..LogConfig::default()
+    };
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, config.clone());
+    for (offset, epoch) in [(3_i64, 1_i32), (9, 2)] {
+        let mut bytes = batch(&["v"]).to_vec();
+        bytes[..8].copy_from_slice(&offset.to_be_bytes());
+        bytes[12..16].copy_from_slice(&epoch.to_be_bytes());
+        log.append_as_follower(&bytes.into(), NOW).unwrap();
+    }
+    log.close().unwrap();
+
+    disk.replace(Path::new(EPOCHS), b"0\n2\n1 3\n2 5\n").unwrap();
+    let (log, _) = reopen(&disk, config, Shutdown::Clean, 10);
+    let epochs = [0, 4, 5].map(|offset| log.epoch_of(Offset(offset)).map(|epoch| epoch.0));
+    assert_eq!(epochs, [Some(1), Some(1), Some(2)]);
+}
