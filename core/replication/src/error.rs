@@ -158,6 +158,23 @@ pub enum FollowRefused {
     /// left to compare them with: it is to begin anew there.
     #[error("what the log has before offset {0} cannot be compared with the leader's")]
     Uncompared(Offset),
+    /// The response is not what the leader read: it was deposed, and rewrote the file before sending it (KAFKA-18723).
+    #[error(
+        "the response has a batch of leader epoch {found}, but the fetch was for leader epoch {following}"
+    )]
+    LaterEpoch {
+        /// The epoch of the batch.
+        found: LeaderEpoch,
+        /// The epoch that the replica follows in.
+        following: LeaderEpoch,
+    },
+    /// The leader may have compacted away tombstones or transaction markers that this replica never got. The log is to be
+    /// emptied and replicated again from this offset, the leader's log start offset.
+    #[error(
+        "the leader has compacted past this replica's log end offset, and its newest record is older than \
+         delete.retention.ms: replicating the log again from offset {0}"
+    )]
+    CompactedPast(Offset),
     /// The replica is out of use.
     #[error(transparent)]
     Breach(Breach),

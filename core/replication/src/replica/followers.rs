@@ -162,6 +162,10 @@ impl Follower {
                 let durable = durable.unwrap_or(offset).min(offset);
                 let was_caught_up = before.is_some_and(|told| offset >= told.leaders_end);
                 self.is_joining |= was_caught_up && !self.is_needed();
+                self.caught_up_fetches = match was_caught_up {
+                    true => self.caught_up_fetches.saturating_add(1),
+                    false => 0,
+                };
                 (known.max(durable).min(offset), leaders_end)
             }
             // How far it has read is not known from this.

@@ -128,8 +128,15 @@ impl<P, F: Clone> Replica<P, F> {
         if !self.is_as_asked(asked) {
             return Err(FollowRefused::Overtaken);
         }
+        let following = asked.0.leader_epoch;
+        if let Some(found) = highest_epoch(records).filter(|found| *found > following) {
+            return Err(FollowRefused::LaterEpoch { found, following });
+        }
         if self.cannot_be_compared(asked.0, records, marks) {
             return Err(FollowRefused::Uncompared(marks.log_start_offset));
+        }
+        if self.may_have_missed_deletions(asked.0.leader, records, marks, now_ms) {
+            return Err(FollowRefused::CompactedPast(marks.log_start_offset));
         }
         let appended = match records.is_empty() {
             true => None,
@@ -208,4 +215,14 @@ impl<P, F: Clone> Replica<P, F> {
             appended => Ok(appended?),
         }
     }
+}
+
+fn highest_epoch(records: &Bytes) -> Option<LeaderEpoch> {
+    let epochs = entries(records)
+        .map_while(Result::ok)
+        .filter_map(|entry| match entry {
+            Entry::Batch(batch) => Some(batch.header().leader_epoch),
+            _ => None,
+        });
+    epochs.max()
 }

@@ -1,13 +1,14 @@
 //! Changes of the in-sync set: proposed here, decided by the controller (KIP-497).
 //!
-//! From the moment a proposal leaves, the watermark waits for the members of both sets. Only the word that it was not made,
-//! or newer metadata, ends that: an accepted one counts once the metadata log brings it, together with the minimum that
-//! belongs to it.
+//! From the moment a proposal leaves, the watermark waits for the members of both sets, until the metadata log brings a newer
+//! partition epoch. A refusal does not end the wait: an earlier attempt may still be on an abandoned connection, and be
+//! accepted later. Our controller therefore raises the partition epoch when it refuses. Apache Kafka's does not, so the leader
+//! then proposes its current ISR in another order, which counts as a change.
 
 use model::ErrorCode;
 
 use super::super::waits::Woken;
-use super::leading::{InSyncProposal, Proposed};
+use super::leading::{InSyncProposal, LogEnds, Order, Proposed};
 use super::{Replica, Role};
 
 /// What became of a proposal.
@@ -18,7 +19,7 @@ pub enum ProposalAnswer {
         /// See [`InSyncProposal::partition_epoch`].
         partition_epoch: i32,
     },
-    /// It was not made and will not be.
+    /// This attempt was not accepted; an earlier one still may be.
     Refused,
     /// Somebody decided before: newer metadata is on its way.
     Overtaken,
@@ -56,29 +57,40 @@ impl<P, F: Clone> Replica<P, F> {
     /// Whether [`Replica::propose_in_sync`] has something to propose. Cheap.
     pub fn wants_in_sync_change(&self) -> bool {
         let leading = self.as_leader();
-        leading.is_some_and(|it| it.wants_change(self.high_watermark))
+        leading.is_some_and(|it| it.wants_change(self.log_ends()))
     }
 
     /// What the in-sync set should be, to be sent to the controller now; `None` when it is that already, or the answer to
     /// another proposal is not there yet.
     pub fn propose_in_sync(&mut self) -> Option<InSyncProposal> {
+        let ends = self.log_ends();
         let Role::Leader(leading) = &mut self.role else {
             return None;
         };
-        if !leading.wants_change(self.high_watermark) {
+        if !leading.wants_change(ends) {
             return None;
         }
-        if let Some(proposed) = &mut leading.proposed {
+        let before = leading.proposed.take();
+        let reordering = before.as_ref().and_then(|before| before.reordering);
+        let proposal = match (reordering, before) {
+            (Some(order), _) => leading.reordered(self.partition_epoch, order),
             // The same once more: another one could be made beside it.
-            proposed.is_to_repeat = false;
-            return Some(proposed.proposal.clone());
-        }
-        let proposal = leading.propose(self.partition_epoch, self.high_watermark);
+            (None, Some(before)) => before.proposal,
+            (None, None) => leading.propose(self.partition_epoch, ends),
+        };
         leading.proposed = Some(Proposed {
             proposal: proposal.clone(),
             is_to_repeat: false,
+            reordering,
         });
         Some(proposal)
+    }
+
+    fn log_ends(&self) -> LogEnds {
+        LogEnds {
+            high_watermark: self.high_watermark,
+            log_end_offset: self.log.log_end_offset(),
+        }
     }
 
     /// The answer to a proposal. One that newer metadata has overtaken changes nothing.
@@ -101,11 +113,19 @@ impl<P, F: Clone> Replica<P, F> {
         match answer {
             // Nothing was to be changed: no metadata will come.
             ProposalAnswer::Made { partition_epoch } if partition_epoch == proposal.partition_epoch => {
-                leading.forget_proposal();
+                if proposed.reordering == Some(Order::LeaderLast) && proposal.in_sync.len() > 1 {
+                    proposed.reordering = Some(Order::LeaderFirst);
+                    proposed.is_to_repeat = true;
+                    leading.is_paused = true;
+                } else {
+                    // An ISR of one has no other order, and waiting could last for ever.
+                    leading.forget_proposal();
+                }
             }
             ProposalAnswer::Made { .. } | ProposalAnswer::Overtaken => return AskAgain::No,
             ProposalAnswer::Refused => {
-                leading.forget_proposal();
+                proposed.reordering.get_or_insert(Order::LeaderLast);
+                proposed.is_to_repeat = true;
                 // Proposed again at once it would be refused again, with every fetch (KIP-841).
                 leading.is_paused = true;
             }

@@ -97,6 +97,7 @@ impl<P, F: Clone> Replica<P, F> {
             {
                 follower.late_below = Some(due);
                 follower.is_joining = false;
+                follower.caught_up_fetches = 0;
             }
         }
         leading.lag.mark(steady_ms, end, lag_max_ms);

@@ -91,6 +91,15 @@ pub(super) struct Follower {
     pub(super) is_joining: bool,
     /// It lacks a record below this offset for longer than it may.
     pub(super) late_below: Option<Offset>,
+    /// How many fetches in a row began where the leader's log had ended at the fetch before.
+    pub(super) caught_up_fetches: u8,
+}
+
+/// How far the leader's log is.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LogEnds {
+    pub(super) high_watermark: Offset,
+    pub(super) log_end_offset: Offset,
 }
 
 impl Follower {
@@ -101,6 +110,7 @@ impl Follower {
             is_proposed: false,
             is_joining: false,
             late_below: None,
+            caught_up_fetches: 0,
         }
     }
 
@@ -127,9 +137,15 @@ impl Follower {
     fn may_join(&self, high_watermark: Offset, epoch_start: Offset) -> bool {
         !self.is_needed() && self.is_eligible() && self.end() >= high_watermark.max(epoch_start)
     }
+
+    /// Whether it has the leader's whole log, or all but the last moment. One fetch does not show that: the fetch before it
+    /// may be long ago.
+    fn keeps_up(&self, log_end_offset: Offset) -> bool {
+        self.end() >= log_end_offset || self.caught_up_fetches >= 2
+    }
 }
 
-/// What was proposed, until newer metadata or a refusal comes.
+/// What was proposed, until newer metadata comes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InSyncProposal {
     /// The epoch of the leader who proposes.
@@ -146,6 +162,15 @@ pub(super) struct Proposed {
     pub(super) proposal: InSyncProposal,
     /// Nobody can tell whether the controller has it: the same is to be asked again.
     pub(super) is_to_repeat: bool,
+    /// Set after a refusal: the current ISR is proposed in this order, only to move the partition epoch.
+    pub(super) reordering: Option<Order>,
+}
+
+/// Two orders of one ISR. At least one of them is not the controller's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Order {
+    LeaderLast,
+    LeaderFirst,
 }
 
 /// The state of a leader.
@@ -213,6 +238,9 @@ impl Leading {
                 let place = known.iter().position(|known| known.member.id == member.id);
                 let mut follower =
                     place.map_or_else(|| Follower::new(*member), |place| known.swap_remove(place));
+                if !member.is_active || follower.member.in_sync != member.in_sync {
+                    follower.caught_up_fetches = 0;
+                }
                 follower.member = *member;
                 follower.is_joining &= !member.in_sync && follower.is_eligible();
                 follower
@@ -251,35 +279,49 @@ impl Leading {
     }
 
     /// Whether the in-sync set should be another one, and nothing is under way.
-    pub(super) fn wants_change(&self, high_watermark: Offset) -> bool {
+    pub(super) fn wants_change(&self, ends: LogEnds) -> bool {
         if self.is_paused || self.recovery == Recovery::ToSync {
             return false;
         }
         match &self.proposed {
             Some(proposed) => proposed.is_to_repeat,
             None => {
-                self.recovery == Recovery::ToTell
-                    || self.followers.iter().any(|it| self.differs(it, high_watermark))
+                self.recovery == Recovery::ToTell || self.followers.iter().any(|it| self.differs(it, ends))
             }
         }
     }
 
     /// Whether a follower is in the in-sync set and should not be, or the other way round.
-    fn differs(&self, follower: &Follower, high_watermark: Offset) -> bool {
+    fn differs(&self, follower: &Follower, ends: LogEnds) -> bool {
         match follower.member.in_sync {
             true => follower.late_below.is_some(),
-            false => follower.may_join(high_watermark, self.epoch_start),
+            false => {
+                // Below the minimum the high watermark stands still while `acks=1` goes on (KAFKA-19996).
+                follower.may_join(ends.high_watermark, self.epoch_start)
+                    && (self.in_sync >= self.needed || follower.keeps_up(ends.log_end_offset))
+            }
+        }
+    }
+
+    /// The ISR that the metadata has, as a proposal. The followers that were proposed before stay waited for.
+    pub(super) fn reordered(&self, partition_epoch: i32, order: Order) -> InSyncProposal {
+        let followers = self.followers.iter().map(|it| it.member).filter(|it| it.in_sync);
+        let members = std::iter::once(self.leader).chain(followers);
+        let mut in_sync: Vec<_> = members.map(|it| (it.id, it.broker_epoch)).collect();
+        if order == Order::LeaderLast {
+            in_sync.reverse();
+        }
+        InSyncProposal {
+            leader_epoch: self.leader_epoch,
+            partition_epoch,
+            in_sync,
         }
     }
 
     /// The in-sync set as it should be. Ends and broker epochs are those of one moment (KAFKA-15221).
-    pub(super) fn propose(&mut self, partition_epoch: i32, high_watermark: Offset) -> InSyncProposal {
+    pub(super) fn propose(&mut self, partition_epoch: i32, ends: LogEnds) -> InSyncProposal {
         let mut in_sync = vec![(self.leader.id, self.leader.broker_epoch)];
-        let differing: Vec<bool> = self
-            .followers
-            .iter()
-            .map(|it| self.differs(it, high_watermark))
-            .collect();
+        let differing: Vec<bool> = self.followers.iter().map(|it| self.differs(it, ends)).collect();
         for (follower, differs) in self.followers.iter_mut().zip(differing) {
             follower.is_proposed = follower.member.in_sync != differs;
             follower.is_joining = false;

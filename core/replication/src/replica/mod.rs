@@ -2,6 +2,7 @@
 //! that.
 
 mod append;
+mod compacted;
 mod deletion;
 mod fetch;
 mod followers;
@@ -31,6 +32,7 @@ pub use upkeep::CutLoss;
 
 use super::error::LeaderRefusal;
 use super::waits::{ProduceOutcome, ProduceWaits, Watches, Woken};
+use compacted::FullSync;
 use leading::{Leading, Recovery};
 use watermark::AppendedBytes;
 
@@ -68,6 +70,7 @@ pub struct Replica<P, F> {
     breach: Option<Breach>,
     high_watermark: Offset,
     bytes: AppendedBytes,
+    full_sync: Option<FullSync>,
     produces: ProduceWaits<P>,
     /// Who has deleted records here, and waits for the followers.
     deletions: ProduceWaits<P>,
@@ -89,6 +92,7 @@ impl<P, F: Clone> Replica<P, F> {
             breach: None,
             high_watermark,
             bytes: AppendedBytes::default(),
+            full_sync: None,
             produces: ProduceWaits::new(),
             deletions: ProduceWaits::new(),
             watches: Watches::new(),

@@ -14,6 +14,8 @@ use super::super::error::{
 use super::super::waits::{Notice, ProduceOutcome, Woken};
 use super::*;
 
+mod compacted;
+mod isr;
 mod replicated;
 mod stage;
 

@@ -220,6 +220,10 @@ fn append(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: Parti
         Err(FollowRefused::EmptyEpoch { .. }) => {
             after_cut(partition.cut(said.asked(), Cut::At(said.log_end_offset)))
         }
+        Err(reason @ FollowRefused::CompactedPast(start)) => {
+            tracing::warn!("{}: {reason}", partition.topic_partition());
+            after_cut(partition.cut(said.asked(), Cut::RestartAt(start)))
+        }
         Err(refused) => {
             tracing::warn!(
                 "{}: what its leader sent is not taken: {refused}",

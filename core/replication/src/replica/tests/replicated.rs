@@ -225,7 +225,11 @@ fn m9_while_a_proposal_is_out_the_watermark_waits_for_both_sets() {
         "the same once more, whatever happened since"
     );
     let again = replica.proposal_answered(&joins, ProposalAnswer::Refused, &mut stage.woken);
-    assert_eq!((again, replica.high_watermark()), (AskAgain::Later, Offset(1)));
+    assert_eq!(
+        (again, replica.high_watermark()),
+        (AskAgain::Later, Offset(0)),
+        "the unanswered request may still arrive"
+    );
 }
 
 #[test]
@@ -273,6 +277,31 @@ fn m19_a_follower_of_another_epoch_is_not_heard() {
         stage.ask(0, &mute).is_err(),
         "nor one that does not say which it means"
     );
+}
+
+// KAFKA-18723: the response is a file range, which the deposed leader has truncated and rewritten before it was sent.
+#[test]
+fn a_follower_takes_no_batch_of_a_later_epoch_from_its_deposed_leader() {
+    let mut stage = Stage::new();
+    stage.elect(0, 1, ALL);
+    stage.append(0).unwrap();
+    stage.fetch(2);
+    let asked = stage.nodes[2].replica.follower_position().unwrap().asked();
+    stage.learn(1, 1, 2, ALL);
+    stage.append(1).unwrap();
+    stage.append(1).unwrap();
+    let rewritten = stage.nodes[1].replica.fetch(&fetch(1, LogEnd)).unwrap();
+    let marks = LeadersMarks {
+        high_watermark: Offset(0),
+        log_start_offset: Offset(0),
+    };
+    let records = rewritten.records.to_bytes().unwrap();
+    let follower = &mut stage.nodes[2].replica;
+    let appended = follower.append_fetched(asked, &records, marks, NOW, &mut stage.woken);
+    assert!(appended.is_err(), "{appended:?}");
+    stage.learn(2, 1, 2, ALL);
+    assert_eq!(stage.fetch(2), Heard::Cut(0), "its uncommitted record is found");
+    assert_eq!(stage.fetch(2), Heard::Records(2));
 }
 
 #[test]

@@ -17,6 +17,8 @@ pub(super) struct Stage {
     pub(super) woken: Wakes,
     /// `min.insync.replicas`.
     pub(super) least: usize,
+    /// The time at which followers append.
+    pub(super) now_ms: i64,
 }
 
 /// What a follower heard.
@@ -33,9 +35,13 @@ impl Stage {
     }
 
     pub(super) fn with(durability: Durability) -> Stage {
+        Stage::configured(durability, &LogConfig::default())
+    }
+
+    pub(super) fn configured(durability: Durability, config: &LogConfig) -> Stage {
         let node = |broker_epoch| {
             let disk = SimDisk::new(1);
-            let replica = Replica::new(new_log(&disk, LogConfig::default()), durability, Offset::ZERO);
+            let replica = Replica::new(new_log(&disk, config.clone()), durability, Offset::ZERO);
             Node {
                 disk,
                 replica,
@@ -46,6 +52,7 @@ impl Stage {
             nodes: [100, 101, 102].map(node).into(),
             woken: Vec::new(),
             least: 2,
+            now_ms: NOW,
         }
     }
 
@@ -149,7 +156,12 @@ impl Stage {
 
     /// A whole round: asks, and does what the answer says.
     pub(super) fn fetch(&mut self, follower: usize) -> Heard {
-        let question = self.question(follower, false);
+        self.fetch_at_most(follower, 1 << 20)
+    }
+
+    fn fetch_at_most(&mut self, follower: usize, max_bytes: usize) -> Heard {
+        let mut question = self.question(follower, false);
+        question.fetch.max_bytes = max_bytes;
         let following = self.nodes[follower].replica.following().unwrap();
         let leader = usize::try_from(following.leader.0).unwrap();
         let fetched = match self.ask(leader, &question) {
@@ -168,16 +180,25 @@ impl Stage {
         let records = fetched.records.to_bytes().unwrap();
         let asked = (following, question.fetch.offset);
         let replica = &mut self.nodes[follower].replica;
-        match replica.append_fetched(asked, &records, marks, NOW, &mut self.woken) {
+        match replica.append_fetched(asked, &records, marks, self.now_ms, &mut self.woken) {
             Err(FollowRefused::EmptyEpoch { .. }) => {
                 self.cut(follower, question.fetch.offset);
                 Heard::Cut(question.fetch.offset.0)
+            }
+            Err(FollowRefused::CompactedPast(start)) => {
+                self.restart_at(follower, start);
+                Heard::Cut(start.0)
             }
             appended => {
                 appended.unwrap();
                 Heard::Records(spans(&fetched).len())
             }
         }
+    }
+
+    /// One round that brings a single batch.
+    pub(super) fn fetch_one(&mut self, follower: usize) -> Heard {
+        self.fetch_at_most(follower, 1)
     }
 
     /// Tells the leader of a finished sync.
@@ -201,6 +222,14 @@ impl Stage {
         let announced = replica.announce_cut(offset).unwrap();
         let ticket = dir.begin_cut(None, || Ok(announced)).unwrap().unwrap();
         replica.truncate(ticket, NOW, &mut self.woken).unwrap()
+    }
+
+    fn restart_at(&mut self, id: usize, offset: Offset) {
+        let Node { disk, replica, .. } = &mut self.nodes[id];
+        let dir = storage::LogDir::open(Arc::new(disk.clone()), std::path::Path::new("/data")).unwrap();
+        let announced = replica.announce_cut(replica.log().log_start_offset()).unwrap();
+        let ticket = dir.begin_cut(None, || Ok(announced)).unwrap().unwrap();
+        replica.restart_at(ticket, offset, NOW, &mut self.woken).unwrap();
     }
 
     pub(super) fn watermark(&self, id: usize) -> i64 {

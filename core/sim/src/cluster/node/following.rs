@@ -323,7 +323,9 @@ impl Node {
                     Err(FollowRefused::EmptyEpoch { .. }) => {
                         self.cut(tp, Cut::At(said.log_end_offset), now_ms)
                     }
-                    Err(FollowRefused::Uncompared(start)) => self.cut(tp, Cut::RestartAt(start), now_ms),
+                    Err(FollowRefused::Uncompared(start) | FollowRefused::CompactedPast(start)) => {
+                        self.cut(tp, Cut::RestartAt(start), now_ms)
+                    }
                     Err(refused) => Err(halt(refused)),
                 }
             }

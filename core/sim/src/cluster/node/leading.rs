@@ -240,9 +240,9 @@ impl Node {
             } = &mut self.logs;
             for (tp, proposal) in &made {
                 if let Some(hosted) = partitions.get_mut(tp) {
-                    hosted
-                        .replica
-                        .proposal_answered(proposal, ProposalAnswer::Refused, woken);
+                    let partition_epoch = proposal.partition_epoch;
+                    let unchanged = ProposalAnswer::Made { partition_epoch };
+                    hosted.replica.proposal_answered(proposal, unchanged, woken);
                 }
             }
         }

@@ -1,0 +1,73 @@
+//! Detects a follower of a compacted log that may have missed deletions.
+//!
+//! The cleaner removes tombstones and transaction markers after `delete.retention.ms`, whatever the other replicas have. A
+//! follower that has a record but not its tombstone would bring the key back, and one that lacks an abort marker would serve
+//! aborted records. Such a follower must replicate the log again from the start.
+
+use bytes::Bytes;
+use model::{BrokerId, Offset};
+use wire::records::{Entry, entries};
+
+use super::{LeadersMarks, Replica};
+
+/// A pause shorter than this never ends a [`FullSync`]: with a tiny `delete.retention.ms` none would complete.
+const PAUSE_MIN_MS: i64 = 60_000;
+
+/// Replication that began with an empty log. What it has fetched was in the leader's log a moment ago, however old the
+/// records are, so their tombstones are still to come.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FullSync {
+    /// Another leader may have compacted further.
+    leader: BrokerId,
+    /// When records last arrived.
+    fetched_ms: i64,
+}
+
+impl<P, F: Clone> Replica<P, F> {
+    /// Whether the log has to be emptied instead of appending these records. Never so for a replica that can be elected
+    /// cleanly: that has everything below the leader's high watermark.
+    pub(super) fn may_have_missed_deletions(
+        &mut self,
+        leader: BrokerId,
+        records: &Bytes,
+        marks: LeadersMarks,
+        now_ms: i64,
+    ) -> bool {
+        let (config, end) = (self.log.config(), self.log.log_end_offset());
+        if !config.cleanup.compact || end >= marks.high_watermark {
+            self.full_sync = None;
+            return false;
+        }
+        if records.is_empty() {
+            return false;
+        }
+        let pause_max_ms = config.delete_retention_ms.max(PAUSE_MIN_MS);
+        let continues = self.full_sync.take().is_some_and(|sync| {
+            sync.leader == leader && now_ms.saturating_sub(sync.fetched_ms) <= pause_max_ms
+        });
+        if continues || end == self.log.log_start_offset() {
+            self.full_sync = Some(FullSync {
+                leader,
+                fetched_ms: now_ms,
+            });
+            return false;
+        }
+        // What was removed came after this log's newest record, and stayed for at least `delete.retention.ms`.
+        let horizon_ms = now_ms.saturating_sub(config.delete_retention_ms);
+        has_gap(records, end) && !self.log.has_append_after(horizon_ms)
+    }
+}
+
+/// Whether offsets from `next` on are missing between or inside the batches.
+fn has_gap(records: &Bytes, mut next: Offset) -> bool {
+    entries(records).map_while(Result::ok).any(|entry| {
+        let expected = std::mem::replace(&mut next, Offset(entry.last_offset().0.saturating_add(1)));
+        match entry {
+            Entry::Batch(batch) => {
+                let header = batch.header();
+                header.base_offset > expected || header.record_count <= header.last_offset_delta
+            }
+            _ => false,
+        }
+    })
+}

@@ -1,0 +1,185 @@
+//! Followers of a compacted log whose leader has compacted past their log end offset.
+
+use storage::{CleanProgress, CleanerLimits, Cleaning, CleanupPolicy};
+
+use super::stage::*;
+use super::*;
+
+const DELETE_RETENTION_MS: i64 = 3_600_000;
+const ALL: &[usize] = &[0, 1, 2];
+
+/// Every batch gets its own segment, so that all but the last can be compacted.
+fn compacted() -> Stage {
+    let config = LogConfig {
+        cleanup: CleanupPolicy {
+            delete: false,
+            compact: true,
+        },
+        segment_bytes: 100,
+        delete_retention_ms: DELETE_RETENTION_MS,
+        ..LogConfig::default()
+    };
+    let mut stage = Stage::configured(Durability::Fsync, &config);
+    stage.least = 1;
+    stage
+}
+
+impl Stage {
+    fn put(&mut self, leader: usize, key: &str, value: Option<&str>) {
+        let mut builder = BatchBuilder::new();
+        let value = value.map(str::as_bytes);
+        builder.append(NOW, Some(key.as_bytes()), value, &[]).unwrap();
+        let (sent, replica) = (builder.build().unwrap(), &mut self.nodes[leader].replica);
+        let appended = replica.append(&sent, Origin::Client, Acks::All, NOW, &mut self.woken);
+        appended.unwrap();
+        self.sync(leader);
+    }
+
+    fn compact(&mut self, id: usize) {
+        let replica = &mut self.nodes[id].replica;
+        // Large segments from now on, or the cleaner would keep each batch as the last of its segment.
+        let small = replica.log().config().clone();
+        let large = LogConfig {
+            segment_bytes: 1 << 20,
+            ..(*small).clone()
+        };
+        replica.set_log_config(Arc::new(large));
+        let log = replica.to_clean().unwrap();
+        let dirt = log.look(None, self.now_ms).unwrap();
+        let limits = CleanerLimits {
+            map_bytes: 1 << 20,
+            load_factor: 0.9,
+            read_bytes: 0,
+        };
+        let mut cleaning = Cleaning::begin(log, dirt, limits, [1, 2], self.now_ms).unwrap();
+        while !matches!(cleaning.step().unwrap(), CleanProgress::Done(_)) {
+            replica.take_cleaned();
+        }
+        replica.set_log_config(small);
+    }
+
+    /// The keys of all records of a replica, in order.
+    fn keys(&self, id: usize) -> Vec<String> {
+        let log = self.nodes[id].replica.log();
+        let (mut keys, mut offset) = (Vec::new(), log.log_start_offset());
+        while offset < log.log_end_offset() {
+            let read = log.read(offset, 1 << 20, log.log_end_offset(), FirstBatch::Whole);
+            for batch in batches(&read.unwrap().records.to_bytes().unwrap()) {
+                let batch = batch.unwrap();
+                offset = Offset(batch.header().last_offset().0 + 1);
+                let mut records = batch.records(log.config().decompression_limit).unwrap();
+                while let Some(record) = records.next_stored() {
+                    keys.push(String::from_utf8_lossy(record.unwrap().record.key.unwrap()).into_owned());
+                }
+            }
+        }
+        keys
+    }
+}
+
+/// Follower 1 has the key `deleted` and leaves the ISR. The leader deletes that key and compacts once.
+fn deleted_while_away() -> Stage {
+    let mut stage = compacted();
+    stage.elect(0, 1, &[0, 1]);
+    stage.put(0, "deleted", Some("v"));
+    stage.catch_up(1);
+    stage.elect(0, 2, &[0]);
+    for (key, value) in [
+        ("a", Some("1")),
+        ("deleted", None),
+        ("a", Some("2")),
+        ("b", Some("1")),
+    ] {
+        stage.put(0, key, value);
+    }
+    stage.compact(0);
+    stage
+}
+
+#[test]
+fn a_follower_that_missed_a_tombstone_does_not_bring_the_key_back() {
+    let mut stage = deleted_while_away();
+    stage.now_ms += DELETE_RETENTION_MS;
+    stage.compact(0);
+    assert_eq!(stage.keys(0), ["a", "b"]);
+    stage.catch_up(1);
+    assert_eq!(stage.keys(1), ["a", "b"]);
+}
+
+#[test]
+fn a_follower_that_returns_within_delete_retention_ms_keeps_its_log() {
+    let mut stage = deleted_while_away();
+    stage.now_ms += DELETE_RETENTION_MS - 1;
+    stage.catch_up(1);
+    assert_eq!(stage.keys(1), ["deleted", "deleted", "a", "b"]);
+}
+
+#[test]
+fn a_follower_keeps_its_log_after_any_outage_if_nothing_was_compacted() {
+    let mut stage = compacted();
+    stage.elect(0, 1, &[0]);
+    stage.put(0, "a", Some("1"));
+    stage.catch_up(1);
+    stage.put(0, "a", Some("2"));
+    stage.now_ms += 10 * DELETE_RETENTION_MS;
+    assert_eq!(stage.fetch(1), Heard::Records(1));
+}
+
+/// Follower 2 has begun to replicate an old log with gaps from the start, and has its first batch.
+fn replicating_an_old_log() -> Stage {
+    let mut stage = deleted_while_away();
+    stage.now_ms += 10 * DELETE_RETENTION_MS;
+    stage.compact(0);
+    assert_eq!(stage.fetch_one(2), Heard::Records(1));
+    stage
+}
+
+#[test]
+fn a_new_replica_of_an_old_compacted_log_is_not_restarted() {
+    let mut stage = replicating_an_old_log();
+    while stage.end(2) < stage.end(0) {
+        assert_eq!(stage.fetch_one(2), Heard::Records(1));
+    }
+    assert_eq!(stage.keys(2), ["a", "b"]);
+}
+
+#[test]
+fn a_new_replica_that_pauses_beyond_delete_retention_ms_is_restarted() {
+    let mut stage = replicating_an_old_log();
+    stage.now_ms += DELETE_RETENTION_MS + 1;
+    assert_eq!(stage.fetch_one(2), Heard::Cut(0));
+}
+
+#[test]
+fn a_replica_of_a_compacted_log_finds_the_uncommitted_record_of_a_former_leader() {
+    let mut stage = compacted();
+    stage.elect(0, 1, ALL);
+    stage.put(0, "committed", Some("v"));
+    stage.catch_up(1);
+    stage.put(0, "never committed", Some("v"));
+    stage.elect(1, 2, &[1]);
+    for _ in 0..4 {
+        stage.put(1, "filler", Some("v"));
+    }
+    stage.compact(1);
+    stage.catch_up(2);
+    stage.elect(2, 3, &[2]);
+    stage.catch_up(0);
+    assert_eq!(stage.keys(0), ["committed", "filler", "filler"]);
+}
+
+#[test]
+fn so_it_does_if_the_former_leader_had_committed_nothing() {
+    let mut stage = compacted();
+    stage.elect(0, 1, ALL);
+    stage.put(0, "never committed", Some("v"));
+    stage.elect(1, 2, &[1]);
+    for _ in 0..4 {
+        stage.put(1, "filler", Some("v"));
+    }
+    stage.compact(1);
+    stage.catch_up(2);
+    stage.elect(2, 3, &[2]);
+    stage.catch_up(0);
+    assert_eq!(stage.keys(0), ["filler", "filler"]);
+}
