@@ -12,8 +12,8 @@ use crate::record::MetadataRecord;
 pub struct Replay {
     image: Image,
     delta: Delta,
-    /// The image and delta from before the open transaction.
-    before_transaction: Option<(Image, Delta)>,
+    /// The records of the open transaction, which are applied when it ends.
+    transaction: Option<Vec<MetadataRecord>>,
 }
 
 impl Replay {
@@ -50,54 +50,45 @@ impl Replay {
     }
 
     fn apply(&mut self, record: &MetadataRecord) -> Result<(), ApplyError> {
+        let misplaced = || ApplyError::Transaction(record.name());
         match record {
-            MetadataRecord::BeginTransaction(_) => {
-                if self.in_transaction() {
-                    return Err(ApplyError::Transaction(record.name()));
-                }
-                self.before_transaction = Some((self.image.clone(), self.delta.clone()));
-            }
+            MetadataRecord::BeginTransaction(_) if self.in_transaction() => return Err(misplaced()),
+            MetadataRecord::BeginTransaction(_) => self.transaction = Some(Vec::new()),
             MetadataRecord::EndTransaction(_) => {
-                self.before_transaction
-                    .take()
-                    .ok_or(ApplyError::Transaction(record.name()))?;
+                for record in self.transaction.take().ok_or_else(misplaced)? {
+                    self.image.apply(&record, &mut self.delta)?;
+                }
             }
-            MetadataRecord::AbortTransaction(_) => {
-                let before = self
-                    .before_transaction
-                    .take()
-                    .ok_or(ApplyError::Transaction(record.name()))?;
-                (self.image, self.delta) = before;
-            }
-            _ => self.image.apply(record, &mut self.delta)?,
+            MetadataRecord::AbortTransaction(_) => drop(self.transaction.take().ok_or_else(misplaced)?),
+            _ => match &mut self.transaction {
+                Some(records) => records.push(record.clone()),
+                None => self.image.apply(record, &mut self.delta)?,
+            },
         }
         Ok(())
     }
 
-    /// Notes that the log reached `position` without a record that counts: control records.
+    /// Notes that the log reached `position` without a record that counts: control records. The image stays before an open
+    /// transaction, or a snapshot of it would end in the middle of one.
     pub fn advance(&mut self, position: LogPosition) {
-        self.image.position = position;
+        if !self.in_transaction() {
+            self.image.position = position;
+        }
     }
 
     /// Whether a transaction began and has not ended.
     pub fn in_transaction(&self) -> bool {
-        self.before_transaction.is_some()
+        self.transaction.is_some()
     }
 
     /// What the log says, open transactions left out.
     pub fn image(&self) -> &Image {
-        self.before_transaction
-            .as_ref()
-            .map_or(&self.image, |(image, _)| image)
+        &self.image
     }
 
-    /// What changed since the last call. While a transaction is open, nothing has yet.
+    /// What changed in the image since the last call.
     pub fn take_delta(&mut self) -> Delta {
-        if self.in_transaction() {
-            Delta::default()
-        } else {
-            std::mem::take(&mut self.delta)
-        }
+        std::mem::take(&mut self.delta)
     }
 
     /// What ends a transaction that its leader did not live to end.

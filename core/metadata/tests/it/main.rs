@@ -9,3 +9,5 @@
 mod kafka_files;
 #[cfg(test)]
 mod properties;
+#[cfg(test)]
+mod replay;
