@@ -1,6 +1,8 @@
 //! A node that follows: it fetches, appends, syncs, and fetches on; where the logs part it cuts its own.
 
-use model::{BrokerId, Offset};
+use bytes::Bytes;
+use model::{BrokerId, LeaderEpoch, Offset};
+use wire::records::batches;
 
 use super::ensemble::RESTORED;
 use super::{Body, ENSEMBLE, Fetch, LogPoint, Node, Output, Raft, Refusal, Request, Response, Role, Scene};
@@ -134,6 +136,10 @@ impl Raft {
             return;
         };
         match body {
+            // A deposed leader has rewritten its file before sending it (KAFKA-18723).
+            Body::Records { records, .. } if has_epoch_after(&records, self.remembered.epoch) => {
+                self.later(scene, from);
+            }
             Body::Records {
                 high_watermark,
                 records,
@@ -201,4 +207,9 @@ impl Raft {
         self.durable_end = self.durable_end.min(end);
         scene.out.push(Output::Truncate(end));
     }
+}
+
+fn has_epoch_after(records: &Bytes, epoch: LeaderEpoch) -> bool {
+    let mut all = batches(records).map_while(Result::ok);
+    all.any(|batch| batch.header().leader_epoch > epoch)
 }

@@ -189,6 +189,33 @@ fn a_fetch_promises_only_what_is_durable() {
     assert_eq!(promised.end.offset, Offset(2));
 }
 
+// KAFKA-18723: Apache Kafka's leader sends a file range, which it may have truncated and rewritten meanwhile.
+#[test]
+fn a_follower_appends_no_batch_of_a_later_epoch() {
+    let appends = |batch_epoch: i32| {
+        let mut stage = Stage::new(&[1]);
+        let (flight, _) = fetch(&stage.follow(1, 2)).unwrap();
+        let mut builder = wire::records::BatchBuilder::new();
+        builder.append(0, None, Some(b"record"), &[]).unwrap();
+        let mut bytes = builder.build().unwrap().to_vec();
+        bytes[12..16].copy_from_slice(&batch_epoch.to_be_bytes());
+        let response = Response {
+            standing: Standing {
+                refusal: None,
+                epoch: LeaderEpoch(1),
+                leader: Some(node(2)),
+            },
+            body: Body::Records {
+                high_watermark: Offset::ZERO,
+                records: bytes.into(),
+            },
+        };
+        let out = stage.step(Input::Response(flight, response));
+        out.iter().any(|output| matches!(output, Output::Append(_)))
+    };
+    assert_eq!([1, 2].map(appends), [true, false]);
+}
+
 #[test]
 fn what_is_being_written_is_waited_for_whoever_leads() {
     let mut stage = Stage::new(&[1]);
