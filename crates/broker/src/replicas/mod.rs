@@ -11,6 +11,7 @@ mod deletion;
 mod dir;
 mod disks;
 mod early;
+mod early_batches;
 mod facts;
 mod fetch;
 mod follow;
@@ -187,6 +188,7 @@ pub(crate) struct Replicas {
     /// What each directory was found in, and what was done about it.
     repairs: Vec<Repairs>,
     pub(crate) schema_ids: SchemaIds,
+    pub(crate) early_batches: early_batches::EarlyBatches,
 }
 
 /// A fetch, versions translated away.
@@ -262,6 +264,7 @@ impl Replicas {
             ask_controller: open.ask_controller.clone(),
             metrics: open.metrics.clone(),
             in_sync_changes: Mutex::default(),
+            early_batches: early_batches::EarlyBatches::default(),
             broker_epoch: AtomicI64::new(-1),
             racks: ArcSwap::default(),
             cordoned: ArcSwap::default(),

@@ -6,7 +6,7 @@
 //! already without an answer.
 //!
 //! The log takes any sequence number from a producer that it does not know (rule 25). There the second batch would get in,
-//! and the first never.
+//! and the first never (KAFKA-15591). Refusals for a partition that is not hosted yet wait in [`super::early_batches`].
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use super::partition::HostedPartition;
 
 /// Whoever is silent for longer has no batches of that time under way.
-const MEMORY: Duration = Duration::from_secs(60);
+pub(super) const MEMORY: Duration = Duration::from_secs(60);
 /// So many producers of a partition are remembered.
 const PRODUCERS_MAX: usize = 1_000;
 

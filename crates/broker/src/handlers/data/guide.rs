@@ -26,7 +26,7 @@ pub(crate) struct Guide {
 }
 
 /// A topic as a request names it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub(super) enum Named<'a> {
     Name(&'a str),
     Id(Uuid),

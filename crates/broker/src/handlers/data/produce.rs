@@ -13,6 +13,7 @@ mod answer;
 mod copies;
 mod enlisting;
 mod schemas;
+mod sequences;
 
 use std::sync::Arc;
 
@@ -29,11 +30,12 @@ use wire::messages::produce::{
 };
 use wire::records::{Attributes, BatchHeader, Codec};
 
-use answer::{appended, failed, has_error, not_appended, refuse_all, with_ends, with_leaders};
+use answer::{appended, failed, has_error, refuse_all, with_ends, with_leaders};
 use copies::{IS_A_COPY, NO_COPY};
 use enlisting::{Answers, JOINING_VERSION, Questions, may_transact, transaction_of};
 
 use schemas::Checks;
+use sequences::{note_held, note_not_hosted, note_refused, refuse, sequence_of};
 
 use super::guide::{Guide, Named};
 
@@ -172,6 +174,7 @@ fn after_handover(
     acks: Acks,
     request: Request,
 ) -> Reply<Response> {
+    note_held(&guide, &request);
     let refused = async move {
         held.await;
         match acks {
@@ -257,7 +260,13 @@ impl Append {
         if topic.partition_data.iter().any(|it| it.mirrored_after != NO_COPY) {
             self.guide.allows(Operation::AlterConfigs, found.0)?;
         }
-        self.guide.allows(Operation::Write, found.0).map(|()| found)
+        let allowed = self.guide.allows(Operation::Write, found.0);
+        if allowed == Err(ErrorCode::UnknownTopicId) {
+            for data in &topic.partition_data {
+                note_not_hosted(&self.guide, found.0, data);
+            }
+        }
+        allowed.map(|()| found)
     }
 
     fn topic(&mut self, topics: &Topics, topic: &TopicProduceData) -> TopicProduceResponse {
@@ -284,7 +293,7 @@ impl Append {
         if self.left_from.is_some() {
             return PartitionProduceResponse::default();
         }
-        let found = self.partition_of(topic, data.index);
+        let found = self.partition_of(topic, data);
         if data.mirrored_after != NO_COPY
             && let Ok(partition) = found
         {
@@ -295,6 +304,10 @@ impl Append {
             Ok((partition, (records, header))) => {
                 let transaction = header.as_ref().and_then(transaction_of);
                 let sequence = header.as_ref().and_then(sequence_of);
+                if let Some((batch, (named, _))) = sequence.zip(topic.ok()) {
+                    let early = &self.guide.replicas.early_batches;
+                    early.hand_over((named, data.index), batch.producer_id, partition);
+                }
                 let config = partition.config();
                 if config.is_copy {
                     return answer::refused(data.index, IS_A_COPY);
@@ -370,11 +383,12 @@ impl Append {
     fn partition_of<'t>(
         &self,
         found: Result<Found<'t>, ErrorCode>,
-        index: i32,
+        data: &PartitionProduceData,
     ) -> Result<&'t Arc<HostedPartition>, Refusal> {
-        let (named, topic) = found?;
+        let ((named, topic), index) = (found?, data.index);
         let Some((topic, hosted)) = topic.and_then(|topic| Some((topic, topic.partitions.get(&index)?)))
         else {
+            note_not_hosted(&self.guide, named, data);
             return Err(self.guide.missing(named, index).into());
         };
         if is_internal(&topic.name) {
@@ -383,7 +397,10 @@ impl Append {
         }
         match hosted {
             Hosted::Online(partition) => Ok(partition),
-            Hosted::Offline => Err(ErrorCode::KafkaStorageError.into()),
+            Hosted::Offline => {
+                note_not_hosted(&self.guide, named, data);
+                Err(ErrorCode::KafkaStorageError.into())
+            }
         }
     }
 
@@ -447,46 +464,6 @@ impl Append {
             }
         })
     }
-}
-
-/// A refusal; one for the moment also of batches that come behind another that was refused for the moment.
-fn refuse(
-    partition: &HostedPartition,
-    index: i32,
-    batch: Option<Sequence>,
-    refused: &AppendRefused,
-) -> PartitionProduceResponse {
-    match refused {
-        AppendRefused::Leader(_)
-        | AppendRefused::NotEnoughReplicas { .. }
-        | AppendRefused::Log(AppendError::Disk(_)) => note_refused(partition, batch),
-        AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }) => {
-            if batch.is_some_and(|batch| partition.follows_refused(batch, *expected)) {
-                return PartitionProduceResponse {
-                    error_message: Some(Str::from_static(
-                        "a batch before this one was refused: send both again",
-                    )),
-                    ..failed(index, ErrorCode::NotEnoughReplicas)
-                };
-            }
-        }
-        AppendRefused::Log(_) => {}
-    }
-    not_appended(index, refused)
-}
-
-fn note_refused(partition: &HostedPartition, batch: Option<Sequence>) {
-    if let Some(batch) = batch {
-        partition.refused_for_now(batch);
-    }
-}
-
-fn sequence_of(header: &BatchHeader) -> Option<Sequence> {
-    header.has_producer().then_some(Sequence {
-        producer_id: header.producer_id,
-        epoch: header.producer_epoch,
-        first: header.base_sequence,
-    })
 }
 
 fn find<'t>(topics: &'t Topics, version: i16, topic: &'t TopicProduceData) -> Found<'t> {

@@ -449,6 +449,56 @@ fn no_batch_of_a_new_producer_overtakes_its_refused_first_one() {
     assert_eq!(end_of(&fixture), 3);
 }
 
+// KAFKA-15591. librdkafka takes the success of a batch as proof that the batches before it were written.
+#[test]
+fn no_batch_overtakes_one_that_arrived_before_its_partition() {
+    let mut fixture = Fixture::new();
+    let sent = |fixture: &Fixture, sequence| code(&send(fixture, idempotent(0, sequence, 1)));
+    assert_eq!(
+        [0, 1].map(|sequence| sent(&fixture, sequence)),
+        [ErrorCode::UnknownTopicOrPartition; 2]
+    );
+    fixture.topic("orders", 1, &[]);
+    // Unlike Kafka's rule for empty logs, this holds although another producer was faster.
+    send(&fixture, batch(1));
+    assert_eq!(
+        [2, 1].map(|sequence| sent(&fixture, sequence)),
+        [ErrorCode::NotEnoughReplicas; 2]
+    );
+    assert_eq!(
+        [0, 1, 2].map(|sequence| sent(&fixture, sequence)),
+        [ErrorCode::None; 3]
+    );
+}
+
+#[test]
+fn a_producer_goes_on_with_its_sequence_in_a_recreated_topic() {
+    let mut fixture = Fixture::new();
+    let deleted = fixture.topic("orders", 1, &[]);
+    send(&fixture, idempotent(0, 0, 1));
+    fixture.delete_topic(deleted);
+    let sent = |fixture: &Fixture| code(&send(fixture, idempotent(0, 1, 1)));
+    assert_eq!(sent(&fixture), ErrorCode::UnknownTopicOrPartition);
+    fixture.topic("orders", 1, &[]);
+    assert_eq!(sent(&fixture), ErrorCode::None);
+}
+
+#[test]
+fn no_batch_overtakes_one_that_was_refused_during_a_controlled_shutdown() {
+    for written in [0, 1] {
+        let fixture = orders(&[]);
+        let sent = |sequence| code(&send(&fixture, idempotent(0, sequence, 1)));
+        assert!((0..written).all(|sequence| sent(sequence) == ErrorCode::None));
+        let hold = fixture.replicas().hold_writes();
+        let held = request("orders", 0, Some(idempotent(0, written, 1)), -1);
+        let held = produce(fixture.replicas(), NEWEST_PRODUCE, held);
+        drop(hold);
+        assert_eq!(sent(written + 1), ErrorCode::NotEnoughReplicas);
+        assert_eq!(code(&only(answer(held))), ErrorCode::NotLeaderOrFollower);
+        assert_eq!([written, written + 1].map(sent), [ErrorCode::None; 2]);
+    }
+}
+
 #[test]
 fn case_24_append_time_is_stamped_told_and_found() {
     let fixture = orders(&[("message.timestamp.type", "LogAppendTime")]);
