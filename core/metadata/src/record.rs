@@ -48,6 +48,7 @@ pub struct RecordVersions {
     register_broker: i16,
     partition: i16,
     cordoned_log_dirs: bool,
+    transactions: bool,
 }
 
 impl RecordVersions {
@@ -67,6 +68,16 @@ impl RecordVersions {
                 _ => 0,
             },
             cordoned_log_dirs: metadata_version >= 30,
+            transactions: metadata_version >= 13,
+        }
+    }
+
+    /// The size from which on a decision is split into the batches of a transaction (KIP-868). A batch is fetched whole, so
+    /// it should fit the default of `controller.quorum.fetch.max.bytes`. Apache Kafka before 3.6 cannot read transactions.
+    pub fn batch_bytes_max(self) -> usize {
+        match self.transactions {
+            true => 1 << 20,
+            false => crate::batch::BATCH_BYTES_MAX,
         }
     }
 

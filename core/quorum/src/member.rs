@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::batch::{BATCH_BYTES_MAX, BatchWriter, Contents, ControlRecord, read_batch};
+use metadata::batch::{BatchWriter, Contents, ControlRecord, read_batch};
 use metadata::snapshot::SnapshotId;
 use metadata::{Image, LogPosition, MetadataRecord, RecordVersions, Replay};
 use model::{BrokerId, LeaderEpoch, Offset};
@@ -29,7 +29,7 @@ use crate::store::Store;
 use crate::voters::{Known, Voter};
 use crate::{quorum_state, reserve, synced};
 
-/// So much of the log, or of a snapshot, goes into one answer, about.
+/// So much of the log, or of a snapshot, goes into one answer, about. The host trims it to the request's limit.
 const ANSWER_BYTES: usize = 8 << 20;
 
 /// So many controllers are asked for the leader where there are no voters.
@@ -230,14 +230,14 @@ impl Member {
         }
         self.store.clear_left_over()?;
         let (start, epoch) = (self.next_offset(), self.raft.epoch());
-        let mut batches =
-            BatchWriter::new(start, epoch, now_ms).records(records, versions, BATCH_BYTES_MAX)?;
+        let bytes_max = versions.batch_bytes_max();
+        let mut batches = BatchWriter::new(start, epoch, now_ms).records(records, versions, bytes_max)?;
         if batches.len() > 1 {
             let name = Some("Decision".into());
             let mut all = vec![MetadataRecord::BeginTransaction(BeginTransactionRecord { name })];
             all.extend_from_slice(records);
             all.push(Replay::end());
-            batches = BatchWriter::new(start, epoch, now_ms).records(&all, versions, BATCH_BYTES_MAX)?;
+            batches = BatchWriter::new(start, epoch, now_ms).records(&all, versions, bytes_max)?;
         }
         for batch in &batches {
             if let Err(error) = self.store.append(batch, epoch, now_ms) {

@@ -191,6 +191,16 @@ fn a_decision_too_large_for_a_batch_counts_whole_or_not_at_all() {
 }
 
 #[test]
+fn a_large_decision_is_written_in_batches_that_fit_a_default_fetch() {
+    let mut node = Node::start(Arc::new(formatted()), QuorumConfig::default()).unwrap();
+    let (start, large) = (node.log.next_offset(), topic(1, 30_000));
+    node.write(&large).unwrap();
+    let (first, _) = node.log.committed(start).unwrap().remove(0);
+    assert!(first.offset.0 - start.0 < 20_000, "{first:?}");
+    assert_eq!(node.image().topics.partition_count(), 30_000);
+}
+
+#[test]
 fn only_the_one_voter_leads() {
     let disk = formatted();
     let on_another_disk = Voter {

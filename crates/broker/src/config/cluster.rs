@@ -106,6 +106,10 @@ pub struct QuorumConfig {
     pub(crate) fetch_timeout_ms: i64,
     /// How long an answer of another controller is waited for.
     pub(crate) request_timeout_ms: i64,
+    /// The most bytes of the metadata log that one fetch asks for.
+    pub(crate) fetch_max_bytes: i32,
+    /// The same for a snapshot.
+    pub(crate) fetch_snapshot_max_bytes: i32,
     /// The pause after a request that failed.
     pub(crate) retry_backoff_ms: i64,
 }
@@ -127,6 +131,8 @@ impl QuorumConfig {
             election_timeout_ms: reader.number("controller.quorum.election.timeout.ms"),
             fetch_timeout_ms: reader.number("controller.quorum.fetch.timeout.ms"),
             request_timeout_ms: reader.number("controller.quorum.request.timeout.ms"),
+            fetch_max_bytes: reader.number("controller.quorum.fetch.max.bytes"),
+            fetch_snapshot_max_bytes: reader.number("controller.quorum.fetch.snapshot.max.bytes"),
             retry_backoff_ms: reader.number("controller.quorum.retry.backoff.ms"),
         }
     }

@@ -14,6 +14,7 @@ use quorum_controller::QuorumController;
 use storage::{Disk, FolderKind, PartitionFolder, Random};
 
 use super::clock::quorum_ms;
+use super::fetch_size::FetchSize;
 use super::generation::{Fence, Generations, superseded};
 use super::host::{Controller, Parts, Running};
 use super::messages::Member;
@@ -176,6 +177,8 @@ impl OpenController<'_> {
             peers,
             member: member.clone(),
             request_timeout,
+            log_fetch: Arc::new(FetchSize::new(config.quorum.fetch_max_bytes)),
+            snapshot_fetch: Arc::new(FetchSize::new(config.quorum.fetch_snapshot_max_bytes)),
             controller,
             under_way: Arc::<AtomicUsize>::default(),
             ensemble,

@@ -10,6 +10,7 @@ use quorum::{Change, Petition};
 use tokio::sync::mpsc;
 use wire::Request as WireRequest;
 
+use super::fetch_size::FetchSize;
 use super::host::Controller;
 use super::messages::{epochs, fetch, fetch_snapshot, vote, voters};
 use super::open::QuorumMember;
@@ -23,6 +24,8 @@ pub(super) struct Outside {
     pub(super) peers: Arc<Peers>,
     pub(super) member: QuorumMember,
     pub(super) request_timeout: Duration,
+    pub(super) log_fetch: Arc<FetchSize>,
+    pub(super) snapshot_fetch: Arc<FetchSize>,
     pub(super) controller: Controller,
     pub(super) under_way: Arc<AtomicUsize>,
     /// The way to ZooKeeper, where that coordinates.
@@ -41,11 +44,17 @@ impl Outside {
         let me = &self.member.me;
         match request {
             Request::Vote(candidacy) => {
-                self.ask(flight, to, vote::request(me, to, &candidacy), vote::answered)
+                self.ask(
+                    flight,
+                    to,
+                    vote::request(me, to, &candidacy),
+                    vote::answered,
+                    None,
+                );
             }
             Request::Begin { epoch, leader } => {
                 let request = epochs::begin_request(me, to, epoch, &leader);
-                self.ask(flight, to, request, epochs::begin_answered);
+                self.ask(flight, to, request, epochs::begin_answered, None);
             }
             Request::End {
                 epoch,
@@ -53,12 +62,13 @@ impl Outside {
                 successors,
             } => {
                 let request = epochs::end_request(me, epoch, leader_id, &successors);
-                self.ask(flight, to, request, epochs::end_answered);
+                self.ask(flight, to, request, epochs::end_answered, None);
             }
             Request::Fetch(asked) => {
                 let asker = me.clone();
                 let read = move |response| fetch::answered_to(&asker, response);
-                self.ask(flight, to, fetch::request(me, &asked), read);
+                let request = fetch::request(me, &asked, self.log_fetch.max_bytes());
+                self.ask(flight, to, request, read, Some(&self.log_fetch));
             }
             Request::FetchSnapshot {
                 epoch,
@@ -66,8 +76,9 @@ impl Outside {
                 position,
                 ..
             } => {
-                let request = fetch_snapshot::request(me, epoch, snapshot, position);
-                self.ask(flight, to, request, fetch_snapshot::answered);
+                let size = &self.snapshot_fetch;
+                let request = fetch_snapshot::request(me, epoch, snapshot, position, size.max_bytes());
+                self.ask(flight, to, request, fetch_snapshot::answered, Some(size));
             }
         }
     }
@@ -78,6 +89,7 @@ impl Outside {
         to: &Node,
         request: R,
         read: impl FnOnce(R::Response) -> Option<Response> + Send + 'static,
+        size: Option<&Arc<FetchSize>>,
     ) {
         let Some(address) = self.member.address_of(to) else {
             return self.controller.answered(flight, None);
@@ -85,14 +97,18 @@ impl Outside {
         let (controller, under_way) = (self.controller.clone(), self.under_way.clone());
         let generations = self.member.me.generations.clone();
         let asked_in = generations.id();
+        let (size, sent, timeout) = (size.cloned(), Instant::now(), self.request_timeout);
         under_way.fetch_add(1, Ordering::AcqRel);
         self.peers.ask(
             &address,
             Lane::Quorum,
-            self.request_timeout,
+            timeout,
             move |_| request,
             move |answer| {
                 under_way.fetch_sub(1, Ordering::AcqRel);
+                if let Some(size) = size {
+                    size.observe(sent.elapsed(), timeout);
+                }
                 let response = answer.ok().and_then(|(_, response)| read(response));
                 generations.pass(asked_in, response, |response| {
                     controller.answered(flight, response)

@@ -17,6 +17,7 @@ mod groups;
 mod kafka_files;
 mod listeners;
 mod log_dir_moves;
+mod metadata_fetch;
 mod moves;
 mod quotas;
 mod reactor;

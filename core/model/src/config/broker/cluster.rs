@@ -25,8 +25,10 @@ broker_keys! {
     "controller.quorum.election.backoff.max.ms" Int "1000", at_least(0), ReadOnly, LATER;
     "controller.quorum.election.timeout.ms" Int "1000", at_least(0), ReadOnly,
         "How long a candidate waits for a majority, with as much random time at most on top.";
-    "controller.quorum.fetch.max.bytes" Int "1048576", at_least(1), ReadOnly, LATER;
-    "controller.quorum.fetch.snapshot.max.bytes" Int "1048576", at_least(1), ReadOnly, LATER;
+    "controller.quorum.fetch.max.bytes" Int "1048576", at_least(1), ReadOnly,
+        "The most bytes of the metadata log that this node asks for in one fetch; a larger batch is still sent whole. After a timeout the node asks for less.";
+    "controller.quorum.fetch.snapshot.max.bytes" Int "1048576", at_least(1), ReadOnly,
+        "The most bytes of a metadata snapshot that this node asks for in one request. After a timeout the node asks for less.";
     "controller.quorum.fetch.timeout.ms" Int "2000", at_least(0), ReadOnly,
         "Without the leader for this long a controller asks for votes.";
     "controller.quorum.request.timeout.ms" Int "2000", at_least(0), ReadOnly,

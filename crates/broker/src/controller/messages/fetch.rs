@@ -11,10 +11,7 @@ use wire::messages::vote;
 
 use super::{Member, code, leader_endpoint, leader_id, replica, standing};
 
-/// The most bytes that are asked for at a time: as Apache Kafka's controllers do.
-const BYTES_MAX: i32 = 8 << 20;
-
-pub(crate) fn request(me: &Member, fetch: &Fetch) -> FetchRequest {
+pub(crate) fn request(me: &Member, fetch: &Fetch, max_bytes: i32) -> FetchRequest {
     let replica_id = fetch.replica.id.0;
     FetchRequest {
         cluster_id: me.cluster(),
@@ -24,7 +21,7 @@ pub(crate) fn request(me: &Member, fetch: &Fetch) -> FetchRequest {
             ..ReplicaState::default()
         },
         max_wait_ms: i32::try_from(fetch.max_wait_ms).unwrap_or(i32::MAX),
-        max_bytes: BYTES_MAX,
+        max_bytes,
         topics: vec![FetchTopic {
             topic: CLUSTER_METADATA.into(),
             topic_id: Uuid::METADATA_TOPIC,

@@ -11,19 +11,17 @@ use wire::messages::fetch_snapshot::{
 
 use super::{Member, code, leader_endpoint, leader_id, only, replica, standing};
 
-/// The most bytes that are asked for at a time.
-const BYTES_MAX: i32 = 8 << 20;
-
 pub(crate) fn request(
     me: &Member,
     epoch: LeaderEpoch,
     snapshot: LogPoint,
     position: u64,
+    max_bytes: i32,
 ) -> FetchSnapshotRequest {
     FetchSnapshotRequest {
         cluster_id: me.cluster(),
         replica_id: me.key.id.0,
-        max_bytes: BYTES_MAX,
+        max_bytes,
         topics: vec![FetchSnapshotRequestTopicSnapshot {
             name: CLUSTER_METADATA.into(),
             partitions: vec![FetchSnapshotRequestPartitionSnapshot {

@@ -9,6 +9,7 @@ use wire::messages::fetch::{FetchRequest as Request, FetchResponse as Response};
 use super::ask;
 use crate::config::ListenerUse;
 use crate::controller::messages::fetch;
+use crate::controller::trimmed;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -26,8 +27,11 @@ impl Handler for FetchMetadata {
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let named = request.cluster_id.as_deref();
         let is_of_cluster = named.is_some_and(|named| node.member.me.is_named_by(named));
+        let max_bytes = request.max_bytes;
         match fetch::asked(&node.member.me, context.api_version, request) {
-            Ok(asked) => ask(node, context, asked, fetch::response),
+            Ok(asked) => ask(node, context, asked, move |response, listener| {
+                fetch::response(trimmed(response, max_bytes), listener)
+            }),
             // A node of another cluster must not take our generation for one of its own.
             Err(error) if is_of_cluster => Reply::Now(fetch::refused_by(&node.member.me, error)),
             Err(error) => Reply::Now(fetch::refused(error)),

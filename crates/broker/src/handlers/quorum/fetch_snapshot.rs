@@ -8,6 +8,7 @@ use wire::messages::fetch_snapshot::{FetchSnapshotRequest as Request, FetchSnaps
 
 use super::ask;
 use crate::controller::messages::fetch_snapshot;
+use crate::controller::trimmed;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -23,9 +24,10 @@ impl Handler for FetchSnapshot {
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+        let max_bytes = request.max_bytes;
         match fetch_snapshot::asked(&node.member.me, request) {
             Ok((asked, snapshot)) => ask(node, context, asked, move |response, listener| {
-                fetch_snapshot::response(response, snapshot, listener)
+                fetch_snapshot::response(trimmed(response, max_bytes), snapshot, listener)
             }),
             Err(error) => Reply::Now(fetch_snapshot::refused(error)),
         }
