@@ -71,6 +71,8 @@ pub struct RecoveryReport {
     pub truncated_bytes: u64,
     /// Files in the folder that have what was cut off although clients were told of it; their names end in `.damaged`.
     pub kept_aside: usize,
+    /// The offset of a batch that was truncated because it was damaged, not torn: it may have been acknowledged.
+    pub damaged_at: Option<Offset>,
     /// Segments removed because one before them was cut, or does not reach them.
     pub removed_segments: usize,
     /// Bytes that the journal of the directory brought back.

@@ -493,6 +493,9 @@ impl Opening {
             rebuild.take(entry, file)
         })?;
         self.report.recovered_segments += 1;
+        if recovered.is_damaged {
+            self.report.damaged_at = Some(recovered.next_offset);
+        }
         if let Some((bytes, fault)) = recovered.cut {
             self.report.truncated_bytes += bytes;
             self.report.kept_aside += usize::from(recovered.next_offset < self.committed);

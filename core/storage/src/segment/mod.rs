@@ -12,6 +12,7 @@ mod moved;
 mod progress;
 mod scan;
 mod swap;
+mod torn;
 mod transactions;
 
 use std::io::{self, IoSlice};
@@ -100,6 +101,8 @@ pub(crate) struct Recovered {
     pub(crate) next_offset: Offset,
     /// The bytes behind it that were cut off, and why.
     pub(crate) cut: Option<(u64, String)>,
+    /// Whether those began with a batch that was written whole, and damaged later.
+    pub(crate) is_damaged: bool,
 }
 
 impl Segment {
@@ -409,6 +412,7 @@ impl Segment {
         let mut scanner = Scanner::new(&*file, known.position, length);
         let (mut indexes, mut aborted, mut next_offset) = (known.indexes, known.aborted, known.next_offset);
         let mut doubted_from = how.doubted_from;
+        let mut is_damaged = false;
         let fault = loop {
             let position = scanner.position();
             let step = scanner.step()?;
@@ -425,6 +429,7 @@ impl Segment {
                 Step::Entry(entry) => entry,
             };
             if let Some(fault) = self.fault(&entry, next_offset, &*file, how)? {
+                is_damaged = verify(&*file, &entry)?.is_err() && !torn::may_be_torn(&*file, &entry)?;
                 scanner.reread(position, length);
                 break Some(fault);
             }
@@ -445,6 +450,7 @@ impl Segment {
         Ok(Recovered {
             next_offset,
             cut: fault.map(|fault| (length - sound, fault)),
+            is_damaged,
         })
     }
 

@@ -460,6 +460,15 @@ impl DirLoad<'_> {
             self.now_ms,
         )?;
         self.tell_of_repairs(folder, &report);
+        // Below the checkpointed high watermark the caller reports the loss. That checkpoint may be seconds old.
+        if report.damaged_at == Some(log.log_end_offset()) && log.log_end_offset() >= high_watermark {
+            let what = format!(
+                "{partition} is truncated to offset {}, where a batch is damaged: acknowledged records may be lost \
+                 on this replica; check the disk",
+                log.log_end_offset()
+            );
+            self.tell_lacking(key.topic_id, partition.partition, what);
+        }
         if let Some(unsynced) = log.dirty() {
             unsynced.sync().map_err(OpenError::at(&folder.path))?;
             log.mark_synced(&unsynced);
@@ -562,6 +571,31 @@ mod tests {
         assert!(is_offline(&fixture, "orders") && !is_offline(&fixture, "other"));
         fixture.close();
         (fixture, metadata, sound, whole)
+    }
+
+    // Otherwise it could be elected after a crash of all brokers, and make the intact replicas truncate.
+    #[test]
+    fn a_replica_with_a_damaged_batch_above_its_checkpoint_may_not_lead() {
+        let (mut fixture, folder) = stopped();
+        fixture.open().unwrap();
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        append_value(&orders, Acks::Leader, b"acknowledged").unwrap();
+        sync_now(std::slice::from_ref(&orders));
+        let topic_id = orders.topic_id();
+        drop(orders);
+        fixture.kill();
+        for checkpoint in [
+            "replication-offset-checkpoint",
+            "recovery-point-offset-checkpoint",
+        ] {
+            std::fs::write(folder.with_file_name(checkpoint), "0\n0\n").unwrap();
+        }
+        let segment = folder.join("00000000000000000000.log");
+        let mut bytes = std::fs::read(&segment).unwrap();
+        *bytes.iter_mut().nth_back(3).unwrap() ^= 1;
+        std::fs::write(&segment, bytes).unwrap();
+        fixture.open().unwrap();
+        assert_eq!(fixture.replicas().repairs()[0].lacking, [(topic_id, 0)]);
     }
 
     #[test]

@@ -170,3 +170,27 @@ fn what_clients_were_told_of_is_cut_off_behind_damage_but_not_thrown_away() {
         assert_eq!((report.first_fault, report.kept_aside), (None, 0));
     }
 }
+
+#[test]
+fn recovery_tells_a_damaged_batch_from_one_that_a_power_loss_has_torn() {
+    let (config, value) = (LogConfig::default, "v".repeat(3_000));
+    let mut torn = 0;
+    for seed in 0..100 {
+        let disk = SimDisk::new(seed);
+        let mut log = create(&disk, config());
+        append(&mut log, &batch(&[&value]));
+        sync(&mut log);
+        append(&mut log, &batch(&[&value]));
+        disk.crash();
+        let (_, report) = reopen(&disk, config(), Shutdown::Unclean, 0);
+        assert_eq!(report.damaged_at, None, "seed {seed}");
+        torn += usize::from(report.first_fault.is_some_and(|it| it.contains("checksum")));
+
+        disk.restart();
+        let segment = Path::new("/data/t-0/00000000000000000000.log");
+        disk.flip_bit(segment, 1_000, 0).unwrap();
+        let (_, report) = reopen(&disk, config(), Shutdown::Unclean, 0);
+        assert_eq!(report.damaged_at, Some(Offset(0)), "seed {seed}");
+    }
+    assert!(torn > 0, "no crash left a wrong checksum");
+}

@@ -1,0 +1,27 @@
+//! Tells a batch that was damaged on the disk from one that a power loss has torn.
+//!
+//! A torn batch was never synced, so never acknowledged. A damaged one may have been, and its replica must not lead.
+
+use std::io;
+
+use super::Scanned;
+use crate::disk::DiskFile;
+
+/// The least that a disk writes atomically.
+const SECTOR: u64 = 512;
+
+/// Whether a batch with a wrong checksum can be a torn write: sectors that were not written read as zeros.
+pub(super) fn may_be_torn(file: &dyn DiskFile, batch: &Scanned) -> io::Result<bool> {
+    let mut buffer = Vec::new();
+    let mut position = batch.position;
+    while position < batch.end() {
+        let end = (position + 1).next_multiple_of(SECTOR).min(batch.end());
+        buffer.resize(usize::try_from(end - position).unwrap_or(0), 0);
+        file.read_exact_at(&mut buffer, position)?;
+        if buffer.iter().all(|byte| *byte == 0) {
+            return Ok(true);
+        }
+        position = end;
+    }
+    Ok(false)
+}
