@@ -100,6 +100,10 @@ impl Transaction {
             TransactionState::PrepareCommit | TransactionState::PrepareAbort => {
                 return Err(TransactionError::Concurrent);
             }
+            // A replaced producer, or a request that arrives after its own retry, must not fence the current one.
+            TransactionState::Ongoing if request.expected.is_some_and(|it| it != self.producer) => {
+                return Err(TransactionError::Fenced);
+            }
             TransactionState::Ongoing => return Ok(Verdict::Aborts(self.fenced(cluster, now_ms))),
             TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort => {}
         }

@@ -234,6 +234,25 @@ fn whoever_takes_over_has_the_open_transaction_aborted_first() {
     assert_eq!(desk.end((101, 0), true, V2), Err(Fenced));
 }
 
+// Apache Kafka aborts the transaction, which fences the producer that holds the current epoch.
+#[test]
+fn an_init_with_a_stale_epoch_leaves_the_open_transaction_of_a_later_epoch_alone() {
+    // The earlier epoch is a replaced producer's, or that of a request which arrives after its own retry.
+    for (version, expected) in [(V0, None), (V2, None), (V0, Some((101, 0))), (V2, Some((101, 0)))] {
+        let mut desk = Desk::new();
+        desk.init(None).unwrap();
+        assert_eq!(desk.init(expected), Ok((101, 1)));
+        desk.add((101, 1), 0, version).unwrap();
+        assert_eq!(desk.init(Some((101, 0))), Err(Fenced));
+        assert_eq!(desk.state(), TransactionState::Ongoing);
+        assert_eq!(
+            desk.init(Some((101, 1))),
+            Err(Concurrent),
+            "its owner may abort it"
+        );
+    }
+}
+
 #[test]
 fn each_end_begins_an_epoch_and_there_may_be_nothing_to_abort() {
     let mut desk = Desk::new();
