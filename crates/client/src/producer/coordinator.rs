@@ -3,6 +3,7 @@
 //! They have connections of their own, so that they wait neither behind records nor behind a group that rebalances.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use model::acl::{Operation, Resource};
@@ -60,6 +61,8 @@ pub(crate) struct Coordinator {
     id: String,
     timeout: Duration,
     address: Mutex<Option<String>>,
+    /// Requests since the last InitProducerId that got no response, and may still reach a broker.
+    unanswered: AtomicUsize,
     /// Held by the call that takes a transaction a step further.
     pub(super) turn: tokio::sync::Mutex<()>,
 }
@@ -71,6 +74,7 @@ impl Coordinator {
             id,
             timeout,
             address: Mutex::default(),
+            unanswered: AtomicUsize::new(0),
             turn: tokio::sync::Mutex::default(),
         }
     }
@@ -84,6 +88,11 @@ impl Coordinator {
         };
         let identity = self.next_epoch(None).await?;
         Ok(Standing { identity, protocol })
+    }
+
+    /// Whether a delayed request could end or join the next transaction, because that has the same epoch (KAFKA-17754).
+    pub(super) fn has_unfenced_requests(&self, protocol: Protocol) -> bool {
+        protocol == Protocol::V1 && self.unanswered.load(Ordering::Relaxed) > 0
     }
 
     /// The epoch behind `present`, or behind whichever is the latest.
@@ -102,6 +111,7 @@ impl Coordinator {
             })
         };
         let response = self.retry(WHAT, attempt).await?;
+        self.unanswered.store(0, Ordering::Relaxed);
         Ok(Identity {
             id: ProducerId(response.producer_id),
             epoch: ProducerEpoch(response.producer_epoch),
@@ -286,7 +296,11 @@ impl Coordinator {
         let connection = self.client.to_address(address, Use::Transactions).await?;
         let version = connection.version::<R>()?.min(version_max);
         let timeout = self.client.config().request_timeout;
-        connection.call_at(request, version, timeout).await
+        // Counted first, because this future may be dropped.
+        self.unanswered.fetch_add(1, Ordering::Relaxed);
+        let response = connection.call_at(request, version, timeout).await?;
+        self.unanswered.fetch_sub(1, Ordering::Relaxed);
+        Ok(response)
     }
 
     async fn retry<T, F>(&self, what: &str, attempt: impl Fn() -> F) -> Result<T, ClientError>

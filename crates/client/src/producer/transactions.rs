@@ -123,6 +123,21 @@ impl Producer {
                     // Nobody knows that it was not committed.
                     _ => self.fail(&error.fatal()),
                 })?;
+                // A repeated call must not end it again: the epoch may have moved by then.
+                self.transaction(|it| {
+                    it.is_started = false;
+                    Ok(())
+                })?;
+            }
+            if coordinator.has_unfenced_requests(standing.protocol) {
+                match coordinator.next_epoch(Some(standing.identity)).await {
+                    Ok(identity) => standing.identity = identity,
+                    // The transaction is committed; the next call reports the error.
+                    Err(error) => {
+                        self.fail(&error.fatal());
+                        return Ok(());
+                    }
+                }
             }
             self.shared.accumulator.lock().await_transaction(standing);
             Ok(())
@@ -133,6 +148,8 @@ impl Producer {
     /// Gives the transaction up: its records that are not sent yet fail, those in flight are waited for, and readers of
     /// committed records see none of them. The next one can begin then, whatever made this one fail. Does nothing when
     /// none is open.
+    ///
+    /// No consumer is rewound: seek back to the input of the aborted transaction, or the next one skips it (KAFKA-17582).
     pub async fn abort_transaction(&self) -> Result<(), ClientError> {
         self.in_turn("aborting the transaction", async {
             let standing = self.transaction(|it| match (it.phase, it.standing) {
@@ -188,7 +205,7 @@ impl Producer {
                 Ok(())
             })?;
         }
-        if needs_epoch {
+        if needs_epoch || coordinator.has_unfenced_requests(standing.protocol) {
             standing.identity = coordinator.next_epoch(Some(standing.identity)).await?;
         }
         Ok(standing)

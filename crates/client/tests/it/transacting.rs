@@ -268,3 +268,42 @@ async fn a_partition_that_cannot_be_added_fails_the_transaction_and_not_the_next
     producer.commit_transaction().await.unwrap();
     assert_eq!(broker.values(0), ["a"]);
 }
+
+// KAFKA-17754: in the old protocol only a new epoch keeps a delayed request out of the next transaction.
+#[tokio::test]
+async fn a_request_without_a_response_is_fenced_before_the_next_transaction() {
+    for (api, commits) in [
+        (ApiKey::EndTxn, true),
+        (ApiKey::EndTxn, false),
+        (ApiKey::AddPartitionsToTxn, true),
+    ] {
+        let broker = FakeBroker::start(1).await;
+        broker.fail(api, [Some(Fault::CloseBefore)]);
+        let producer = producer(&broker.client(), config()).await;
+        // The second transaction has all its responses, and keeps the epoch.
+        for _ in 0..2 {
+            producer.begin_transaction().unwrap();
+            send(&producer, 0, "a").await;
+            producer.try_flush().await.unwrap();
+            match commits {
+                true => producer.commit_transaction().await.unwrap(),
+                false => producer.abort_transaction().await.unwrap(),
+            }
+            assert_eq!(broker.state().seen[&ApiKey::InitProducerId], 2, "{api:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_commit_succeeds_although_its_producer_is_refused_the_next_epoch() {
+    let broker = FakeBroker::start(1).await;
+    let producer = producer(&broker.client(), config()).await;
+    broker.fail(ApiKey::EndTxn, [Some(Fault::CloseBefore)]);
+    let fenced = Fault::Error(ErrorCode::ProducerFenced);
+    broker.fail(ApiKey::InitProducerId, [Some(fenced)]);
+    producer.begin_transaction().unwrap();
+    send(&producer, 0, "a").await;
+    producer.commit_transaction().await.unwrap();
+    let error = producer.begin_transaction().unwrap_err();
+    assert!(error.is_fenced() && error.is_fatal(), "{error}");
+}
