@@ -128,8 +128,11 @@ impl Originals<'_> {
         };
         if let Some(Ok(entry)) = entries(&bytes).next() {
             self.end = entry.last_offset().0.saturating_add(1);
-            let records = entry.records(DecompressionLimit::default());
-            self.records = records.ok().map(Iterator::peekable);
+            // The copy gets a new checksum, which would hide the damage from its readers.
+            if entry.verify_crc().is_ok() {
+                let records = entry.records(DecompressionLimit::default());
+                self.records = records.ok().map(Iterator::peekable);
+            }
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
 use model::{ErrorCode, Uuid};
@@ -172,6 +173,32 @@ impl Stage {
 
     fn append(&self, count: usize) {
         assert_eq!(self.produce(BatchBuilder::new(), count, None), 0);
+    }
+
+    /// Creates the dead-letter topic, and waits for so many records in it.
+    fn dead_letters(&self, count: usize) -> Vec<Record> {
+        let mut client = self.node.connect();
+        let request = FetchRequest {
+            max_bytes: 1 << 20,
+            topics: vec![fetch::FetchTopic {
+                topic_id: create(
+                    &self.node,
+                    "dlq.t",
+                    &[("errors.deadletterqueue.group.enable", "true")],
+                ),
+                partitions: vec![fetch::FetchPartition {
+                    partition_max_bytes: 1 << 20,
+                    ..fetch::FetchPartition::default()
+                }],
+                ..fetch::FetchTopic::default()
+            }],
+            ..FetchRequest::default()
+        };
+        eventually(|| {
+            let answer = client.call(16, &request);
+            Some(records(answer.responses[0].partitions[0].records.as_ref()?))
+                .filter(|all| all.len() >= count)
+        })
     }
 
     fn member(&self, id: &'static str) -> Member {
@@ -456,27 +483,7 @@ fn records_that_are_given_up_wait_for_the_dead_letter_topic_even_over_a_restart(
             .filter(|it| it == "0")
     });
     assert_eq!(waiting().as_deref(), Some("2"));
-    let mut client = stage.node.connect();
-    let request = FetchRequest {
-        max_bytes: 1 << 20,
-        topics: vec![fetch::FetchTopic {
-            topic_id: create(
-                &stage.node,
-                "dlq.t",
-                &[("errors.deadletterqueue.group.enable", "true")],
-            ),
-            partitions: vec![fetch::FetchPartition {
-                partition_max_bytes: 1 << 20,
-                ..fetch::FetchPartition::default()
-            }],
-            ..fetch::FetchTopic::default()
-        }],
-        ..FetchRequest::default()
-    };
-    let letters = eventually(|| {
-        let answer = client.call(16, &request);
-        Some(records(answer.responses[0].partitions[0].records.as_ref()?)).filter(|all| all.len() >= 2)
-    });
+    let letters = stage.dead_letters(2);
     let text = |letter: &Record| {
         let parts = letter
             .headers
@@ -494,6 +501,27 @@ fn records_that_are_given_up_wait_for_the_dead_letter_topic_even_over_a_restart(
     ];
     assert_eq!(letters.iter().map(text).collect::<Vec<_>>(), expected);
     eventually(|| waiting().is_none().then_some(()));
+}
+
+#[test]
+fn a_damaged_record_is_not_copied_to_the_dead_letter_topic_under_a_new_checksum() {
+    let stage = Stage::new(&[
+        ("errors.deadletterqueue.topic.name", "dlq.t"),
+        ("errors.deadletterqueue.copy.record.enable", "true"),
+    ]);
+    stage.append(1);
+    stage.append(1);
+    let mut a = stage.member("a");
+    assert_eq!(a.fetch(2), [(0, 1, 1)]);
+    let segment = stage.node.dir().join("data/t-0/00000000000000000000.log");
+    let bytes = std::fs::read(&segment).unwrap();
+    // The first record's key, the length of its value, and the value.
+    let key = bytes.windows(3).position(|it| it == b"k\x020").unwrap();
+    let file = std::fs::File::options().write(true).open(segment).unwrap();
+    file.write_all_at(b"9", key as u64 + 2).unwrap();
+    assert_eq!(a.acknowledge(0, 1, REJECT), 0);
+    let values: Vec<_> = stage.dead_letters(2).into_iter().map(|it| it.value).collect();
+    assert_eq!(values, [None, Some("0".into())]);
 }
 
 #[test]
