@@ -260,7 +260,7 @@ choices! {
     AcquireMode, "`batch_optimized` or `record_limit`" {
         /// As many as it asks for, and the rest of the last batch.
         BatchOptimized = "batch_optimized";
-        /// No more than it asks for.
+        /// No more than it asks for; one broker is asked at a time.
         RecordLimit = "record_limit";
     }
     /// How members of a group and its coordinator agree.

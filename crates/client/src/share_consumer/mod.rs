@@ -6,6 +6,7 @@
 
 mod delivered;
 mod membership;
+mod rotation;
 mod session;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,11 +18,12 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
 use crate::client::Client;
-use crate::config::{AcknowledgementMode, ShareConsumerConfig};
+use crate::config::{AcknowledgementMode, AcquireMode, ShareConsumerConfig};
 use crate::consumer::ConsumerRecord;
 use crate::error::ClientError;
 use crate::member::heartbeats::new_member_id;
-use membership::Membership;
+use membership::{Membership, Partitions};
+use rotation::Rotation;
 use session::{Errand, Outcome, Session, Verdicts};
 
 /// A partition as share groups name it: the id of its topic, and its index.
@@ -77,6 +79,7 @@ pub struct ShareConsumer {
     /// By broker; `None` while a task has it.
     sessions: BTreeMap<i32, Option<Session>>,
     under_way: JoinSet<(Session, Outcome)>,
+    rotation: Rotation,
     /// What has come and was not given out yet, with the broker that it is from.
     ready: Vec<(i32, ShareRecord)>,
     /// What was given out and is not done with, with its broker.
@@ -112,6 +115,7 @@ impl ShareConsumer {
             reader,
             sessions: BTreeMap::new(),
             under_way: JoinSet::new(),
+            rotation: Rotation::default(),
             ready: Vec::new(),
             held: BTreeMap::new(),
             unjudged: BTreeSet::new(),
@@ -285,18 +289,34 @@ impl ShareConsumer {
         self.ready.drain(..).map(|(_, record)| record).collect()
     }
 
-    /// Asks every broker that leads something of this member's, and is not being asked.
+    /// Asks the brokers that lead something of this member's and are not being asked; with a record limit, one of them.
     fn fetch(&mut self) -> Result<(), ClientError> {
-        for (broker, partitions) in self.membership()?.assignment()? {
-            self.names
-                .extend(partitions.iter().map(|((id, _), name)| (*id, name.clone())));
-            // A request that renews locks fetches nothing.
-            if !self.verdicts.get(&broker).is_some_and(Verdicts::has_renewals) {
-                self.begin(broker, Errand::Fetch(partitions));
+        let mut assignment = self.membership()?.assignment()?;
+        let max_wait = self.reader.config.fetch_max_wait;
+        if self.reader.config.acquire_mode == AcquireMode::RecordLimit {
+            let brokers: Vec<i32> = assignment.keys().copied().collect();
+            if let Some((broker, max_wait)) = self.rotation.next(&brokers, max_wait)
+                && let Some(partitions) = assignment.remove(&broker)
+                && self.fetch_from(broker, partitions, max_wait)
+            {
+                self.rotation.fetch_sent(broker);
+            }
+        } else {
+            for (broker, partitions) in assignment {
+                self.fetch_from(broker, partitions, max_wait);
             }
         }
         self.send_verdicts();
         Ok(())
+    }
+
+    /// Whether the fetch was sent.
+    fn fetch_from(&mut self, broker: i32, partitions: Partitions, max_wait: Duration) -> bool {
+        self.names
+            .extend(partitions.iter().map(|((id, _), name)| (*id, name.clone())));
+        // A request that renews locks fetches nothing.
+        !self.verdicts.get(&broker).is_some_and(Verdicts::has_renewals)
+            && self.begin(broker, Errand::Fetch(partitions, max_wait))
     }
 
     fn send_verdicts(&mut self) {
@@ -305,16 +325,18 @@ impl ShareConsumer {
         }
     }
 
-    /// Unless the session is in use: its requests follow one another.
-    fn begin(&mut self, broker: i32, errand: Errand) {
+    /// Returns false while the session is in use: its requests follow one another.
+    fn begin(&mut self, broker: i32, errand: Errand) -> bool {
         let new = || Some(Session::new(self.reader.clone(), broker));
-        if let Some(session) = self.sessions.entry(broker).or_insert_with(new).take() {
-            let verdicts = self.verdicts.remove(&broker).unwrap_or_default();
-            if !verdicts.is_empty() {
-                self.carrying.insert(broker);
-            }
-            self.under_way.spawn(session.run(errand, verdicts));
+        let Some(session) = self.sessions.entry(broker).or_insert_with(new).take() else {
+            return false;
+        };
+        let verdicts = self.verdicts.remove(&broker).unwrap_or_default();
+        if !verdicts.is_empty() {
+            self.carrying.insert(broker);
         }
+        self.under_way.spawn(session.run(errand, verdicts));
+        true
     }
 
     fn take(&mut self, ended: Result<(Session, Outcome), JoinError>) -> Result<(), ClientError> {
@@ -323,6 +345,7 @@ impl ShareConsumer {
         let broker = session.broker();
         self.sessions.insert(broker, Some(session));
         self.carrying.remove(&broker);
+        self.rotation.request_ended(broker, outcome.records.len());
         self.ready
             .extend(outcome.records.into_iter().map(|record| (broker, record)));
         if !outcome.verdicts.is_empty() {

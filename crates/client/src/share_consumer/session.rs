@@ -75,8 +75,8 @@ impl Verdicts {
 /// What a request is for, beside acknowledgements.
 #[derive(Debug)]
 pub(super) enum Errand {
-    /// Records of these.
-    Fetch(Partitions),
+    /// Records of these, waiting so long at most.
+    Fetch(Partitions, Duration),
     /// Nothing else.
     Acknowledge,
     /// The end of the session.
@@ -167,7 +167,9 @@ impl Session {
             outcome.count_none(&ClientError::refused(why));
         }
         let done = match &errand {
-            Errand::Fetch(partitions) => self.fetch(partitions, &verdicts, &mut outcome).await,
+            Errand::Fetch(partitions, max_wait) => {
+                self.fetch(partitions, *max_wait, &verdicts, &mut outcome).await
+            }
             _ if self.epoch == OPENS => return (self, outcome),
             Errand::Acknowledge => self.acknowledge(self.epoch, &verdicts, &mut outcome).await,
             Errand::Close => self.acknowledge(CLOSES, &verdicts, &mut outcome).await,
@@ -200,11 +202,12 @@ impl Session {
     async fn fetch(
         &mut self,
         wanted: &Partitions,
+        max_wait: Duration,
         verdicts: &Verdicts,
         outcome: &mut Outcome,
     ) -> Result<(), ClientError> {
-        let request = self.fetch_request(wanted, verdicts);
-        let timeout = self.reader.client.config().request_timeout + self.reader.config.fetch_max_wait;
+        let request = self.fetch_request(wanted, max_wait, verdicts);
+        let timeout = self.reader.client.config().request_timeout + max_wait;
         let connection = self.connection().await?;
         let answer = connection.call(&request, timeout).await?;
         connection.throttle(answer.throttle_time_ms);
@@ -244,7 +247,12 @@ impl Session {
         }
     }
 
-    fn fetch_request(&self, wanted: &Partitions, verdicts: &Verdicts) -> ShareFetchRequest {
+    fn fetch_request(
+        &self,
+        wanted: &Partitions,
+        max_wait: Duration,
+        verdicts: &Verdicts,
+    ) -> ShareFetchRequest {
         let config = &self.reader.config;
         let new = wanted.keys().filter(|key| !self.partitions.contains(key));
         let named: BTreeSet<&Key> = new.chain(verdicts.0.keys()).collect();
@@ -262,7 +270,7 @@ impl Session {
             group_id: Some(self.reader.group.as_str().into()),
             member_id: Some(self.reader.member_id.as_str().into()),
             share_session_epoch: self.epoch,
-            max_wait_ms: i32::try_from(config.fetch_max_wait.as_millis()).unwrap_or(i32::MAX),
+            max_wait_ms: i32::try_from(max_wait.as_millis()).unwrap_or(i32::MAX),
             min_bytes: config.fetch_min_bytes,
             max_bytes: config.fetch_max_bytes,
             max_records,

@@ -12,5 +12,6 @@ mod field;
 mod groups;
 mod producing;
 mod redirected;
+mod sharing;
 mod transacting;
 mod typed;
