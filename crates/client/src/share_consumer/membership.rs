@@ -38,6 +38,7 @@ pub(super) struct Membership {
     link: Link<Wanted, Assignment>,
     /// Or why the group takes it no more.
     assignment: Result<Assignment, ClientError>,
+    was_lost: bool,
 }
 
 impl Membership {
@@ -62,6 +63,7 @@ impl Membership {
         Membership {
             link: heartbeats::start(reader.client.clone(), who, limit, protocol, wanted),
             assignment: Ok(Assignment::new()),
+            was_lost: false,
         }
     }
 
@@ -77,6 +79,11 @@ impl Membership {
         self.assignment.clone()
     }
 
+    /// Whether the member has been out of its group since the last call.
+    pub(super) fn take_loss(&mut self) -> bool {
+        std::mem::take(&mut self.was_lost)
+    }
+
     pub(super) fn note_poll(&self) {
         self.link.note_poll();
     }
@@ -88,6 +95,7 @@ impl Membership {
     }
 
     fn note(&mut self, told: Told<Assignment>) {
+        self.was_lost |= matches!(told, Told::Lost);
         self.assignment = match told {
             Told::Event(assignment) => Ok(assignment),
             Told::Lost => Ok(Assignment::new()),

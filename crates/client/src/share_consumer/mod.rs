@@ -78,6 +78,8 @@ pub struct ShareConsumer {
     membership: Option<Membership>,
     /// By broker; `None` while a task has it.
     sessions: BTreeMap<i32, Option<Session>>,
+    /// The brokers whose sessions were opened before the member was last out of its group.
+    stale_sessions: BTreeSet<i32>,
     under_way: JoinSet<(Session, Outcome)>,
     rotation: Rotation,
     /// What has come and was not given out yet, with the broker that it is from.
@@ -114,6 +116,7 @@ impl ShareConsumer {
             membership: None,
             reader,
             sessions: BTreeMap::new(),
+            stale_sessions: BTreeSet::new(),
             under_way: JoinSet::new(),
             rotation: Rotation::default(),
             ready: Vec::new(),
@@ -239,6 +242,7 @@ impl ShareConsumer {
         }
         self.finish().await?;
         self.sessions.clear();
+        self.stale_sessions.clear();
         self.verdicts.clear();
         self.ready.clear();
         self.held.clear();
@@ -292,6 +296,7 @@ impl ShareConsumer {
     /// Asks the brokers that lead something of this member's and are not being asked; with a record limit, one of them.
     fn fetch(&mut self) -> Result<(), ClientError> {
         let mut assignment = self.membership()?.assignment()?;
+        self.close_stale_sessions();
         let max_wait = self.reader.config.fetch_max_wait;
         if self.reader.config.acquire_mode == AcquireMode::RecordLimit {
             let brokers: Vec<i32> = assignment.keys().copied().collect();
@@ -308,6 +313,18 @@ impl ShareConsumer {
         }
         self.send_verdicts();
         Ok(())
+    }
+
+    /// The group may have been empty, and its offsets reset. A leader rereads them only for a new session.
+    fn close_stale_sessions(&mut self) {
+        if self.membership.as_mut().is_some_and(Membership::take_loss) {
+            self.stale_sessions.extend(self.sessions.keys());
+        }
+        for broker in self.stale_sessions.clone() {
+            if self.begin(broker, Errand::Close) {
+                self.stale_sessions.remove(&broker);
+            }
+        }
     }
 
     /// Whether the fetch was sent.

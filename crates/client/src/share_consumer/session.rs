@@ -181,6 +181,8 @@ impl Session {
             }
             outcome.fail(error);
             self = Session::new(self.reader, self.broker);
+        } else if matches!(errand, Errand::Close) {
+            self = Session::new(self.reader, self.broker);
         }
         if outcome.failure.is_some() && outcome.records.is_empty() {
             tokio::time::sleep(self.reader.client.config().retry_backoff).await;

@@ -1,6 +1,6 @@
 //! The share consumer against real brokers: what it acquires, and from which state.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use gracchus_client::{
@@ -8,7 +8,7 @@ use gracchus_client::{
     ShareConsumer, ShareConsumerConfig, TopicPartition,
 };
 use test_cluster::TestCluster;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 const BOUND: Duration = Duration::from_secs(60);
 const MOMENT: Duration = Duration::from_millis(10);
@@ -75,4 +75,26 @@ async fn a_record_limit_holds_across_brokers_and_uses_up_no_delivery_of_other_re
         consumer.commit().await.unwrap();
         consumer.close().await.unwrap();
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_rejoins_sees_the_offsets_that_were_reset_while_its_group_was_empty() {
+    let (_cluster, client) = cluster(1).await;
+    let config = ShareConsumerConfig::default().max_poll_interval(MOMENT * 20);
+    let mut consumer = consumer(&client, config);
+    let mut read_all = async || {
+        let mut offsets = BTreeSet::new();
+        while offsets.len() < 2 {
+            let records = consumer.poll(BOUND).await.unwrap();
+            offsets.extend(records.iter().map(|it| it.record.offset));
+            consumer.commit().await.unwrap();
+        }
+    };
+    let scenario = async {
+        read_all().await;
+        // The member leaves because it does not poll; its session stays open.
+        reset_when_empty(&client, 1).await;
+        read_all().await;
+    };
+    timeout(BOUND, scenario).await.unwrap();
 }
