@@ -32,25 +32,14 @@ impl Mirror {
         &self,
         on_progress: &mut (dyn FnMut(&Progress) + Send),
     ) -> Result<Progress, MirrorError> {
-        let (mut obstacle, mut copied, mut missed) = (String::new(), (0, 0), BTreeSet::new());
+        let mut progress = self.catch_up(&Progress::default(), on_progress).await?;
+        let mut obstacle = String::new();
         for _ in 0..ROUNDS {
-            let mut progress = Run::new(self, Until::CaughtUp, Purpose::Promote)
-                .finish(on_progress)
-                .await?;
-            if let Some(stopped) = progress.notices.iter().find(|it| it.kind == NoticeKind::Stopped) {
-                obstacle = stopped.to_string();
-                break;
-            }
-            copied = (copied.0 + progress.records, copied.1 + progress.bytes);
-            missed.extend(
-                progress
-                    .notices
-                    .iter()
-                    .filter(|it| it.kind == NoticeKind::Missed)
-                    .cloned(),
-            );
             // A producer that writes now and then is not seen in a moment.
             sleep(self.selection.interval).await;
+            // Offsets, ACLs, partitions and topics may have been added meanwhile, though no known log has grown.
+            let latest = self.catch_up(&progress, on_progress).await?;
+            let watched = std::mem::replace(&mut progress, latest).partitions;
             // What an open transaction has written counts: it may yet be committed.
             let all = progress.partitions.keys().cloned().collect::<Vec<_>>();
             let ends = offsets(
@@ -61,9 +50,8 @@ impl Mirror {
             )
             .await;
             let ends = ends.map_err(MirrorError::Source)?;
-            let behind = all
-                .iter()
-                .find(|it| ends.get(it).copied() != progress.partitions[it].target);
+            let end_before = |it: &TopicPartition| watched.get(it).map_or(Some(0), |ends| ends.target);
+            let behind = all.iter().find(|it| ends.get(*it).copied() != end_before(it));
             if let Some(partition) = behind {
                 obstacle = format!(
                     "the source of {partition} is still written to, has an open transaction or has no leader; \
@@ -74,14 +62,31 @@ impl Mirror {
             let topics: BTreeSet<_> = all.into_iter().map(|partition| partition.topic).collect();
             let copies = copies_at(&self.target, &self.selection).await?;
             let left = copies.iter().filter(|name| !topics.contains(*name));
-            missed.extend(left.map(|name| Notice::new(NoticeKind::Missed, name, ORPHAN.to_owned())));
+            let orphans = left.map(|name| Notice::new(NoticeKind::Missed, name, ORPHAN.to_owned()));
+            let notices: BTreeSet<_> = orphans.chain(progress.notices).collect();
             open(&self.target, &topics.into_iter().collect::<Vec<_>>()).await?;
-            missed.extend(progress.notices);
-            (progress.records, progress.bytes) = copied;
-            progress.notices = missed.into_iter().collect();
+            progress.notices = notices.into_iter().collect();
             return Ok(progress);
         }
         Err(MirrorError::Refused(format!("nothing was promoted: {obstacle}")))
+    }
+
+    /// Copies what the source has now. The result includes what `earlier` runs copied and missed.
+    async fn catch_up(
+        &self,
+        earlier: &Progress,
+        on_progress: &mut (dyn FnMut(&Progress) + Send),
+    ) -> Result<Progress, MirrorError> {
+        let run = Run::new(self, Until::CaughtUp, Purpose::Promote);
+        let mut progress = run.finish(on_progress).await?;
+        if let Some(stopped) = progress.notices.iter().find(|it| it.kind == NoticeKind::Stopped) {
+            return Err(MirrorError::Refused(format!("nothing was promoted: {stopped}")));
+        }
+        progress.records += earlier.records;
+        progress.bytes += earlier.bytes;
+        let missed = earlier.notices.iter().filter(|it| it.kind == NoticeKind::Missed);
+        progress.notices.extend(missed.cloned());
+        Ok(progress)
     }
 }
 
