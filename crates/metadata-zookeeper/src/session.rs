@@ -148,10 +148,12 @@ impl Session {
         self.client.sync("/").await?;
         // In this order: a cluster of ours may be begun in between.
         let has_brokers = self.client.check_stat(BROKERS).await?.is_some();
-        match self.client.check_stat(OWN).await? {
-            None if has_brokers => return Err(EnsembleError::Foreign),
-            None => return Ok(None),
-            Some(_) => {}
+        // `/gracchus` alone proves nothing: it may be the chroot of a cluster of ours beside Kafka's znodes.
+        if has_brokers && self.client.check_stat(LOG).await?.is_none() {
+            return Err(EnsembleError::Foreign);
+        }
+        if self.client.check_stat(OWN).await?.is_none() {
+            return Ok(None);
         }
         let id = self.read(CLUSTER_ID).await?;
         let id = id.and_then(|(data, _)| znodes::text_in(&data, "id"));

@@ -177,6 +177,25 @@ fn nodes_meet_in_zookeeper_and_one_without_a_log_takes_over_from_there() {
 }
 
 #[test]
+fn a_kafka_cluster_is_refused_even_with_a_chroot_named_gracchus_below_it() {
+    let Some(server) = Server::start() else { return };
+    server.with_client(async |client| {
+        let options = CreateMode::Persistent.with_acls(Acls::anyone_all());
+        for path in ["/brokers/ids", "/cluster"] {
+            client.mkdir(path, &options).await.unwrap();
+        }
+        let id = br#"{"version":"1","id":"MkU3OEVBNTcwNTJENDM2Qk"}"#;
+        client.create("/cluster/id", id, &options).await.unwrap();
+    });
+    let connect = format!("{}/gracchus", server.address);
+    let node = Node::unformatted(&[("node.id", "1"), ("zookeeper.connect", &connect)]);
+    let said = server.refusal("2", &node.dir().join("new"), "");
+    assert!(said.contains("holds a cluster of Apache Kafka"), "{said}");
+    assert!(!node.dir().join("new/data/meta.properties").exists());
+    assert!(server.children("/brokers/ids").is_empty());
+}
+
+#[test]
 fn a_controller_that_nobody_reaches_yields_and_what_is_only_shown_costs_no_term() {
     let Some(server) = Server::start() else { return };
     let _first = server.node("1");
