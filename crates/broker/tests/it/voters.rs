@@ -1,5 +1,7 @@
 //! Controllers come and go while their cluster runs (KIP-853).
 
+use std::net::{SocketAddr, TcpListener};
+
 use broker::format::InitialControllers;
 use model::{CLUSTER_METADATA, ErrorCode, Uuid};
 use wire::messages::add_raft_voter::{AddRaftVoterRequest, Listener};
@@ -10,9 +12,10 @@ use wire::messages::describe_quorum::{
 use wire::messages::remove_raft_voter::RemoveRaftVoterRequest;
 use wire::messages::unregister_controller::UnregisterControllerRequest;
 use wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
+use wire::messages::update_raft_voter::{KRaftVersionFeature, UpdateRaftVoterRequest};
 
 use crate::scrubbing::wait_until;
-use crate::support::{Node, free_address, try_call};
+use crate::support::{Client, Node, free_address, try_call};
 
 /// The quorum, once it is as it should be.
 fn quorum_when(
@@ -160,4 +163,36 @@ fn one_node_grows_to_three_of_which_one_loses_its_disk_and_the_first_leaves() {
             scope.spawn(|| node.stop());
         }
     });
+}
+
+/// KAFKA-20661.
+#[test]
+fn a_voter_cannot_change_to_an_address_that_the_leader_does_not_reach() {
+    let node = start("1", InitialControllers::Standalone, |_| Vec::new());
+    let quorum = quorum_when(&node, |quorum| quorum.leader_id == 1);
+    let own = node.address_of("CONTROLLER");
+    let update = |address: SocketAddr| {
+        let request = UpdateRaftVoterRequest {
+            cluster_id: None,
+            current_leader_epoch: quorum.leader_epoch,
+            voter_id: 1,
+            voter_directory_id: directory(&quorum.current_voters, 1).unwrap(),
+            listeners: vec![Listener {
+                name: "CONTROLLER".into(),
+                host: address.ip().to_string().into(),
+                port: address.port(),
+            }],
+            kraft_version_feature: KRaftVersionFeature {
+                min_supported_version: 0,
+                max_supported_version: 1,
+            },
+        };
+        Client::connect(own).call(0, &request).error_code
+    };
+    assert_eq!(settled(|| Some(update(own))), ErrorCode::None);
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    assert_eq!(
+        ErrorCode::from_code(update(silent.local_addr().unwrap())),
+        Some(ErrorCode::RequestTimedOut)
+    );
 }

@@ -3,23 +3,17 @@
 //!
 //! - v1 (KIP-1186): the answer may leave before the change is committed.
 
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::image::KRAFT_VERSION;
-use model::ErrorCode;
 use model::acl::Operation;
 use quorum::{Applicant, Change, Voter};
-use tokio::sync::oneshot;
 use wire::messages::add_raft_voter::{AddRaftVoterRequest as Request, AddRaftVoterResponse as Response};
-use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 
 use super::voters;
 use crate::controller::Ack;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::{Refusable, Refusal};
-use crate::peers::{Address, Lane, PeerError};
 
 /// The handler.
 pub struct AddRaftVoter;
@@ -46,7 +40,7 @@ async fn add(node: &Node, request: Request) -> Result<(), Refusal> {
     // Nobody is connected to who does not follow the log.
     voters::check(node, Change::Add(voter.clone().into())).await?;
     let applicant = Applicant {
-        kraft_versions: kraft_versions(node, &voter).await?,
+        kraft_versions: voters::kraft_versions(node, &voter).await?,
         voter,
     };
     let ack = match request.ack_when_committed {
@@ -67,46 +61,4 @@ fn described(node: &Node, request: &Request) -> Result<Voter, Refusal> {
         request.voter_directory_id,
         request.listeners.clone(),
     )
-}
-
-/// What the node at a voter's address says that it works with.
-async fn kraft_versions(node: &Node, voter: &Voter) -> Result<RangeInclusive<i16>, Refusal> {
-    let endpoint = voters::endpoint(node, voter)?;
-    let address = Address {
-        host: endpoint.host.to_string(),
-        port: endpoint.port,
-    };
-    let request = ApiVersionsRequest {
-        client_software_name: "gracchus".into(),
-        client_software_version: env!("CARGO_PKG_VERSION").into(),
-        ..ApiVersionsRequest::default()
-    };
-    let timeout = Duration::from_millis(node.config.quorum.request_timeout_ms.unsigned_abs());
-    let (sender, receiver) = oneshot::channel();
-    node.peers.ask(
-        &address,
-        Lane::Voters,
-        timeout,
-        |_| request,
-        move |answer| {
-            drop(sender.send(answer));
-        },
-    );
-    let unreachable = |why: String| {
-        let id = voter.id;
-        let words =
-            format!("the leader does not reach node {id} at {address}: {why}; see its advertised.listeners");
-        Refusal::new(ErrorCode::RequestTimedOut, words)
-    };
-    let answer = receiver.await.unwrap_or(Err(PeerError::Stopped));
-    let (_, response): (i16, ApiVersionsResponse) = answer.map_err(|error| unreachable(error.to_string()))?;
-    if response.error_code != 0 {
-        return Err(unreachable(format!(
-            "it answers with error {}",
-            response.error_code
-        )));
-    }
-    let mut features = response.supported_features.iter();
-    let kraft = features.find(|feature| &*feature.name == KRAFT_VERSION);
-    Ok(kraft.map_or(0..=0, |feature| feature.min_version..=feature.max_version))
 }

@@ -1,5 +1,7 @@
 //! `UpdateRaftVoter` (KIP-853): a voter tells its leader where it listens and which levels of `kraft.version` it works with.
-//! It is answered at once, for a node of Apache Kafka fetches nothing meanwhile; it tells the next leader again.
+//! The leader first checks that it reaches that address: voters that cannot reach each other elect nobody (KAFKA-20661).
+//! The response does not wait for the commit, for a node of Apache Kafka fetches nothing meanwhile; it tells the next leader
+//! again.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -15,6 +17,7 @@ use super::voters;
 use crate::controller::Ack;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::{Refusable, Refusal};
+use crate::network::LogLimit;
 
 /// The handler.
 pub struct UpdateRaftVoter;
@@ -43,7 +46,21 @@ impl Handler for UpdateRaftVoter {
 }
 
 async fn update(node: &Node, request: Request) -> Result<(), ErrorCode> {
-    let change = Change::Update(applicant(node, &request)?);
+    static UNREACHABLE: LogLimit = LogLimit::new();
+    let applicant = applicant(node, &request)?;
+    let change = Change::Update(applicant.clone());
+    // Only a voter is connected to.
+    voters::check(node, change.clone())
+        .await
+        .map_err(|why| why.code)?;
+    if let Err(why) = voters::kraft_versions(node, &applicant.voter).await {
+        // The response has no field for a message.
+        if let Some(left_out) = UNREACHABLE.permit() {
+            let message = why.message.unwrap_or_default();
+            tracing::warn!(left_out, "voter endpoint not updated: {message}");
+        }
+        return Err(why.code);
+    }
     let changed = voters::change(node, change, Ack::Appended, voters::patience(node)).await;
     changed.map_err(|why| why.code)
 }

@@ -1,14 +1,19 @@
 //! What the requests have in common that change the voters (KIP-853). Whether a change may be is the quorum's to say.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use metadata::image::KRAFT_VERSION;
 use model::{ErrorCode, Uuid};
 use quorum::{Change, Unchanged, Voter, VoterEndpoint};
+use tokio::sync::oneshot;
 use wire::Str;
+use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 
 use crate::controller::{Ack, ControllerError};
 use crate::dispatch::Node;
 use crate::handlers::Refusal;
+use crate::peers::{Address, Lane, PeerError};
 
 /// So many listeners a voter has at most, with so many bytes in a name or a host: each change repeats those of all.
 const LISTENERS_MAX: usize = 16;
@@ -44,7 +49,7 @@ pub(super) fn voter(
 }
 
 /// Where this node would reach a voter.
-pub(super) fn endpoint<'a>(node: &Node, voter: &'a Voter) -> Result<&'a VoterEndpoint, Refusal> {
+fn endpoint<'a>(node: &Node, voter: &'a Voter) -> Result<&'a VoterEndpoint, Refusal> {
     let name = node.member.listener.as_str();
     let mut endpoints = voter.endpoints.iter();
     let found =
@@ -88,4 +93,46 @@ pub(in crate::handlers) async fn change(
 pub(in crate::handlers) fn patience(node: &Node) -> Duration {
     let request_timeout = Duration::from_millis(node.config.quorum.request_timeout_ms.unsigned_abs());
     request_timeout.max(Duration::from_secs(10))
+}
+
+/// What the node at a voter's address says that it works with.
+pub(super) async fn kraft_versions(node: &Node, voter: &Voter) -> Result<RangeInclusive<i16>, Refusal> {
+    let endpoint = endpoint(node, voter)?;
+    let address = Address {
+        host: endpoint.host.to_string(),
+        port: endpoint.port,
+    };
+    let request = ApiVersionsRequest {
+        client_software_name: "gracchus".into(),
+        client_software_version: env!("CARGO_PKG_VERSION").into(),
+        ..ApiVersionsRequest::default()
+    };
+    let timeout = Duration::from_millis(node.config.quorum.request_timeout_ms.unsigned_abs());
+    let (sender, receiver) = oneshot::channel();
+    node.peers.ask(
+        &address,
+        Lane::Voters,
+        timeout,
+        |_| request,
+        move |answer| {
+            drop(sender.send(answer));
+        },
+    );
+    let unreachable = |why: String| {
+        let id = voter.id;
+        let words =
+            format!("the leader does not reach node {id} at {address}: {why}; see its advertised.listeners");
+        Refusal::new(ErrorCode::RequestTimedOut, words)
+    };
+    let answer = receiver.await.unwrap_or(Err(PeerError::Stopped));
+    let (_, response): (i16, ApiVersionsResponse) = answer.map_err(|error| unreachable(error.to_string()))?;
+    if response.error_code != 0 {
+        return Err(unreachable(format!(
+            "it answers with error {}",
+            response.error_code
+        )));
+    }
+    let mut features = response.supported_features.iter();
+    let kraft = features.find(|feature| &*feature.name == KRAFT_VERSION);
+    Ok(kraft.map_or(0..=0, |feature| feature.min_version..=feature.max_version))
 }
