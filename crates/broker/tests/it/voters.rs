@@ -130,6 +130,12 @@ fn one_node_grows_to_three_of_which_one_loses_its_disk_and_the_first_leaves() {
     ));
     assert_eq!(added(&nodes[2]), ErrorCode::DuplicateVoter);
     let before = quorum_when(&nodes[0], |quorum| ids(&quorum.current_voters) == [1, 2, 3]);
+    // An unregistered voter would not hold back a feature level that it lacks (KAFKA-20865).
+    for controller_id in 1..=3 {
+        let request = UnregisterControllerRequest { controller_id };
+        let code = settled(|| Some(try_call(nodes[0].connect(), 0, &request)?.error_code));
+        assert_eq!(code, ErrorCode::InvalidRequest, "voter {controller_id}");
+    }
 
     nodes[1].replace_disk();
     quorum_when(&nodes[0], |quorum| {
