@@ -4,6 +4,8 @@
 
 mod connection;
 mod frame;
+pub mod jvm;
+pub mod keys;
 mod options;
 mod request;
 mod sasl;

@@ -17,10 +17,12 @@ use security::settings::wrong;
 use security::{ClientExchange, Secret, classes};
 
 pub use self::jaas_file::{jaas_file, jaas_path};
+use crate::keys;
 use crate::security::{SettingError, Settings};
 use crate::tls::Connector;
 
 const MECHANISM: &str = "sasl.mechanism";
+const MECHANISMS: &str = "sasl.mechanisms";
 const JAAS: &str = "sasl.jaas.config";
 /// Where a file has the entry for those who have no `sasl.jaas.config`.
 const SECTION: &str = "KafkaClient";
@@ -51,9 +53,15 @@ impl Login {
         file: impl FnOnce() -> Result<Sections, SettingError>,
     ) -> Result<Login, SettingError> {
         refuse_foreign_classes(settings)?;
-        let name = given(settings, MECHANISM).or_else(|| given(settings, "sasl.mechanisms"));
+        if let (Some(one), Some(other)) = (given(settings, MECHANISM), given(settings, MECHANISMS))
+            && !one.trim().eq_ignore_ascii_case(other.trim())
+        {
+            return Err(keys::conflict(MECHANISM, MECHANISMS));
+        }
+        let name = given(settings, MECHANISM).or_else(|| given(settings, MECHANISMS));
         let name = name.map_or_else(|| "GSSAPI".to_owned(), |name| name.trim().to_uppercase());
         let entry = entry(settings, &name, file)?;
+        entry.iter().try_for_each(keys::check_jaas)?;
         let option = |option: &str| entry.as_ref()?.option(option).map(str::to_owned);
         let mechanism = match (&*name, ScramMechanism::from_name(&name)) {
             (PLAIN, _) => {
@@ -70,7 +78,8 @@ impl Login {
                 })
             }
             ("OAUTHBEARER", _) => {
-                let client = oauthbearer::Client::read(settings, &option, &|| provider_tls(&option));
+                let tls = |key: &str| option(key).or_else(|| provider_ca(settings, key));
+                let client = oauthbearer::Client::read(settings, &option, &|| provider_tls(&tls));
                 Mechanism::OauthBearer(Box::new(client?))
             }
             ("GSSAPI", _) => {
@@ -116,6 +125,12 @@ pub fn provider_tls(jaas_option: Settings<'_>) -> Result<Arc<rustls::ClientConfi
     Ok(connector.client_config())
 }
 
+/// librdkafka names the provider's CAs outside the JAAS entry. Its `probe` means those of the system.
+fn provider_ca(settings: Settings<'_>, key: &str) -> Option<String> {
+    let source = key.strip_prefix("ssl.ca.")?;
+    given(settings, &format!("https.ca.{source}")).filter(|value| value.trim() != "probe")
+}
+
 fn unknown_mechanism(name: &str) -> SettingError {
     let problem =
         format!("it is {name}, and must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI");
@@ -127,13 +142,14 @@ fn given(settings: Settings<'_>, key: &str) -> Option<String> {
 }
 
 fn refuse_foreign_classes(settings: Settings<'_>) -> Result<(), SettingError> {
-    let keys = [
+    let class_keys = [
         "sasl.client.callback.handler.class",
         "sasl.login.callback.handler.class",
         "sasl.login.class",
     ];
     let is_foreign = |key: &&str| settings(key).is_some_and(|class| classes::is_foreign(key, &class));
-    keys.into_iter()
+    class_keys
+        .into_iter()
         .find(is_foreign)
         .map_or(Ok(()), |key| Err(wrong(key, classes::FOREIGN)))
 }
@@ -171,6 +187,14 @@ fn name_and_password(
     option: Settings<'_>,
     module: &str,
 ) -> Result<(String, Secret), SettingError> {
+    for name in ["username", "password"] {
+        let key = format!("sasl.{name}");
+        if let (Some(one), Some(other)) = (option(name), given(settings, &key))
+            && one != other
+        {
+            return Err(keys::conflict(JAAS, &key));
+        }
+    }
     let of = |name: &str| {
         let text = option(name).or_else(|| settings(&format!("sasl.{name}")));
         text.filter(|text| !text.is_empty() && !text.contains('\0'))

@@ -85,3 +85,37 @@ fn the_file_is_the_last_that_the_options_of_java_name() {
             .contains("/nowhere/jaas.conf")
     );
 }
+
+#[test]
+fn two_names_for_one_setting_must_agree() {
+    let jaas = format!("{} required username=admin password=sesame;", jaas::PLAIN_MODULE);
+    let with = |more| read(&[(MECHANISM, "PLAIN"), (JAAS, &jaas), more], "");
+    for (more, other) in [
+        (("sasl.username", "alice"), JAAS),
+        (("sasl.password", "sesame-2"), JAAS),
+        (("sasl.mechanisms", "SCRAM-SHA-512"), MECHANISM),
+    ] {
+        let told = with(more).unwrap_err().to_string();
+        assert!(
+            told.contains(more.0) && told.contains(other) && !told.contains("sesame"),
+            "{told}"
+        );
+    }
+    for more in [("sasl.username", "admin"), ("sasl.mechanisms", "plain")] {
+        assert_eq!(first_message(with(more)), "\0admin\0sesame");
+    }
+}
+
+#[test]
+fn the_ca_of_the_token_endpoint_is_read_under_librdkafkas_name() {
+    let settings = [
+        (MECHANISM, "OAUTHBEARER"),
+        ("sasl.oauthbearer.token.endpoint.url", "https://localhost:1/token"),
+        ("sasl.oauthbearer.client.id", "id"),
+        ("sasl.oauthbearer.client.secret", "sesame"),
+    ];
+    let with = |ca| read(&[&settings[..], &[("https.ca.location", ca)]].concat(), "");
+    let told = with("/no/such/file").unwrap_err().to_string();
+    assert!(told.contains("cannot be read"), "{told}");
+    assert!(with("probe").is_ok());
+}

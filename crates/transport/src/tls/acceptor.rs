@@ -14,14 +14,16 @@ use tokio::net::TcpStream;
 use super::certificate::Certificate;
 use super::connector::Connector;
 use super::handshake::{HandshakeError, Session, shake_hands};
+use super::revocation::Crls;
 use super::settings::{Identity, identity, offer, trusted};
-use super::trust::{OfClients, Trust};
+use super::trust::{OfClients, Trust, Trusted};
 use crate::security::{SettingError, Settings};
 
 /// Who a listener is, and whom it lets in.
 pub struct Acceptor {
     pub(super) config: Arc<ServerConfig>,
-    clients: Arc<dyn ClientCertVerifier>,
+    /// `None` where clients are not asked for certificates.
+    clients: Option<Arc<OfClients>>,
     identity: Identity,
 }
 
@@ -47,10 +49,14 @@ impl Acceptor {
                     .collect());
             }
         };
+        let verifier: Arc<dyn ClientCertVerifier> = match &clients {
+            Some(clients) => clients.clone(),
+            None => Arc::new(NoClientAuth),
+        };
         let mut config = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&versions)
             .map_err(|error| vec![wrong("ssl.enabled.protocols", error.to_string())])?
-            .with_client_cert_verifier(clients.clone())
+            .with_client_cert_verifier(verifier)
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.key.clone())));
         config.ignore_client_order = true;
         // No session outlives its connection: who is no longer trusted does not come back by an old one.
@@ -69,6 +75,11 @@ impl Acceptor {
         &self.identity.certificate
     }
 
+    /// Which client certificates it accepts; `None` where it asks for none.
+    pub fn trusted(&self) -> Option<Trusted> {
+        self.clients.as_ref().map(|clients| clients.trust.summary())
+    }
+
     /// The same for other protocols than Kafka's.
     pub fn server_config(&self) -> Arc<ServerConfig> {
         self.config.clone()
@@ -84,15 +95,18 @@ impl Acceptor {
             let believed = client.servers.trust.believe_server(own, others, now);
             believed.map_err(|error| format!("the server's certificate is not trusted ({error})"))?;
         }
+        let Some(clients) = &self.clients else {
+            return Ok(());
+        };
         match client.identity.as_ref().and_then(|it| it.key.cert.split_first()) {
-            Some((own, others)) if self.clients.offer_client_auth() => {
-                let believed = self.clients.verify_client_cert(own, others, now);
+            Some((own, others)) => {
+                let believed = clients.verify_client_cert(own, others, now);
                 believed
                     .map(drop)
                     .map_err(|error| format!("the client's certificate is not trusted ({error})"))
             }
-            None if self.clients.client_auth_mandatory() => Err("the client has no certificate".to_owned()),
-            _ => Ok(()),
+            None if clients.client_auth_mandatory() => Err("the client has no certificate".to_owned()),
+            None => Ok(()),
         }
     }
 
@@ -102,11 +116,11 @@ impl Acceptor {
     }
 }
 
-fn clients(settings: Settings<'_>) -> Result<Arc<dyn ClientCertVerifier>, SettingError> {
+fn clients(settings: Settings<'_>) -> Result<Option<Arc<OfClients>>, SettingError> {
     const KEY: &str = "ssl.client.auth";
-    let trusted = trusted(settings)?;
+    let (trusted, crls) = (trusted(settings)?, Crls::read(settings)?);
     let is_required = match text(settings, KEY).map(|it| it.to_lowercase()).as_deref() {
-        None | Some("none") => return Ok(Arc::new(NoClientAuth)),
+        None | Some("none") => return Ok(None),
         Some("requested") => false,
         Some("required") => true,
         Some(_) => return Err(wrong(KEY, "it must be required, requested or none")),
@@ -118,10 +132,8 @@ fn clients(settings: Settings<'_>) -> Result<Arc<dyn ClientCertVerifier>, Settin
             "ssl.client.auth needs a truststore that says who may issue clients' certificates",
         )
     };
-    Ok(Arc::new(OfClients::new(
-        Trust::new(trusted.ok_or_else(missing)?),
-        is_required,
-    )))
+    let trust = Trust::new(trusted.ok_or_else(missing)?, crls);
+    Ok(Some(Arc::new(OfClients::new(trust, is_required))))
 }
 
 impl fmt::Debug for Acceptor {

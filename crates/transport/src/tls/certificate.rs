@@ -21,6 +21,7 @@ pub struct Certificate {
     pub not_after: i64,
     /// The most specific common name.
     pub(super) common_name: Option<String>,
+    pub(super) serial: Vec<u8>,
     pub(super) subject_der: Vec<u8>,
     pub(super) issuer_der: Vec<u8>,
     pub(super) public_key_der: Vec<u8>,
@@ -48,7 +49,7 @@ impl Certificate {
     pub fn parse(der: &[u8]) -> Option<Certificate> {
         let mut fields = Der(der).enter(SEQUENCE)?.enter(SEQUENCE)?;
         let is_version_1 = fields.take(TAGGED).is_none();
-        fields.take(INTEGER)?;
+        let serial = fields.take(INTEGER)?.to_vec();
         fields.take(SEQUENCE)?;
         let issuer = fields.element(SEQUENCE)?;
         let mut validity = fields.enter(SEQUENCE)?;
@@ -57,6 +58,7 @@ impl Certificate {
         let mut certificate = Certificate {
             subject: name,
             common_name,
+            serial,
             not_before: validity.time()?,
             not_after: validity.time()?,
             subject_der: subject.whole.to_vec(),

@@ -11,8 +11,9 @@ use security::settings::wrong;
 use tokio::net::TcpStream;
 
 use super::handshake::{HandshakeError, Session, shake_hands};
+use super::revocation::Crls;
 use super::settings::{Identity, identity, offer, system_roots, trusted};
-use super::trust::{HostCheck, OfServers, Trust};
+use super::trust::{HostCheck, OfServers, Trust, Trusted};
 use crate::security::{SettingError, Settings};
 
 /// Whom a client trusts, and who it is.
@@ -40,7 +41,7 @@ impl Connector {
             }
         };
         let servers = Arc::new(OfServers {
-            trust: Trust::new(trusted.unwrap_or_else(system_roots)),
+            trust: Trust::new(trusted.unwrap_or_else(system_roots), Crls::read(settings)?),
             hosts,
         });
         let builder = ClientConfig::builder_with_provider(provider)
@@ -59,6 +60,11 @@ impl Connector {
             servers,
             identity,
         })
+    }
+
+    /// Which server certificates it accepts.
+    pub fn trusted(&self) -> Trusted {
+        self.servers.trust.summary()
     }
 
     /// The same for other protocols than Kafka's: `rustls::StreamOwned` makes a blocking stream of it.

@@ -16,6 +16,7 @@ use security::settings::{SettingError, Settings, text, wrong};
 use super::certificate::Certificate;
 use super::stores::{Passwords, STORE_BYTES_MAX, Store, read_store};
 use super::trust::{CHAIN_MAX, has_issued, public_key};
+use crate::keys::{CHAIN, KEYSTORE, PRIVATE_KEY, TRUSTED, conflict};
 
 /// Where systems keep the authorities they trust.
 const SYSTEM_ROOTS: [&str; 4] = [
@@ -114,7 +115,7 @@ pub(super) fn offer(
 }
 
 /// A pipe or a device would never end.
-fn read_file(path: &str) -> io::Result<Vec<u8>> {
+pub(super) fn read_file(path: &str) -> io::Result<Vec<u8>> {
     if !std::fs::metadata(path)?.is_file() {
         return Err(io::Error::other("it is not a file"));
     }
@@ -125,15 +126,19 @@ fn read_file(path: &str) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The store of the first of these keys that is set, and that key. It names a file, or is PEM itself.
+/// The store of the one of these keys that is set, and that key. It names a file, or is PEM itself.
 fn store(
     settings: Settings<'_>,
     keys: &[&'static str],
     passwords: Passwords<'_>,
 ) -> Result<Option<(&'static str, Store)>, SettingError> {
-    let Some((key, value)) = keys.iter().find_map(|key| Some((*key, text(settings, key)?))) else {
+    let mut given = keys.iter().filter_map(|key| Some((*key, text(settings, key)?)));
+    let Some((key, value)) = given.next() else {
         return Ok(None);
     };
+    if let Some((other, _)) = given.find(|(_, other)| *other != value) {
+        return Err(conflict(key, other));
+    }
     let bytes = match key.ends_with(".location") {
         true => read_file(&value).map_err(|error| wrong(key, format!("the file cannot be read: {error}")))?,
         false => value.into_bytes(),
@@ -152,17 +157,11 @@ fn check_type(settings: Settings<'_>, key: &str) -> Result<(), SettingError> {
 
 /// The certificates of the truststore, if one is named.
 pub(super) fn trusted(settings: Settings<'_>) -> Result<Option<Vec<CertificateDer<'static>>>, SettingError> {
-    const KEYS: [&str; 4] = [
-        "ssl.truststore.certificates",
-        "ssl.truststore.location",
-        "ssl.ca.pem",
-        "ssl.ca.location",
-    ];
     check_type(settings, "ssl.truststore.type")?;
     let password = text(settings, "ssl.truststore.password");
     match store(
         settings,
-        &KEYS,
+        &TRUSTED,
         Passwords {
             store: password.as_deref(),
             keys: None,
@@ -196,17 +195,6 @@ pub(super) struct Identity {
 
 /// The first key of the keystore with its chain, if one is named.
 pub(super) fn identity(settings: Settings<'_>) -> Result<Option<Identity>, SettingError> {
-    const KEYS: [&str; 4] = [
-        "ssl.keystore.key",
-        "ssl.keystore.location",
-        "ssl.key.pem",
-        "ssl.key.location",
-    ];
-    const CHAINS: [&str; 3] = [
-        "ssl.keystore.certificate.chain",
-        "ssl.certificate.pem",
-        "ssl.certificate.location",
-    ];
     check_type(settings, "ssl.keystore.type")?;
     let (of_store, of_key) = (
         text(settings, "ssl.keystore.password"),
@@ -217,8 +205,8 @@ pub(super) fn identity(settings: Settings<'_>) -> Result<Option<Identity>, Setti
         keys: Some(of_key.as_deref().or(of_store.as_deref()).unwrap_or_default()),
     };
     let (name, store) = match (
-        store(settings, &KEYS, passwords)?,
-        store(settings, &CHAINS, Passwords::default())?,
+        store(settings, &PRIVATE_KEY, passwords)?,
+        store(settings, &CHAIN, Passwords::default())?,
     ) {
         (None, None) => return Ok(None),
         (None, Some((name, _))) => {
@@ -228,6 +216,11 @@ pub(super) fn identity(settings: Settings<'_>) -> Result<Option<Identity>, Setti
             ));
         }
         (Some(alone), None) => alone,
+        (Some((KEYSTORE, store)), Some((other, chain)))
+            if !store.certificates.is_empty() && store.certificates != chain.certificates =>
+        {
+            return Err(conflict(KEYSTORE, other));
+        }
         (Some((name, store)), Some((_, chain))) => (
             name,
             Store {

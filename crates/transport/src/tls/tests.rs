@@ -1,5 +1,7 @@
 //! Stores that keytool and openssl have made (`tests/stores/make.sh`), who believes whom, and our records against rustls's.
 
+mod revocation;
+
 use std::io::{Read, Write};
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
@@ -24,7 +26,8 @@ const OF_KEY: (&str, &str) = ("ssl.key.password", "key-secret");
 const REQUIRED: (&str, &str) = ("ssl.client.auth", "required");
 
 fn path(name: &str) -> String {
-    format!("{}/tests/stores/{name}", env!("CARGO_MANIFEST_DIR"))
+    let stores = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stores");
+    stores.join(name).display().to_string()
 }
 
 fn setting(pairs: Pairs<'_>, key: &str) -> Option<String> {
@@ -158,6 +161,33 @@ fn every_mistake_is_told_under_its_key_and_without_a_secret() {
             "{pairs:?}: {told}"
         );
     }
+}
+
+#[test]
+fn two_sources_for_one_store_are_refused_and_both_are_named() {
+    let text = |name| std::fs::read_to_string(path(name)).unwrap();
+    let (other, key, chain) = (text("alice.pem"), text("node.key.pem"), text("node.pem"));
+    let keystore = ("ssl.keystore.location", "openssl.p12");
+    for [first, second] in [
+        [TRUST, ("ssl.truststore.certificates", &*other)],
+        [TRUST, ("ssl.ca.pem", &*other)],
+        [TRUST, ("ssl.ca.location", "alice.pem")],
+        [keystore, ("ssl.keystore.key", &*key)],
+        [keystore, ("ssl.keystore.certificate.chain", &*other)],
+        [keystore, NODE[0]],
+        [NODE[0], ("ssl.key.pem", &*key)],
+        [NODE[1], ("ssl.certificate.pem", &*chain)],
+    ] {
+        let read = Connector::read(&|key| setting(&[first, second, OF_STORE], key));
+        let told = read.err().map(|error| error.to_string()).unwrap_or_default();
+        assert!(
+            told.contains(first.0) && told.contains(second.0) && !told.contains("BEGIN"),
+            "{} {}: {told}",
+            first.0,
+            second.0
+        );
+    }
+    connector(&[TRUST, ("ssl.ca.location", TRUST.1), ("ssl.ca.pem", " ")]);
 }
 
 #[test]

@@ -15,8 +15,10 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
 };
 use security::der::{Der, SEQUENCE};
+use webpki::{EndEntityCert, KeyUsage};
 
 use super::certificate::{Certificate, OtherName};
+use super::revocation::Crls;
 use super::settings::provider;
 
 /// The most certificates that a side shows.
@@ -28,9 +30,23 @@ const HINT_BYTES_MAX: usize = 16 * 1024;
 #[derive(Debug)]
 pub(super) struct Trust {
     all: Vec<(CertificateDer<'static>, Certificate)>,
-    /// Those that may vouch for others: who is trusted as one client must not be able to make more.
+    /// Those that may issue certificates, for any subject: each one that is marked `CA:true`, or is self-signed and of
+    /// version 1. As in Java, that includes one that was only meant to pin a peer.
     authorities: Arc<RootCertStore>,
+    crls: Crls,
     algorithms: WebPkiSupportedAlgorithms,
+}
+
+/// What a truststore accepts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Trusted {
+    /// The subjects of the CAs, which may issue certificates.
+    pub issuers: Vec<String>,
+    /// The subjects of the other certificates, each of which stands for itself only.
+    pub pinned: Vec<String>,
+    /// When the first of its CRLs expires, in seconds since 1970; `None` without CRLs.
+    pub crl_next_update: Option<i64>,
 }
 
 fn parse(der: &[u8]) -> Result<Certificate, CertificateError> {
@@ -70,11 +86,11 @@ pub(super) fn has_issued(issuer: &Certificate, der: &[u8], algorithms: &WebPkiSu
 }
 
 impl Trust {
-    pub(super) fn new(trusted: Vec<CertificateDer<'static>>) -> Trust {
+    pub(super) fn new(trusted: Vec<CertificateDer<'static>>, crls: Crls) -> Trust {
         let parsed = trusted
             .into_iter()
             .filter_map(|der| Certificate::parse(&der).map(|it| (der, it)));
-        let all: Vec<_> = parsed.collect();
+        let all: Vec<_> = parsed.filter(|(_, it)| !crls.lists(it)).collect();
         let mut authorities = RootCertStore::empty();
         authorities.add_parsable_certificates(
             all.iter()
@@ -84,7 +100,20 @@ impl Trust {
         Trust {
             all,
             authorities: Arc::new(authorities),
+            crls,
             algorithms: provider().signature_verification_algorithms,
+        }
+    }
+
+    pub(super) fn summary(&self) -> Trusted {
+        let subjects = |is_authority: bool| {
+            let chosen = self.all.iter().filter(|(_, it)| it.is_authority == is_authority);
+            chosen.map(|(_, it)| it.subject.clone()).collect()
+        };
+        Trusted {
+            issuers: subjects(true),
+            pinned: subjects(false),
+            crl_next_update: self.crls.next_update(),
         }
     }
 
@@ -95,14 +124,17 @@ impl Trust {
         der: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         now: UnixTime,
+        usage: KeyUsage,
         by_chain: impl FnOnce(&[CertificateDer<'_>]) -> Result<(), Error>,
     ) -> Result<Certificate, Error> {
         let certificate = parse(der)?;
-        let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-        if now > certificate.not_after {
+        let seconds = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+        if seconds > certificate.not_after {
             return Err(CertificateError::Expired.into());
-        } else if now < certificate.not_before {
+        } else if seconds < certificate.not_before {
             return Err(CertificateError::NotValidYet.into());
+        } else if self.crls.lists(&certificate) {
+            return Err(CertificateError::Revoked.into());
         } else if others.len() >= CHAIN_MAX {
             return Err(CertificateError::ApplicationVerificationFailure.into());
         }
@@ -114,14 +146,23 @@ impl Trust {
             return Ok(certificate);
         }
         match certificate.is_version_1 {
-            true => self
-                .issuer_of(der, &certificate)
-                .map(drop)
-                .ok_or(CertificateError::UnknownIssuer)?,
+            true => {
+                let issuer = self.issuer_of(der, &certificate);
+                let issuer = issuer.ok_or(CertificateError::UnknownIssuer)?;
+                self.crls
+                    .require_signed_by(&certificate, issuer, &self.algorithms)?;
+            }
             false => {
                 let mut between = others.to_vec();
-                between.retain(|other| parse(other).is_ok_and(|it| it.is_authority));
+                between.retain(|other| parse(other).is_ok_and(|it| it.is_authority && !self.crls.lists(&it)));
                 by_chain(&between)?;
+                self.crls.require_verified(&certificate, |crl| {
+                    let (algorithms, roots) = (self.algorithms.all, &self.authorities.roots);
+                    EndEntityCert::try_from(der).is_ok_and(|own| {
+                        own.verify_for_usage(algorithms, roots, &between, now, usage, Some(crl), None)
+                            .is_ok()
+                    })
+                })?;
             }
         }
         Ok(certificate)
@@ -141,7 +182,7 @@ impl Trust {
         others: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<Certificate, Error> {
-        self.believe(der, others, now, |between| {
+        self.believe(der, others, now, KeyUsage::server_auth(), |between| {
             let parsed = ParsedCertificate::try_from(der)?;
             verify_server_cert_signed_by_trust_anchor(
                 &parsed,
@@ -270,7 +311,7 @@ impl ServerCertVerifier for OfServers {
 /// How a server judges clients.
 #[derive(Debug)]
 pub(super) struct OfClients {
-    trust: Trust,
+    pub(super) trust: Trust,
     /// `None` where the truststore has no authority.
     by_chain: Option<Arc<dyn ClientCertVerifier>>,
     hints: Vec<DistinguishedName>,
@@ -316,13 +357,14 @@ impl ClientCertVerifier for OfClients {
         others: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.trust.believe(der, others, now, |between| {
-            if parse(der)?.must_not_sign {
-                return Err(CertificateError::InvalidPurpose.into());
-            }
-            let by_chain = self.by_chain.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-            by_chain.verify_client_cert(der, between, now).map(drop)
-        })?;
+        self.trust
+            .believe(der, others, now, KeyUsage::client_auth(), |between| {
+                if parse(der)?.must_not_sign {
+                    return Err(CertificateError::InvalidPurpose.into());
+                }
+                let by_chain = self.by_chain.as_ref().ok_or(CertificateError::UnknownIssuer)?;
+                by_chain.verify_client_cert(der, between, now).map(drop)
+            })?;
         Ok(ClientCertVerified::assertion())
     }
 

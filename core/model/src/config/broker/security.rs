@@ -125,6 +125,8 @@ broker_keys! {
         "The suites by Java's names, the preferred one first. Only those with AES-GCM or ChaCha20 and, in TLS 1.2, ECDHE count; all of them when empty.";
     "ssl.client.auth" String "none", ONE_OF(&["required", "requested", "none"]), PerBroker,
         "Whether clients are asked for certificates, which the truststore must vouch for. A listener with SASL goes by its own setting only.";
+    "ssl.crl.location" String NONE, ANY, PerListener,
+        "A file of certificate revocation lists, in PEM or DER; it is reloaded when it changes. A certificate is refused if it is listed, or if the file has no list of its issuer. Gracchus's own.";
     "ssl.enabled.protocols" List "TLSv1.2,TLSv1.3", ANY, PerBroker,
         "The versions of TLS. Older ones than TLSv1.2 are never spoken, also where they are named.";
     "ssl.endpoint.identification.algorithm" String "https", ANY, PerBroker,
