@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use security::{Secret, SecurityProtocol};
-use transport::Security;
+use transport::{Security, jvm, keys};
 
 use crate::setting::{FromText, SettingError};
 
@@ -18,6 +18,7 @@ impl SecuritySettings {
         // The last two are system properties in Java, and keys like any other here.
         let families = ["ssl.", "sasl.", "java.security.", "org.apache.kafka.sasl."];
         families.iter().any(|family| key.starts_with(family))
+            || matches!(key, "https.ca.location" | "https.ca.pem")
     }
 
     pub(crate) fn set(&mut self, key: &str, value: &str) {
@@ -27,7 +28,40 @@ impl SecuritySettings {
     /// Reads those that a protocol needs, and the files that they name.
     pub(crate) fn read(&self, protocol: SecurityProtocol) -> Result<Security, SettingError> {
         let value = |key: &str| self.0.get(key).map(|value| value.expose().to_owned());
+        self.check_keys(protocol)?;
+        if protocol.has_tls()
+            && value("ssl.crl.location").is_none_or(|path| path.is_empty())
+            && let Some(variable) = jvm::checks_revocation(&|name| std::env::var(name).ok())
+        {
+            tracing::warn!(
+                "revocation is not checked, although {variable} asks for it; set ssl.crl.location"
+            );
+        }
         Ok(Security::read(protocol, &value)?)
+    }
+
+    /// An unknown key is an error where the protocol uses its family, and a warning elsewhere.
+    fn check_keys(&self, protocol: SecurityProtocol) -> Result<(), SettingError> {
+        for (key, value) in &self.0 {
+            let is_used = match key.split('.').next() {
+                Some("ssl") => protocol.has_tls(),
+                Some("sasl") => protocol.has_sasl(),
+                _ => continue,
+            };
+            match keys::check(key, value.expose()) {
+                Err(error) if is_used => return Err(error.into()),
+                Err(error) => tracing::warn!("{error}"),
+                Ok(())
+                    if is_used
+                        && keys::WITHOUT_EFFECT.contains(&key.as_str())
+                        && !value.expose().is_empty() =>
+                {
+                    tracing::warn!("{key} has no effect in this client");
+                }
+                Ok(()) => {}
+            }
+        }
+        Ok(())
     }
 }
 

@@ -144,7 +144,11 @@ impl Endpoint {
             None => (authority, usual_port),
         };
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(|_| malformed())?;
-        let tls = (usual_port == 443).then(|| Connector::read(&|key| config.ssl.get(key).cloned()));
+        let tls = (usual_port == 443).then(|| {
+            let mut given = config.ssl.iter();
+            given.try_for_each(|(key, value)| transport::keys::check(key, value))?;
+            Connector::read(&|key| config.ssl.get(key).cloned())
+        });
         let tls = tls
             .transpose()
             .map_err(|error| wrong(format!("for the schema registry: {error}")))?;

@@ -60,15 +60,15 @@ WITHOUT_EFFECT = frozenset("""
     sticky.partitioning.linger.ms throttle_cb topic.metadata.refresh.fast.interval.ms topic.metadata.refresh.sparse
 """.split())
 
-# The client passes over what it does not know of these two families, and a name misspelt must not mean less security.
+# The client only warns of an unknown key that its protocol does not use; librdkafka refuses every unknown key.
 SECURITY = frozenset("""
     sasl.jaas.config sasl.kerberos.keytab sasl.kerberos.principal sasl.kerberos.service.name sasl.mechanism
     sasl.oauthbearer.client.credentials.client.id sasl.oauthbearer.client.credentials.client.secret
     sasl.oauthbearer.extensions sasl.oauthbearer.scope sasl.oauthbearer.token.endpoint.url sasl.password sasl.username
-    ssl.ca.location ssl.ca.pem ssl.certificate.location ssl.certificate.pem ssl.cipher.suites ssl.enabled.protocols
-    ssl.endpoint.identification.algorithm ssl.key.location ssl.key.password ssl.key.pem ssl.keystore.certificate.chain
-    ssl.keystore.key ssl.keystore.location ssl.keystore.password ssl.keystore.type ssl.truststore.certificates
-    ssl.truststore.location ssl.truststore.password ssl.truststore.type
+    ssl.ca.location ssl.ca.pem ssl.certificate.location ssl.certificate.pem ssl.cipher.suites ssl.crl.location
+    ssl.enabled.protocols ssl.endpoint.identification.algorithm ssl.key.location ssl.key.password ssl.key.pem
+    ssl.keystore.certificate.chain ssl.keystore.key ssl.keystore.location ssl.keystore.password ssl.keystore.type
+    ssl.truststore.certificates ssl.truststore.location ssl.truststore.password ssl.truststore.type
 """.split())
 
 _RESETS = {"smallest": "earliest", "beginning": "earliest", "largest": "latest", "end": "latest", "error": "none"}
