@@ -172,10 +172,11 @@ impl Connect {
         let Some(file) = &self.command_config else {
             return Ok(Vec::new());
         };
-        Ok(broker::config::Given::in_file(file)?
-            .properties()
-            .into_iter()
-            .collect())
+        let mut given = broker::config::Given::in_file(file)?;
+        for (key, value) in &self.settings {
+            given.remove_replaced_by(key, value);
+        }
+        Ok(given.properties().into_iter().collect())
     }
 
     /// The client, and `target`, with the settings that were given.

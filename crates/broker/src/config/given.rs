@@ -9,6 +9,9 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
+use super::environment::Environment;
+use super::security_keys::remove_replaced;
+
 /// Names and values as somebody wrote them.
 pub type Properties = BTreeMap<String, String>;
 
@@ -68,6 +71,7 @@ impl fmt::Display for Origin {
 pub struct Given {
     settings: BTreeMap<String, (String, Origin)>,
     repeated: Vec<Repeated>,
+    pub(super) environment: Environment,
 }
 
 /// Without values: any may be a secret.
@@ -127,23 +131,38 @@ impl Given {
         &self.repeated
     }
 
-    /// Adds what variables set, by the rules of the apache/kafka image: `KAFKA_` and the key in capitals, `_` for a dot,
-    /// `__` for an underscore, `___` for a dash.
+    /// Adds what the environment sets, by the rules of the apache/kafka image: `KAFKA_` and the key in capitals, `_` for
+    /// a dot, `__` for an underscore, `___` for a dash. Bitnami's `KAFKA_CFG_` means the same.
     pub fn add_variables(&mut self, variables: impl IntoIterator<Item = (String, String)>) {
-        for (name, value) in variables {
-            let is_configuration = !NOT_CONFIGURATION.contains(&name.as_str());
-            if let Some(rest) = name.strip_prefix("KAFKA_").filter(|_| is_configuration) {
-                let key = key_of_variable(rest);
-                self.settings.insert(key, (value, Origin::Variable(name)));
-            }
-        }
+        let environment = Environment::of(variables);
+        let settings = environment.settings();
+        self.add_source(
+            settings.map(|(name, key, value)| (key, value.to_owned(), Origin::Variable(name.to_owned()))),
+        );
+        self.environment = environment;
     }
 
     /// Adds what `--override` says.
     pub fn add_overrides(&mut self, overrides: impl IntoIterator<Item = (String, String)>) {
-        for (key, value) in overrides {
-            self.set(&key, value, Origin::Flag("--override"));
+        let overrides = overrides.into_iter();
+        self.add_source(overrides.map(|(key, value)| (key, value, Origin::Flag("--override"))));
+    }
+
+    /// A source replaces what earlier ones say under another name. Two such names within it both stay, to be refused.
+    fn add_source(&mut self, settings: impl Iterator<Item = (String, String, Origin)>) {
+        let settings: Vec<_> = settings.collect();
+        for (key, value, _) in &settings {
+            self.remove_replaced_by(key, value);
         }
+        for (key, value, origin) in settings {
+            self.set(&key, value, origin);
+        }
+    }
+
+    /// Forgets the keys that set the same thing as a setting of a more specific source: inline certificates, for one,
+    /// where that names a trust store file.
+    pub fn remove_replaced_by(&mut self, key: &str, value: &str) {
+        remove_replaced(&mut self.settings, key, value);
     }
 
     /// Sets one, whatever was said before.
@@ -206,28 +225,6 @@ fn open(path: &Path) -> io::Result<std::fs::File> {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, error));
     }
     std::fs::File::open(path)
-}
-
-/// Variables of the apache/kafka image that start with `KAFKA_` and are no configuration.
-const NOT_CONFIGURATION: &[&str] = &[
-    "KAFKA_VERSION",
-    "KAFKA_HEAP_OPTS",
-    "KAFKA_LOG4J_OPTS",
-    "KAFKA_OPTS",
-    "KAFKA_JMX_OPTS",
-    "KAFKA_JVM_PERFORMANCE_OPTS",
-    "KAFKA_GC_LOG_OPTS",
-    "KAFKA_LOG4J_ROOT_LOGLEVEL",
-    "KAFKA_LOG4J_LOGGERS",
-    "KAFKA_TOOLS_LOG4J_LOGLEVEL",
-];
-
-fn key_of_variable(name: &str) -> String {
-    name.to_ascii_lowercase()
-        .replace("___", "-")
-        .replace("__", "\u{0}")
-        .replace('_', ".")
-        .replace('\u{0}', "_")
 }
 
 #[cfg(test)]

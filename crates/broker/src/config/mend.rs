@@ -8,7 +8,6 @@ use model::config::{ConfigError, broker_key};
 use model::{parse_properties, property_line};
 
 use super::given::{Given, Origin, Properties};
-use super::node::NodeConfig;
 use super::review::retired;
 
 /// How the keys begin whose defaults may let in more, or tell of less, than somebody meant.
@@ -51,7 +50,7 @@ impl Given {
         // What is mended can bring up something else, and each key is mended once at most.
         let left = loop {
             let properties = with(self.properties(), &fixes);
-            let Err(mistakes) = NodeConfig::from_properties(properties.clone()) else {
+            let Err(mistakes) = self.node_with(properties.clone()) else {
                 break Vec::new();
             };
             let found = mistakes.iter().filter_map(|mistake| {

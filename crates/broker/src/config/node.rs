@@ -16,6 +16,7 @@ use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::sasl::SaslConfig;
 use super::scrubber::ScrubberConfig;
 use super::secured::SecuredConfig;
+use super::security_keys::{refuse_unread, remove_replaced};
 use super::share_groups::ShareGroupsConfig;
 use super::share_partitions::SharePartitionsConfig;
 use super::streams_groups::StreamsGroupsConfig;
@@ -305,6 +306,7 @@ impl NodeConfig {
             .secured
             .check(&reader, &config.listeners, &config.inter_broker_listener);
         config.check_web(&reader);
+        refuse_unread(&reader, &config);
         config.properties = properties;
         mistakes.or(config)
     }
@@ -317,6 +319,9 @@ impl NodeConfig {
     pub fn with_running(&self, settings: &Properties) -> Result<NodeConfig, ConfigErrors> {
         let mistakes = Mistakes::default();
         let mut properties = self.properties.clone();
+        for (name, text) in settings {
+            remove_replaced(&mut properties, name, text);
+        }
         properties.extend(settings.iter().map(|(name, text)| (name.clone(), text.clone())));
         let reader = Reader {
             properties: &properties,

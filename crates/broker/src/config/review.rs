@@ -8,6 +8,7 @@ use super::node::NodeConfig;
 use super::reader::ConfigErrors;
 use super::sasl::sasl_setting;
 use super::secured::tls_setting;
+use super::security_keys::absent_listener;
 use super::zookeeper;
 
 /// What settings come to.
@@ -95,15 +96,20 @@ impl Given {
     /// What these settings come to.
     pub fn review(&self) -> Review {
         let properties = self.properties();
-        let config = NodeConfig::from_properties(properties.clone());
+        let config = self.node_with(properties.clone());
         let is_refused = |name: &str| {
             let mistakes = config.as_ref().err();
-            mistakes.is_some_and(|mistakes| mistakes.iter().any(|mistake| mistake.key() == Some(name)))
+            let variable = self.origin(name).map(ToString::to_string);
+            let mut keys = mistakes
+                .into_iter()
+                .flat_map(ConfigErrors::iter)
+                .filter_map(|it| it.key());
+            keys.any(|key| key == name || Some(key) == variable.as_deref())
         };
         let names = || properties.keys().map(String::as_str);
         Review {
             unknown: names()
-                .filter(|name| broker_key(name).is_none() && !has_free_name(name))
+                .filter(|name| broker_key(name).is_none() && !has_free_name(name) && !is_refused(name))
                 .map(|name| UnknownKey {
                     name: name.to_owned(),
                     origin: self.origin(name).cloned(),
@@ -119,6 +125,17 @@ impl Given {
             doubtful: config.as_ref().map(doubtful).unwrap_or_default(),
             config,
         }
+    }
+
+    /// The node that `properties` describe, if it may start in this environment.
+    pub(super) fn node_with(&self, properties: Properties) -> Result<NodeConfig, ConfigErrors> {
+        let config = NodeConfig::from_properties(properties);
+        let mut mistakes = self.environment.mistakes(config.as_ref().ok());
+        if mistakes.is_empty() {
+            return config;
+        }
+        mistakes.extend(config.err().iter().flat_map(ConfigErrors::iter).cloned());
+        Err(ConfigErrors::of(mistakes))
     }
 
     fn lonely(&self) -> Vec<Lonely> {
@@ -171,6 +188,11 @@ fn doubtful(node: &NodeConfig) -> Vec<String> {
     }
     if node.quorum.zookeeper.is_none() && zookeeper::is_set(&node.properties, zookeeper::CONNECT) {
         doubtful.push("zookeeper.connect is ignored: this node names a quorum of controllers".to_owned());
+    }
+    for name in node.properties.keys() {
+        if let Some(listener) = absent_listener(name, node) {
+            doubtful.push(format!("{name} has no effect: there is no listener {listener}"));
+        }
     }
     doubtful
 }
@@ -233,11 +255,6 @@ fn hint(name: &str) -> Option<String> {
     if let Some(became) = retired(name) {
         return Some(became.to_owned());
     }
-    // Variables of another image: KAFKA_CFG_NODE_ID.
-    if let Some(key) = name.strip_prefix("cfg.").and_then(broker_key) {
-        let variable = key.name.to_uppercase().replace('.', "_");
-        return Some(format!("did you mean KAFKA_{variable}?"));
-    }
     nearest_key(name, broker_keys().map(|key| key.name)).map(|nearest| format!("did you mean {nearest}?"))
 }
 
@@ -282,7 +299,6 @@ mod tests {
             ("num.partitions", "1"),
             ("entirely.other", "1"),
             ("listener.name.x.anything", "1"),
-            ("cfg.node.id", "1"),
             ("zookeeper.max.in.flight.requests", "10"),
             ("port", "9092"),
         ]);
@@ -290,7 +306,6 @@ mod tests {
         assert_eq!(
             told,
             [
-                "--override: unknown key cfg.node.id is ignored; did you mean KAFKA_NODE_ID?",
                 "--override: unknown key entirely.other is ignored",
                 "--override: unknown key log.dirss is ignored; did you mean log.dirs?",
                 "--override: unknown key port is ignored; its place is `listeners`",

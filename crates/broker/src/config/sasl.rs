@@ -162,6 +162,9 @@ impl SaslConfig {
                 reader.wrong(&key, HIDDEN, expected);
                 Vec::new()
             });
+        if let Err(error) = entries.iter().try_for_each(transport::keys::check_jaas) {
+            reader.wrong(&key, HIDDEN, error.problem);
+        }
         MechanismConfig {
             name: name.to_owned(),
             entries,

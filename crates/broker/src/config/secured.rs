@@ -3,10 +3,11 @@
 use std::fmt;
 
 use model::config::{ConfigError, ConfigKey, broker_key};
-use transport::SettingError;
+use transport::{SettingError, keys};
 
 use super::given::Properties;
 use super::listeners::{Listener, ListenerUse, SecurityProtocol, invalid};
+use super::node::NodeConfig;
 use super::reader::Reader;
 
 const ENGINE: &str = "ssl.engine.factory.class";
@@ -58,7 +59,7 @@ impl SecuredConfig {
         check_controllers(reader, listeners);
         for listener in listeners {
             let name = &listener.endpoint.name;
-            let has = |key| self.of(name, key).is_some_and(|text| !text.trim().is_empty());
+            let has = |key| self.has(name, key);
             if listener.protocol.has_tls() && !has("ssl.keystore.location") && !has("ssl.keystore.key") {
                 let expected =
                     format!("the listener {name} speaks TLS, and needs a key with its certificate");
@@ -86,9 +87,32 @@ impl SecuredConfig {
         self.given.get(&prefixed(listener, key)).cloned()
     }
 
-    /// What is given for a listener, else for all.
+    /// What is given for a listener, else for all. A listener's own store replaces the node's, under whichever key.
     pub(crate) fn of(&self, listener: &str, key: &str) -> Option<String> {
-        self.own(listener, key).or_else(|| self.given.get(key).cloned())
+        let prefix = prefixed(listener, "");
+        let is_replaced = self.given.iter().any(|(name, text)| {
+            let own = name.strip_prefix(&prefix).filter(|_| !text.trim().is_empty());
+            own.is_some_and(|own| keys::replaces(own, key))
+        });
+        let of_node = self.given.get(key).filter(|_| !is_replaced);
+        self.own(listener, key).or_else(|| of_node.cloned())
+    }
+
+    /// Whether a key has a value for a listener.
+    pub(crate) fn has(&self, listener: &str, key: &str) -> bool {
+        self.of(listener, key).is_some_and(|text| !text.trim().is_empty())
+    }
+
+    pub(crate) fn has_truststore(&self, listener: &str) -> bool {
+        self.has(listener, "ssl.truststore.location") || self.has(listener, "ssl.truststore.certificates")
+    }
+
+    /// The `ssl.client.auth` of a listener. KIP-684: what is set for all was never meant for those who log in by SASL.
+    pub(crate) fn client_auth(&self, listener: &Listener) -> Option<String> {
+        match listener.protocol.has_sasl() {
+            true => self.own(&listener.endpoint.name, "ssl.client.auth"),
+            false => self.of(&listener.endpoint.name, "ssl.client.auth"),
+        }
     }
 
     /// A listener's mistake under the name that it was given by. Only the names of files are shown.
@@ -102,6 +126,30 @@ impl SecuredConfig {
             Some(_) => invalid(&key, "***", &error.problem),
             None => invalid(&key, "", format!("{} (listener {listener})", error.problem)),
         }
+    }
+}
+
+impl NodeConfig {
+    /// The names of the listeners that ask clients for certificates.
+    pub(super) fn verifying_clients(&self) -> impl Iterator<Item = &str> {
+        let verifying = self.listeners.iter().filter(|listener| {
+            let wanted = self.secured.client_auth(listener);
+            listener.protocol.has_tls() && wanted.is_some_and(|it| !it.trim().eq_ignore_ascii_case("none"))
+        });
+        verifying.map(|listener| listener.endpoint.name.as_str())
+    }
+
+    /// The names of the listeners of other nodes that this node connects to with TLS.
+    pub(super) fn reached_by_tls(&self) -> impl Iterator<Item = &str> {
+        let brokers = self.listeners.iter().filter(|it| {
+            self.roles.is_broker() && it.endpoint.name == self.inter_broker_listener && it.protocol.has_tls()
+        });
+        let controllers = self.controller_listeners.first();
+        let controllers = controllers.filter(|_| self.secured.controller_protocol.has_tls());
+        brokers
+            .map(|it| &it.endpoint.name)
+            .chain(controllers)
+            .map(String::as_str)
     }
 }
 
@@ -133,7 +181,7 @@ pub(super) fn is_looked_for(name: &str) -> bool {
     !name.contains(char::is_uppercase)
 }
 
-fn prefixed(listener: &str, key: &str) -> String {
+pub(super) fn prefixed(listener: &str, key: &str) -> String {
     format!("listener.name.{}.{key}", listener.to_lowercase())
 }
 

@@ -5,6 +5,7 @@
 
 mod principal;
 mod stores;
+mod trusted;
 pub(crate) mod web;
 
 use std::collections::BTreeMap;
@@ -178,6 +179,7 @@ impl Secured {
                 ));
             }
         }
+        doubts.extend(self.expired_crls(&config));
         doubts
     }
 

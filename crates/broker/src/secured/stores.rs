@@ -25,8 +25,7 @@ impl ListenerTls {
         const RULES: &str = "ssl.principal.mapping.rules";
         let (secured, name) = (&config.secured, &listener.endpoint.name);
         let acceptor = Acceptor::read(&|key| match key {
-            // KIP-684: what is set for all was never meant for those who log in by SASL.
-            "ssl.client.auth" if listener.protocol.has_sasl() => secured.own(name, key),
+            "ssl.client.auth" => secured.client_auth(listener),
             // Not librdkafka's names, which are no keys of a node.
             _ => broker_key(key).and_then(|_| secured.of(name, key)),
         });

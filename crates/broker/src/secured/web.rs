@@ -67,8 +67,9 @@ impl Secured {
     /// With what a client of a listener believes it. No key and no login of this node is among them.
     pub(crate) fn of_strangers(&self, config: &NodeConfig, listener: &str) -> Properties {
         const HOSTS: &str = "ssl.endpoint.identification.algorithm";
-        const TRUST: [&str; 5] = [
+        const TRUST: [&str; 6] = [
             HOSTS,
+            "ssl.crl.location",
             "ssl.truststore.location",
             "ssl.truststore.type",
             "ssl.truststore.password",

@@ -92,6 +92,7 @@ fn report(path: &Path, given: &Given, review: &Review) -> String {
         say(lonely.to_string());
     }
     if let Ok(config) = &review.config {
+        config.certificate_issuers().into_iter().for_each(&mut say);
         for opening in given.openings(config) {
             say(opening.to_string());
         }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use broker::config::{Given, NodeConfig, Origin};
+use broker::config::{Given, NodeConfig, Origin, SecurityProtocol};
 use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id};
 use broker::{BindError, Broker};
 use clap::Args;
@@ -250,6 +250,14 @@ impl DevArgs {
             let text = format!("{flag} and --override listeners both say what to serve; give one of them");
             return Err(Usage(text));
         }
+        if let (Some(flag), Some(name), Some(origin)) =
+            (flag, secured_listener(given), given.origin("listeners"))
+        {
+            return Err(Usage(format!(
+                "{flag} would replace the secured listener {name} of {origin} with one that has no authentication; \
+                 leave out --host and --port, or unset the variable"
+            )));
+        }
         if flag.is_some() || given.get("listeners").is_none() {
             let (host, port) = (self.host(), self.port.unwrap_or(PORT));
             let listener = match host.contains(':') && !host.starts_with('[') {
@@ -382,6 +390,25 @@ impl DevArgs {
              orders --from-beginning{flag}\n"
         )
     }
+}
+
+/// A listener for clients that is secured in a way in which one called `PLAINTEXT` would not be.
+fn secured_listener(given: &Given) -> Option<String> {
+    let items = |key: &str| given.get(key).unwrap_or_default().split(',').map(str::trim);
+    let protocol = |name: &str| {
+        let mut map = items("listener.security.protocol.map").filter_map(|item| item.split_once(':'));
+        let mapped = map.find(|(listener, _)| listener.trim().eq_ignore_ascii_case(name));
+        SecurityProtocol::from_name(&mapped.map_or(name, |(_, it)| it.trim()).to_uppercase())
+    };
+    let is_of_clients =
+        |name: &&str| !items("controller.listener.names").any(|it| it.eq_ignore_ascii_case(name));
+    let names = items("listeners").filter_map(|item| Some(item.split_once("://")?.0));
+    let mut secured = names
+        .filter(is_of_clients)
+        .filter(|name| protocol(name).is_some_and(|it| it != SecurityProtocol::Plaintext));
+    secured
+        .find(|name| protocol(name) != protocol("PLAINTEXT"))
+        .map(str::to_owned)
 }
 
 /// Tells clients a name for listeners that take every address: one by which they find a broker on their own machine, also

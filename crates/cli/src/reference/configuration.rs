@@ -15,9 +15,10 @@ pub(super) fn page() -> String {
     let mut page = heading("Configuration");
     page.push_str(
         "Keys, types, defaults and ranges are those of Apache Kafka 4.4.0; a few keys are Gracchus's own and say so. \
-         In `server.properties` a key stands as it is here; as an environment variable it is `KAFKA_` and the key in \
+         In `server.properties` a key stands as it is here; as an environment variable it is `KAFKA_` or `KAFKA_CFG_` and the key in \
          capitals, with `_` for a dot, `__` for an underscore and `___` for a dash. A value that is wrong stops the \
-         start, also where the key has no effect yet; an unknown key is reported and ignored.\n\n\
+         start, also where the key has no effect yet; an unknown key is reported and ignored, \
+         except an unknown `ssl.*` or `sasl.*` key, which stops a node that uses TLS or SASL.\n\n\
          The column *change* says how a key changes: by a `restart`, or while nodes run, and then at once. `cluster` is \
          set for all brokers or for one, `per broker` for one, `any time` for the topic or group it belongs to; with \
          `gracchus config set`, `kafka-configs` or any admin client. One listener can have its own \

@@ -358,15 +358,15 @@ impl Parsed {
         config: &[&str],
         properties: &[&str],
     ) -> anyhow::Result<Vec<(String, String)>> {
-        let mut settings: BTreeMap<String, String> = BTreeMap::new();
+        let mut settings = broker::config::Given::default();
         for file in config.iter().filter_map(|name| self.get(name)) {
-            settings.extend(broker::config::Given::in_file(std::path::Path::new(file))?.properties());
+            settings.add_overrides(broker::config::Given::in_file(std::path::Path::new(file))?.properties());
         }
-        for text in properties.iter().flat_map(|name| self.all(name)) {
+        settings.add_overrides(properties.iter().flat_map(|name| self.all(name)).map(|text| {
             let (key, value) = text.split_once('=').unwrap_or((&text, ""));
-            settings.insert(key.trim().to_owned(), value.to_owned());
-        }
-        Ok(settings.into_iter().collect())
+            (key.trim().to_owned(), value.to_owned())
+        }));
+        Ok(settings.properties().into_iter().collect())
     }
 }
 

@@ -21,6 +21,7 @@ mod records;
 mod restarts;
 mod scripts;
 mod secure;
+mod security_settings;
 mod settings;
 mod share_groups;
 mod sharing;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use controller::{AlterConfigs, Amendment, ConfigChange, ConfigOperation, Mode, alter_configs};
+use metadata::Image;
 use metadata::image::ConfigKind;
 use model::ErrorCode;
 use model::acl::Operation;
@@ -17,7 +18,7 @@ use wire::messages::alter_configs::AlterConfigsResourceResponse as Answered;
 
 use super::{BROKER_LOGGER, authorize, wrong};
 use crate::cluster::{cordons_known, forward_rest};
-use crate::config::ListenerUse;
+use crate::config::{ListenerUse, check_dynamic_key, replaces};
 use crate::dispatch::{Handler, Keeps, Node, Reply, RequestContext};
 use crate::handlers::Refusal;
 use crate::handlers::deciding::{mode, submit};
@@ -234,11 +235,13 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
             return Err(wrong(why));
         }
     };
-    let wanted = wanted(change);
-    let then = node
-        .running
-        .check(&node.metadata.image(), &wanted, reach)
-        .map_err(wrong)?;
+    let (image, mut wanted) = (node.metadata.image(), wanted(change));
+    let exchanged = exchanged(&image, change, &wanted);
+    wanted.extend(exchanged.into_iter().map(|name| (name, "")));
+    let then = node.running.check(&image, &wanted, reach).map_err(wrong)?;
+    for (name, _) in &wanted {
+        check_dynamic_key(name, &then.listeners).map_err(|mistake| wrong(mistake.told()))?;
+    }
     // Also where a value stays the same: its file may not have.
     if wanted.iter().any(|(name, _)| {
         name.contains("ssl.") || matches!(*name, "listeners" | "listener.security.protocol.map")
@@ -246,6 +249,21 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
         node.secured.check(&then).map_err(wrong)?;
     }
     Ok(())
+}
+
+/// The stores that a change deletes while it sets them under another key, so that the two do not conflict.
+fn exchanged<'a>(image: &'a Image, change: &AlterConfigs, wanted: &[(&str, &str)]) -> Vec<&'a str> {
+    let is_deleted = |name: &str| match &change.change {
+        ConfigChange::Replace(_) => wanted.iter().all(|(kept, _)| *kept != name),
+        ConfigChange::Amend(amendments) => amendments
+            .iter()
+            .any(|it| *it.name == *name && matches!(it.operation, ConfigOperation::Delete)),
+    };
+    let stored = image.configs.of(ConfigKind::BROKER, &change.name).keys();
+    stored
+        .map(|name| &**name)
+        .filter(|name| is_deleted(name) && wanted.iter().any(|(other, _)| replaces(other, name)))
+        .collect()
 }
 
 fn node_id(name: &str) -> Result<i32, Refusal> {

@@ -1,0 +1,116 @@
+//! The names of a node's `ssl.*` and `sasl.*` settings: which of them it would ignore, and which replace each other.
+
+use std::collections::BTreeMap;
+
+use model::config::{ConfigError, Update, broker_key, broker_keys};
+use security::jaas;
+use transport::keys;
+
+use super::listeners::{Listener, invalid};
+use super::node::NodeConfig;
+use super::reader::Reader;
+use super::review::nearest_key;
+use super::secured::prefixed;
+
+const OF_LISTENER: &str = "listener.name.";
+
+/// The listener in a name, if there is one, and the rest. Only `listeners` can tell where a name with dots ends.
+fn split<'a>(name: &'a str, listeners: &[Listener]) -> (Option<&'a str>, &'a str) {
+    let Some(rest) = name.strip_prefix(OF_LISTENER) else {
+        return (None, name);
+    };
+    let own = listeners
+        .iter()
+        .map(|it| it.endpoint.name.as_str())
+        .find(|listener| name.starts_with(&prefixed(listener, "")));
+    let parts = own.and_then(|it| Some((rest.get(..it.len())?, rest.get(it.len() + 1..)?)));
+    parts
+        .or_else(|| rest.split_once('.'))
+        .map_or((None, name), |(listener, key)| (Some(listener), key))
+}
+
+/// The same for a security setting, without the name of a mechanism; `None` for any other setting.
+fn security_key<'a>(name: &'a str, listeners: &[Listener]) -> Option<(Option<&'a str>, &'a str)> {
+    let (listener, key) = split(name, listeners);
+    let key = match key.split_once('.').filter(|_| listener.is_some()) {
+        Some((mechanism, key)) if jaas::module_of(&mechanism.to_uppercase()).is_some() => key,
+        _ => key,
+    };
+    let is_of =
+        |family: &str| key.starts_with(family) || listener.is_some() && key.contains(&format!(".{family}"));
+    (is_of("ssl.") || is_of("sasl.") || key == "connections.max.reauth.ms").then_some((listener, key))
+}
+
+/// Why a security setting is refused for its name. Harmless keys of clients, such as `sasl.mechanism`, are not.
+pub(super) fn unread(name: &str, listeners: &[Listener]) -> Option<String> {
+    let (_, key) = security_key(name, listeners).filter(|(_, key)| broker_key(key).is_none())?;
+    if keys::is_store(key) {
+        let text =
+            "a node does not read librdkafka's names for stores; use ssl.keystore.* and ssl.truststore.*";
+        return Some(text.to_owned());
+    }
+    (!keys::is_known(key)).then(|| match nearest_key(key, broker_keys().map(|it| it.name)) {
+        Some(nearest) => format!("unknown security setting; did you mean {nearest}?"),
+        None => "unknown security setting; correct its name or remove it".to_owned(),
+    })
+}
+
+/// Refuses the [`unread`] settings of TLS where the node uses TLS, and those of SASL where it uses SASL.
+pub(super) fn refuse_unread(reader: &Reader<'_>, config: &NodeConfig) {
+    let own = config.listeners.iter().map(|it| it.protocol);
+    let protocols: Vec<_> = own.chain([config.secured.controller_protocol]).collect();
+    for (name, text) in reader.properties {
+        let Some(why) = unread(name, &config.listeners).filter(|_| !text.trim().is_empty()) else {
+            continue;
+        };
+        let is_used = match split(name, &config.listeners).1.contains("sasl.") {
+            true => protocols.iter().any(|it| it.has_sasl()),
+            false => protocols.iter().any(|it| it.has_tls()),
+        };
+        if is_used {
+            reader.wrong(name, "***", why);
+        }
+    }
+}
+
+/// Checks that a node would act on a dynamic setting, if it is one of security.
+pub(crate) fn check_dynamic_key(name: &str, listeners: &[Listener]) -> Result<(), ConfigError> {
+    let is_static = |key| broker_key(key).is_some_and(|it| it.is_honoured() && it.update == Update::ReadOnly);
+    let why = match security_key(name, listeners) {
+        // Without the prefix the controller refuses it, in Kafka's words.
+        Some((Some(_), key)) if is_static(key) => Some(
+            "it cannot be changed dynamically; set it in the node's file and restart the node".to_owned(),
+        ),
+        _ => unread(name, listeners),
+    };
+    why.map_or(Ok(()), |why| Err(invalid(name, "***", why)))
+}
+
+/// The listener that a security setting is for, in capitals, if the node knows none of that name.
+pub(super) fn absent_listener(name: &str, config: &NodeConfig) -> Option<String> {
+    let listener = security_key(name, &config.listeners)?.0?.to_uppercase();
+    // Brokers and controllers often share their settings, and then the map has the listeners of both.
+    let map = config.properties.get("listener.security.protocol.map");
+    let mapped = map
+        .into_iter()
+        .flat_map(|map| map.split(','))
+        .filter_map(|it| it.split(':').next());
+    let bound = config.listeners.iter().map(|it| it.endpoint.name.as_str());
+    let mut known = bound
+        .chain(config.controller_listeners.iter().map(String::as_str))
+        .chain(mapped);
+    (!known.any(|it| it.trim().eq_ignore_ascii_case(&listener))).then_some(listener)
+}
+
+/// Whether `name`, from a more specific source, makes `other` void: both set the same thing, for the same listener.
+pub(crate) fn replaces(name: &str, other: &str) -> bool {
+    let ((listener, key), (other_listener, other_key)) = (split(name, &[]), split(other, &[]));
+    listener == other_listener && keys::replaces(key, other_key)
+}
+
+/// Removes from the settings of a less specific source what a setting [`replaces`].
+pub(super) fn remove_replaced<V>(settings: &mut BTreeMap<String, V>, name: &str, value: &str) {
+    if !value.trim().is_empty() && (name.contains("ssl.") || name.contains("sasl.")) {
+        settings.retain(|other, _| !replaces(name, other));
+    }
+}
