@@ -70,7 +70,8 @@ pub struct Cluster {
     pub(crate) inner: Arc<Inner>,
     /// How long the cluster's word about credentials is believed.
     pub(crate) proof_lasts: Duration,
-    name_claim: Arc<str>,
+    /// `None` where it is not known which claim the cluster takes the principal from.
+    name_claim: Option<Arc<str>>,
 }
 
 pub(crate) struct Inner {
@@ -127,7 +128,7 @@ impl Cluster {
                 permits: Permits::default(),
             }),
             proof_lasts: Duration::from_secs(120),
-            name_claim: "sub".into(),
+            name_claim: None,
         })
     }
 
@@ -140,10 +141,11 @@ impl Cluster {
         Cluster::new(config, SignIn::Nobody).expect("a test names its brokers")
     }
 
-    /// Where the cluster takes a user's name from another claim of a token than `sub`.
+    /// The claim of a token that the cluster takes the principal from. Without it users are shown by `sub`, and told
+    /// apart by all their claims.
     #[must_use]
     pub fn with_name_claim(mut self, claim: &str) -> Cluster {
-        self.name_claim = claim.into();
+        self.name_claim = Some(claim.into());
         self
     }
 
@@ -221,7 +223,12 @@ impl Cluster {
                     for who in guessers.into_iter().flatten() {
                         known.guesses.count(who, now);
                     }
-                    let login = Arc::new(Login::of(credentials, callers, mechanisms, &self.name_claim)?);
+                    let login = Arc::new(Login::of(
+                        credentials,
+                        callers,
+                        mechanisms,
+                        self.name_claim.as_deref(),
+                    )?);
                     self.remember(&mut known, digest, login.clone());
                     (login, true)
                 }

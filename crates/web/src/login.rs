@@ -1,5 +1,6 @@
 //! One set of credentials, the proof that the cluster takes them, and the clients that act with them.
 
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -7,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use client::{Client, ClientConfig, ClientError};
 use parking_lot::Mutex;
+use ring::digest::{SHA256, digest};
 use security::jaas::{self, quoted};
 use serde_json::Value;
 use tokio::sync::Semaphore;
@@ -20,11 +22,29 @@ const PASSWORD_MAX: usize = 1024;
 const TOKEN_MAX: usize = 32 << 10;
 const PATIENCE: Duration = Duration::from_secs(15);
 
+/// Text claims that change when a token is renewed, and that no cluster takes a principal from: those of JWT and OpenID
+/// Connect, then those of Keycloak, Cognito and Entra.
+const OF_ONE_TOKEN: [&str; 11] = [
+    "jti",
+    "sid",
+    "nonce",
+    "at_hash",
+    "c_hash",
+    "session_state",
+    "origin_jti",
+    "event_id",
+    "uti",
+    "aio",
+    "rh",
+];
+
 /// SCRAM costs both sides CPU.
 static PROOFS: Semaphore = Semaphore::const_new(4);
 
 pub(crate) struct Login {
     pub(crate) name: String,
+    /// Never the same for two principals of the cluster, as the name may be.
+    pub(crate) state_key: String,
     /// The ways to log in with the credentials, one for each mechanism; none where nothing is to be proven.
     ways: Vec<ClientConfig>,
     /// When a token ends.
@@ -51,6 +71,7 @@ pub(crate) fn not_taken() -> Refusal {
 impl Login {
     fn new(name: String, ways: Vec<ClientConfig>, ends: Option<SystemTime>) -> Login {
         Login {
+            state_key: name.clone(),
             name,
             ways,
             ends,
@@ -77,7 +98,7 @@ impl Login {
         credentials: &Credentials,
         callers: &ClientConfig,
         mechanisms: &[String],
-        name_claim: &str,
+        name_claim: Option<&str>,
     ) -> Result<Login, Refusal> {
         let is_served = |name: &&str| mechanisms.iter().any(|it| it.eq_ignore_ascii_case(name));
         let way = |mechanism: &str, options: &str, token: &str| {
@@ -87,6 +108,9 @@ impl Login {
             for (key, value) in [
                 ("sasl.mechanism", mechanism),
                 ("sasl.jaas.config", &format!("{module} required {options};")),
+                ("sasl.mechanisms", ""),
+                ("sasl.username", ""),
+                ("sasl.password", ""),
                 ("sasl.oauthbearer.token.endpoint.url", ""),
                 ("sasl.oauthbearer.token", token),
             ] {
@@ -106,10 +130,16 @@ impl Login {
             Credentials::Token(token) if token.len() <= TOKEN_MAX && is_served(&BY_TOKEN) => {
                 // Believed only when the cluster has checked the signature.
                 let claims = claims(token).ok_or_else(not_taken)?;
-                let name = claims[name_claim].as_str().ok_or_else(not_taken)?;
+                let name = claims[name_claim.unwrap_or("sub")]
+                    .as_str()
+                    .ok_or_else(not_taken)?;
                 let ends = claims["exp"].as_u64().map(Duration::from_secs);
                 let ends = ends.and_then(|since| UNIX_EPOCH.checked_add(since));
-                Login::new(name.to_owned(), vec![way(BY_TOKEN, "", token)?], ends)
+                let mut login = Login::new(name.to_owned(), vec![way(BY_TOKEN, "", token)?], ends);
+                if name_claim.is_none() {
+                    login.state_key = key_of_claims(&claims);
+                }
+                login
             }
             _ => return Err(not_taken()),
         };
@@ -193,6 +223,17 @@ impl Login {
 async fn log_in(config: &ClientConfig) -> Result<Client, ClientError> {
     Client::new(config.clone())?.connect(PATIENCE).await?;
     Client::new(config.clone())
+}
+
+/// A hash of every claim that may be the principal. It begins with a NUL, which no user name has.
+fn key_of_claims(claims: &Value) -> String {
+    let all = claims.as_object().into_iter().flatten();
+    let lasting: BTreeMap<_, _> = all
+        .filter(|(name, _)| !OF_ONE_TOKEN.contains(&name.as_str()))
+        .filter_map(|(name, value)| Some((name, value.as_str()?)))
+        .collect();
+    let hash = digest(&SHA256, format!("{lasting:?}").as_bytes());
+    format!("\0{}", URL_SAFE_NO_PAD.encode(hash))
 }
 
 fn claims(token: &str) -> Option<Value> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::extract::DefaultBodyLimit;
-use axum::http::header::{COOKIE, SET_COOKIE};
+use axum::http::header::{COOKIE, FORWARDED, ORIGIN, SET_COOKIE};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -24,6 +24,8 @@ use crate::{Cluster, Credentials, Refusal, User};
 const LIFE: Duration = Duration::from_secs(12 * 3600);
 const OF_ONE_MAX: usize = 16;
 const SESSIONS_MAX: usize = 1024;
+/// Browsers accept a cookie with this prefix only over `https`, and only from the host that it is for.
+const HOST_ONLY: &str = "__Host-";
 
 pub(crate) struct Session {
     pub(crate) login: Arc<Login>,
@@ -41,7 +43,11 @@ pub(crate) struct Sessions(HashMap<Digest, Arc<Session>>);
 
 impl Sessions {
     fn begin(&mut self, digest: Digest, login: Arc<Login>) {
-        let own = || self.0.iter().filter(|(_, it)| it.login.name == login.name);
+        let own = || {
+            self.0
+                .iter()
+                .filter(|(_, it)| it.login.state_key == login.state_key)
+        };
         let ending = if own().count() >= OF_ONE_MAX {
             own().min_by_key(|(_, it)| it.begun)
         } else if self.0.len() >= SESSIONS_MAX {
@@ -65,26 +71,60 @@ impl Sessions {
     }
 }
 
+/// Whether the browser says, or a proxy says for it, that it uses `https`. A false claim only restricts the sender's own
+/// cookie, so no list of trusted proxies is needed.
+fn is_proxied_https(headers: &HeaderMap) -> bool {
+    let first = |name: &str| {
+        let text = headers
+            .get(name)
+            .and_then(|it| it.to_str().ok())
+            .unwrap_or_default();
+        text.split(',')
+            .next()
+            .unwrap_or_default()
+            .trim()
+            .to_ascii_lowercase()
+    };
+    let is_https = |pair: &str| matches!(pair.trim(), "proto=https" | "proto=\"https\"");
+    first(ORIGIN.as_str()).starts_with("https://")
+        || first("x-forwarded-proto") == "https"
+        || first(FORWARDED.as_str()).split(';').any(is_https)
+}
+
 impl Arrival {
-    /// Browsers keep cookies by host, and several nodes may share one.
-    fn cookie_name(&self) -> String {
-        let prefix = if self.has_tls { "__Host-" } else { "" };
-        format!("{prefix}gracchus-{}", self.port)
+    fn is_https(&self, headers: &HeaderMap) -> bool {
+        self.has_tls || is_proxied_https(headers)
     }
 
-    fn cookie(&self, value: &str, life: Duration) -> String {
+    /// Browsers keep cookies by host, and several nodes may share one.
+    fn cookie_name(&self) -> String {
+        format!("gracchus-{}", self.port)
+    }
+
+    fn cookie(&self, headers: &HeaderMap, value: &str, life: Duration) -> String {
         let (name, life) = (self.cookie_name(), life.as_secs());
-        let secure = if self.has_tls { "; Secure" } else { "" };
-        format!("{name}={value}; Path=/; Max-Age={life}; HttpOnly; SameSite=Strict{secure}")
+        let (prefix, secure) = if self.is_https(headers) {
+            (HOST_ONLY, "; Secure")
+        } else {
+            ("", "")
+        };
+        format!("{prefix}{name}={value}; Path=/; Max-Age={life}; HttpOnly; SameSite=Strict{secure}")
     }
 
     fn cookie_shown(&self, headers: &HeaderMap) -> Option<Digest> {
         let lines = headers.get_all(COOKIE).iter().filter_map(|it| it.to_str().ok());
-        let mut pairs = lines
+        let pairs: Vec<_> = lines
             .flat_map(|it| it.split(';'))
-            .filter_map(|it| it.trim().split_once('='));
+            .filter_map(|it| it.trim().split_once('='))
+            .collect();
         let own = self.cookie_name();
-        let (_, value) = pairs.find(|(name, _)| *name == own)?;
+        let with = |prefix: &str| {
+            pairs
+                .iter()
+                .find(|(name, _)| name.strip_prefix(prefix) == Some(own.as_str()))
+        };
+        // A GET has no `Origin`, so behind a proxy that adds no header only the cookie's name tells of `https`.
+        let (_, value) = with(HOST_ONLY).or_else(|| with("").filter(|_| !self.is_https(headers)))?;
         self.cluster.digest(value).ok()
     }
 
@@ -148,12 +188,16 @@ async fn sign_in(parts: Parts, body: Bytes) -> Result<Response, Refusal> {
     let (digest, answer) = (cluster.digest(&secret)?, shown(cluster, Some(&login.name)));
     arrival.end_session(&parts.headers);
     cluster.inner.known.lock().sessions.begin(digest, login);
-    Ok(([(SET_COOKIE, arrival.cookie(&secret, LIFE))], answer).into_response())
+    Ok((
+        [(SET_COOKIE, arrival.cookie(&parts.headers, &secret, LIFE))],
+        answer,
+    )
+        .into_response())
 }
 
 async fn sign_out(parts: Parts) -> Result<Response, Refusal> {
     let arrival = Arrival::of(&parts)?;
     arrival.end_session(&parts.headers);
-    let cookie = arrival.cookie("", Duration::ZERO);
+    let cookie = arrival.cookie(&parts.headers, "", Duration::ZERO);
     Ok(([(SET_COOKIE, cookie)], shown(&arrival.cluster, None)).into_response())
 }

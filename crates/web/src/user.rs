@@ -49,6 +49,11 @@ impl User {
         &self.login.name
     }
 
+    /// What this user's state is kept under. Unlike the name, it is never the same for two principals of the cluster.
+    pub fn state_key(&self) -> &str {
+        &self.login.state_key
+    }
+
     /// The client that this user's requests share.
     pub fn client(&self) -> &Client {
         self.login.client(self.service)

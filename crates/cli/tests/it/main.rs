@@ -32,3 +32,4 @@ mod voters;
 mod waiting;
 mod walk;
 mod web;
+mod web_sign_in;

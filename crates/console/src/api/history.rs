@@ -141,15 +141,15 @@ impl Histories {
     /// Notes a figure that a user has just been told, and goes on measuring it. By how much it grows a second.
     pub(super) fn note(&self, user: &User, kind: Kind, name: &str, figure: i64) -> Option<f64> {
         let mut watches = self.0.lock();
-        if watches.len() >= USERS_MAX && !watches.contains_key(user.name()) {
+        if watches.len() >= USERS_MAX && !watches.contains_key(user.state_key()) {
             let oldest = watches.iter().min_by_key(|(_, it)| it.looked_ms)?.0.clone();
             watches.remove(&oldest);
         }
-        let watch = watches.entry(user.name().to_owned()).or_insert_with(|| {
+        let watch = watches.entry(user.state_key().to_owned()).or_insert_with(|| {
             let alive = Arc::new(());
             tokio::spawn(sample(
                 Arc::downgrade(&self.0),
-                user.name().to_owned(),
+                user.state_key().to_owned(),
                 Arc::downgrade(&alive),
             ));
             Watch {
@@ -166,7 +166,7 @@ impl Histories {
     pub(super) fn of(&self, user: &User, kind: Kind, name: &str) -> History {
         let watches = self.0.lock();
         let track = watches
-            .get(user.name())
+            .get(user.state_key())
             .and_then(|it| it.tracks.0.get(&(kind, name.to_owned())));
         track.map(|it| it.history(kind)).unwrap_or_default()
     }

@@ -85,7 +85,7 @@ async fn partitions(call: &Call) -> Result<Vec<TopicPartition>, Failure> {
 
 fn name(call: &Call, instance: &str) -> Name {
     Name {
-        user: call.user.name().to_owned(),
+        user: call.user.state_key().to_owned(),
         group: call.named("group").to_owned(),
         instance: instance.to_owned(),
     }

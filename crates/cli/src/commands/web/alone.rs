@@ -33,6 +33,9 @@ pub(crate) struct ConsoleArgs {
         value_parser = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"]
     )]
     sign_in: Option<Vec<String>>,
+    /// The claim of a token that the cluster takes the principal from, its sasl.oauthbearer.sub.claim.name
+    #[arg(long, value_name = "CLAIM", requires = "sign_in")]
+    principal_claim: Option<String>,
     /// For https: a file of PEM with a key and its certificate, read again when it changes
     #[arg(long, value_name = "FILE")]
     certificate: Option<PathBuf>,
@@ -72,7 +75,10 @@ pub(crate) async fn run(args: ConsoleArgs) -> anyhow::Result<()> {
         }
         None => SignIn::Nobody,
     };
-    let cluster = Cluster::new(own, sign_in)?;
+    let mut cluster = Cluster::new(own, sign_in)?;
+    if let Some(claim) = &args.principal_claim {
+        cluster = cluster.with_name_claim(claim);
+    }
     let certificate = args.certificate.map(web::certificate_in).transpose();
     let settings = web::Settings {
         hosts: args.hosts,
