@@ -362,3 +362,21 @@ pub(crate) fn unescape(text: &str) -> String {
     }
     String::from_utf8_lossy(&bytes).into_owned()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_misspelt_trust_store_key_is_refused() {
+        let mut config = RegistryConfig::default();
+        config
+            .set("schema.registry.ssl.truststore.locaton", "ca.pem")
+            .unwrap();
+        let refused = Endpoint::new("https://localhost:1", &config).err().unwrap();
+        assert!(
+            refused.to_string().contains("ssl.truststore.locaton"),
+            "{refused}"
+        );
+    }
+}
