@@ -105,7 +105,7 @@ pub trait Disk: Send + Sync + fmt::Debug {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file. Durable after [`Disk::sync_dir`].
     fn remove_file(&self, path: &Path) -> io::Result<()>;
-    /// Removes a folder and all in it. Durable after [`Disk::sync_dir`] on its parent.
+    /// Removes a folder and all in it; of a symbolic link, only the link. Durable after [`Disk::sync_dir`] on its parent.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Makes the entries of a folder durable: new names, removals.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
@@ -117,6 +117,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// have to be aligned to 4096 bytes.
     fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.open_read(path)
+    }
+
+    /// Whether the path itself is a symbolic link.
+    fn is_link(&self, _path: &Path) -> io::Result<bool> {
+        Ok(false)
     }
 
     /// When a file was written to last, in milliseconds since 1970; `None` where the disk keeps no such thing.
@@ -164,9 +169,14 @@ pub trait DirLock: Send + Sync {
     /// last call, so that nothing is lost between two calls.
     fn sync_file_system(&self) -> io::Result<()>;
 
-    /// Whether a sync of the whole file system fails where it should: an old kernel says nothing of what it failed to
-    /// write, and files have to be synced one by one there.
+    /// Whether a sync of the whole file system fails where it should: old kernels and some file systems do not report
+    /// what they failed to write, and files have to be synced one by one there.
     fn reports_failures(&self) -> bool {
+        true
+    }
+
+    /// Whether [`DirLock::sync_file_system`] reaches a path: a link or a mount may lead to another file system.
+    fn covers(&self, _path: &Path) -> bool {
         true
     }
 }
@@ -189,6 +199,6 @@ pub(crate) fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 pub struct DirEntry {
     /// The name, without the folder. Names that are not UTF-8 are left out of listings: none of ours is such.
     pub name: String,
-    /// Whether it is a folder.
+    /// Whether it is a folder, or a symbolic link to one.
     pub is_dir: bool,
 }

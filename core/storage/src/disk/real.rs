@@ -4,7 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice, Read as _};
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
-use std::os::unix::fs::{FileExt, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -81,6 +81,25 @@ impl DirLock for RealLock {
     fn reports_failures(&self) -> bool {
         self.reports_failures
     }
+
+    fn covers(&self, path: &Path) -> bool {
+        match (fs::metadata(path), self.file.metadata()) {
+            (Ok(other), Ok(own)) => other.dev() == own.dev(),
+            (Err(error), _) => error.kind() == io::ErrorKind::NotFound,
+            (_, Err(_)) => false,
+        }
+    }
+}
+
+/// The `statfs` types of ext4, XFS and tmpfs. Elsewhere `syncfs` may succeed without making data durable: FUSE does not pass
+/// it to its daemon, and overlayfs does not report the write errors of the file system below it.
+const SYNCFS_FILE_SYSTEMS: [i128; 3] = [0xEF53, 0x5846_5342, 0x0102_1994];
+
+/// Whether `syncfs` on the file system of this file makes everything durable, or else fails.
+fn is_syncfs_reliable(file: &File) -> bool {
+    let system = rustix::system::uname();
+    version(&system.release().to_string_lossy()) >= SYNCFS_REPORTS_SINCE
+        && rustix::fs::fstatfs(file).is_ok_and(|it| SYNCFS_FILE_SYSTEMS.contains(&i128::from(it.f_type)))
 }
 
 /// The Linux whose `syncfs` first reported all failures: those of data since 5.8, those of a journal only since this.
@@ -92,6 +111,13 @@ fn version(release: &str) -> (u32, u32) {
         .split(|letter: char| !letter.is_ascii_digit())
         .map(|digits| digits.parse().unwrap_or(0));
     (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
+}
+
+/// From where the page cache has to be dropped so that nothing at or after `position` stays in it. Linux keeps a folio that
+/// is only partly covered, and a folio is at most as large as a huge page: 2 MiB with pages of 4 KiB.
+fn eviction_start(position: u64, page_size: u64) -> u64 {
+    let huge_page_size = page_size * (page_size / 8);
+    position - position % huge_page_size
 }
 
 impl FileSource for RealFile {
@@ -166,8 +192,8 @@ impl DiskFile for RealFile {
 
     fn reload(&self, position: u64) -> io::Result<()> {
         self.0.sync_data()?;
-        // Pages are clean now: this drops them. Those of the page that `position` is in as well.
-        let from = position - position % 4096;
+        // Pages are clean now: this drops them.
+        let from = eviction_start(position, rustix::param::page_size() as u64);
         Ok(rustix::fs::fadvise(
             &self.0,
             from,
@@ -239,10 +265,9 @@ impl Disk for RealDisk {
             let Ok(name) = entry.file_name().into_string() else {
                 continue;
             };
-            entries.push(DirEntry {
-                name,
-                is_dir: entry.file_type()?.is_dir(),
-            });
+            let kind = entry.file_type()?;
+            let is_dir = kind.is_dir() || (kind.is_symlink() && entry.path().is_dir());
+            entries.push(DirEntry { name, is_dir });
         }
         entries.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(entries)
@@ -250,6 +275,10 @@ impl Disk for RealDisk {
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
         fs::exists(path)
+    }
+
+    fn is_link(&self, path: &Path) -> io::Result<bool> {
+        Ok(fs::symlink_metadata(path)?.is_symlink())
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
@@ -289,8 +318,7 @@ impl Disk for RealDisk {
                 Err(error) => return Err(error.into()),
             }
         }
-        let system = rustix::system::uname();
-        let reports_failures = version(&system.release().to_string_lossy()) >= SYNCFS_REPORTS_SINCE;
+        let reports_failures = is_syncfs_reliable(&file);
         Ok(Some(Box::new(RealLock {
             file,
             reports_failures,
@@ -365,5 +393,18 @@ mod tests {
         ] {
             assert_eq!(version(release) >= SYNCFS_REPORTS_SINCE, reports, "{release}");
         }
+    }
+
+    #[test]
+    fn syncfs_is_not_trusted_on_an_unknown_file_system() {
+        assert!(!is_syncfs_reliable(&File::open("/proc/version").unwrap()));
+    }
+
+    #[test]
+    fn recovery_drops_whole_pages_and_folios_of_any_size() {
+        let position = (1 << 30) + (3 << 20) + 60 * 1024;
+        assert_eq!(eviction_start(position, 4096), (1 << 30) + (2 << 20));
+        assert_eq!(eviction_start(position, 16 * 1024), 1 << 30);
+        assert_eq!(eviction_start(position, 64 * 1024), 1 << 30);
     }
 }

@@ -107,6 +107,10 @@ impl Disk for RevocableDisk {
         self.call(|disk| disk.open_uncached(path))
     }
 
+    fn is_link(&self, path: &Path) -> io::Result<bool> {
+        self.call(|disk| disk.is_link(path))
+    }
+
     fn modified_ms(&self, path: &Path) -> io::Result<Option<i64>> {
         self.call(|disk| disk.modified_ms(path))
     }

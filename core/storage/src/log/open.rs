@@ -93,8 +93,22 @@ impl RecoveryReport {
     }
 }
 
+/// The name of a segment in the directory that is not empty, also one that compaction or recovery has renamed.
+fn segment_with_data(disk: &dyn Disk, dir: &Path) -> io::Result<Option<String>> {
+    if !disk.exists(dir)? {
+        return Ok(None);
+    }
+    for entry in disk.list(dir)? {
+        if !entry.is_dir && entry.name.contains(".log") && disk.len(&dir.join(&entry.name))? > 0 {
+            return Ok(Some(entry.name));
+        }
+    }
+    Ok(None)
+}
+
 impl Log {
     /// Makes the folder of a new partition, durably, with the topic id in it before anything can be appended (rule 17).
+    /// Refuses a folder that holds records.
     pub fn create(
         place: LogPlace,
         topic_id: Uuid,
@@ -102,6 +116,14 @@ impl Log {
         now_ms: i64,
     ) -> Result<Log, OpenError> {
         let dir: Arc<Path> = Arc::from(place.dir.as_path());
+        if let Some(name) = segment_with_data(&*place.disk, &dir).map_err(OpenError::at(&dir))? {
+            return Err(OpenError::Content {
+                path: dir.display().to_string(),
+                what: format!(
+                    "cannot create a log here, {name} holds data; restart the node to open it, or move the directory away"
+                ),
+            });
+        }
         let made = || -> io::Result<Segment> {
             create_dir_durably(&*place.disk, &dir)?;
             let limits = config.index_limits();

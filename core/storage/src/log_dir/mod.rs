@@ -7,6 +7,7 @@
 mod checkpoints;
 mod folder;
 mod future;
+mod links;
 mod lives;
 mod meta_properties;
 mod partition_metadata;
@@ -14,6 +15,7 @@ mod partition_metadata;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
@@ -42,6 +44,8 @@ pub struct LogDir {
     path: PathBuf,
     /// `None` once it was released.
     lock: Mutex<Option<Arc<dyn DirLock>>>,
+    /// Whether a partition lies on another file system.
+    spans_file_systems: AtomicBool,
     checkpoint_files: CheckpointFiles,
     /// Partitions whose folder is here and whose log is not open, with how that was left.
     unopened: Mutex<BTreeMap<TopicPartition, Shutdown>>,
@@ -92,6 +96,7 @@ impl LogDir {
             revocable,
             path: path.to_owned(),
             lock: Mutex::new(Some(Arc::from(lock))),
+            spans_file_systems: AtomicBool::new(false),
             checkpoint_files: CheckpointFiles::new(),
             unopened: Mutex::default(),
             expected: Mutex::default(),
@@ -138,9 +143,10 @@ impl LogDir {
 
     /// Whether [`LogDir::sync_file_system`] can be relied on here.
     pub fn can_sync_file_system(&self) -> bool {
-        locked(&self.lock)
-            .as_ref()
-            .is_some_and(|lock| lock.reports_failures())
+        !self.spans_file_systems.load(Ordering::Acquire)
+            && locked(&self.lock)
+                .as_ref()
+                .is_some_and(|lock| lock.reports_failures())
     }
 
     /// Its identity; `None` when it was never formatted.
@@ -197,13 +203,18 @@ impl LogDir {
             .replace(&self.path.join(CLEAN_SHUTDOWN), content.as_bytes())
     }
 
-    /// The folders of partitions, in order of their names. What is not one is left alone.
+    /// The folders of partitions, in order of their names. What is not one is left alone. A symbolic link counts, also
+    /// one whose target is missing: its partition is unavailable, not new.
     pub fn partition_folders(&self) -> io::Result<Vec<PartitionFolder>> {
-        let entries = self.disk.list(&self.path)?;
-        let folders = entries.iter().filter(|entry| entry.is_dir);
-        Ok(folders
-            .filter_map(|entry| PartitionFolder::parse(&self.path, &entry.name))
-            .collect())
+        let mut folders = Vec::new();
+        for entry in self.disk.list(&self.path)? {
+            if let Some(folder) = PartitionFolder::parse(&self.path, &entry.name)
+                && (entry.is_dir || self.is_broken_link(&folder.path))
+            {
+                folders.push(folder);
+            }
+        }
+        Ok(folders)
     }
 
     /// The folder of a partition. The topic's name has been validated.
@@ -235,6 +246,7 @@ impl LogDir {
     /// Removes a folder that is out of use, and what is in it. That it is gone is durable with [`LogDir::sync_names`];
     /// a start that finds it removes it again.
     pub fn remove_folder(&self, path: &Path) -> io::Result<()> {
+        self.empty_link_target(path)?;
         self.disk.remove_dir_all(path)
     }
 

@@ -8,7 +8,7 @@ use model::Uuid;
 use crate::disk::Disk;
 use crate::log::OpenError;
 
-const PARTITION_METADATA: &str = "partition.metadata";
+pub(super) const PARTITION_METADATA: &str = "partition.metadata";
 
 /// What the file says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

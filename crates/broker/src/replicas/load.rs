@@ -318,6 +318,13 @@ impl DirLoad<'_> {
         let why = match PartitionMetadata::read(disk, &folder.path) {
             Ok(Some(metadata)) if metadata.topic_id == topic_id => return Ok(Some(self.open(folder, key))),
             Ok(Some(_)) => return self.set_aside(folder),
+            Ok(None) if self.dir.log_dir().is_broken_link(&folder.path) => {
+                return Err(OpenError::Content {
+                    path: path.to_string(),
+                    what: "the target of this symbolic link is missing; mount or restore it and restart"
+                        .to_owned(),
+                });
+            }
             // A crash while it was made: nothing can have been appended yet (rule 17).
             Ok(None) if !self.was_in_use(folder, key)? => return self.remove(folder),
             Ok(None) => format!("{path}/partition.metadata is missing"),
@@ -429,6 +436,11 @@ impl DirLoad<'_> {
     ) -> Result<Log, OpenError> {
         let partition = &folder.topic_partition;
         self.files.take().map_err(OpenError::at(&folder.path))?;
+        if self.dir.log_dir().note_file_system_of(&folder.path) {
+            tracing::info!(
+                "{partition} is on another file system than its log directory: files are synced one by one"
+            );
+        }
         let journal = self.journal.rows(key);
         let disk = self.dir.log_dir().disk();
         let place = LogPlace {
@@ -522,6 +534,25 @@ mod tests {
 
     fn is_offline(fixture: &Fixture, topic: &str) -> bool {
         fixture.replicas().partition(topic, 0).is_none()
+    }
+
+    #[test]
+    fn a_linked_partition_is_served_and_is_offline_while_the_target_is_missing() {
+        let (mut fixture, folder) = stopped();
+        fixture.open().unwrap();
+        super::super::tests::commit(&fixture.replicas().partition("orders", 0).unwrap(), b"kept");
+        fixture.close();
+        let [target, away] = ["target", "away"].map(|name| fixture.dir.path().join(name));
+        std::fs::rename(&folder, &away).unwrap();
+        std::os::unix::fs::symlink(&target, &folder).unwrap();
+        fixture.open().unwrap();
+        assert!(is_offline(&fixture, "orders") && !is_offline(&fixture, "other"));
+        fixture.close();
+
+        std::fs::rename(&away, &target).unwrap();
+        fixture.open().unwrap();
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        assert_eq!(orders.bounds(), Some((Offset(0), Offset(1))));
     }
 
     #[test]

@@ -312,6 +312,7 @@ impl Replicas {
             dir: dir.log_dir().partition_path(&partition),
             topic_partition: partition.clone(),
         };
+        dir.log_dir().note_file_system_of(&place.dir);
         match Log::create(place, job.topic.id, Arc::new(job.config.log.clone()), now_ms()) {
             Ok(log) => {
                 let config = job.config.clone();

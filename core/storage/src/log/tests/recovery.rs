@@ -544,3 +544,17 @@ fn a_gap_that_compaction_left_between_segments_is_no_loss() {
         .collect();
     assert_eq!(open(gone), cut);
 }
+
+#[test]
+fn creating_a_log_refuses_a_directory_that_holds_records() {
+    let disk = SimDisk::new(1);
+    drop(create(&disk, small()));
+    let mut log = create(&disk, small());
+    append(&mut log, &batch(&["kept"]));
+    sync(&mut log);
+    drop(log);
+    let again = Log::create(place(&disk), model::Uuid([8; 16]), small().into(), NOW);
+    assert!(matches!(again, Err(OpenError::Content { .. })));
+    let (log, _) = reopen(&disk, small(), Shutdown::Unclean, 0);
+    assert_eq!(contents(&log), [(0, "kept".to_owned())]);
+}
