@@ -282,7 +282,12 @@ fn send_file(socket: BorrowedFd<'_>, range: &FileRange, bytes_max: usize) -> io:
         .ok_or_else(|| io::Error::other("the file to send from has no descriptor"))?;
     let mut position = range.position;
     let count = range.length.min(SENDFILE_MAX).min(bytes_max);
-    Ok(rustix::fs::sendfile(socket, file, Some(&mut position), count)?)
+    let sent = rustix::fs::sendfile(socket, file, Some(&mut position), count)?;
+    // A log withdraws the descriptor when it is truncated: the frame must not be completed with other bytes.
+    match range.source.descriptor() {
+        Some(_) => Ok(sent),
+        None => Err(io::Error::other("the file was truncated while it was sent")),
+    }
 }
 
 #[cfg(test)]

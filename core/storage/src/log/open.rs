@@ -140,6 +140,7 @@ impl Log {
             log_start_offset: Offset::ZERO,
             log_end_offset: Offset::ZERO,
             limit: config.decompression_limit,
+            truncations: 0,
         };
         Ok(Log {
             dir,

@@ -130,7 +130,10 @@ impl LogReader {
             let sound = segment.sound_upto(bytes.clone(), self.end_of(index))?;
             outline.batches.retain(|batch| batch.bytes.end <= sound);
             outline.is_final |= sound < bytes.end;
-            outline.file = Some(file.as_source());
+            outline.file = segment.range_source(self.truncations)?;
+            if outline.file.is_none() {
+                return Ok(LogOutline::default());
+            }
             break;
         }
         Ok(outline)

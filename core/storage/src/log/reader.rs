@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset};
 use wire::records::{Batch, DecompressionLimit, Entry, RecordError};
-use wire::{FileRange, Records, Segment as WireSegment};
+use wire::{FileRange, FileSource, Records, Segment as WireSegment};
 
 use super::{AbortedTransaction, EpochEnd, ReadError};
 use crate::epochs::LeaderEpochs;
@@ -50,6 +50,8 @@ pub struct LogReader {
     pub(super) log_start_offset: Offset,
     pub(super) log_end_offset: Offset,
     pub(super) limit: DecompressionLimit,
+    /// How often the log was truncated since it was opened.
+    pub(super) truncations: u64,
 }
 
 impl LogReader {
@@ -130,7 +132,17 @@ impl LogReader {
                 FirstBatch::Limited => max_bytes as u64,
             };
             let end = sound_upto(wanted.min(end.saturating_sub(located.position)))?;
-            return range(segment, located, end - located.position, upto, next_base);
+            let Some(source) = segment.range_source(self.truncations)? else {
+                break;
+            };
+            return Ok(range(
+                segment,
+                source,
+                located,
+                end - located.position,
+                upto,
+                next_base,
+            ));
         }
         Ok(nothing)
     }
@@ -324,22 +336,23 @@ fn place_in(
 
 fn range(
     segment: &Segment,
+    source: Arc<dyn FileSource>,
     located: Placed,
     length: u64,
     upto: Offset,
     next_base: Option<Offset>,
-) -> Result<Read, ReadError> {
+) -> Read {
     let upper = segment
         .upper_offset(located.position.saturating_add(length))
         .or(next_base);
     let range = FileRange {
-        source: segment.log_file()?.as_source(),
+        source,
         position: located.position,
         length: usize::try_from(length).unwrap_or(usize::MAX),
     };
-    Ok(Read {
+    Read {
         records: Records::from_segments(vec![WireSegment::File(range)]),
         upper_offset: upper.map_or(upto, |upper| upper.min(upto)),
         is_final: next_base.is_some_and(|base| base <= upto),
-    })
+    }
 }

@@ -586,6 +586,7 @@ impl Opening {
             log_start_offset,
             log_end_offset: self.log_end_offset,
             limit: self.config.decompression_limit,
+            truncations: 0,
         };
         let log = Log {
             place: self.place,

@@ -12,6 +12,7 @@ mod moving;
 mod old_formats;
 mod preallocation;
 mod producers;
+mod ranges;
 mod reading;
 mod recovery;
 mod resuming;

@@ -143,7 +143,8 @@ impl Log {
         self.remove_resume_points()?;
         remove_segments(newer)?;
         let segment = self.active();
-        segment.cut(position)?;
+        self.view.truncations += 1;
+        segment.truncate(position, self.view.truncations)?;
         drop_snapshots_above(&*self.place.disk, &self.place.dir, self.view.log_end_offset)?;
         // They are gone for good before what is appended next counts as durable.
         self.durability.add(Vec::new());

@@ -10,6 +10,7 @@ mod inherited;
 mod lookup;
 mod moved;
 mod progress;
+mod ranges;
 mod scan;
 mod swap;
 mod torn;
@@ -34,6 +35,7 @@ pub(crate) use indexes::{IndexLimits, Indexes, Placed};
 use inherited::Inherited;
 pub(crate) use moved::Extent;
 pub(crate) use progress::{Progress, ProgressTaken, put_part, take_part};
+use ranges::Ranges;
 pub(crate) use scan::{
     CRC_START, LEGACY_MAX, Scanned, Scanner, Step, first_offset, load, parse_entry, read_full, verify,
 };
@@ -54,6 +56,7 @@ pub(crate) struct Segment {
     /// Its aborted transactions; `None` while they are in the file alone.
     aborted: Mutex<Option<Arc<Vec<AbortedTransaction>>>>,
     inherited: Inherited,
+    ranges: Mutex<Ranges>,
     /// Whether the files are gone, durably: another segment may have their names by now.
     removed: Mutex<bool>,
 }
@@ -82,6 +85,8 @@ struct State {
     active: Option<ActiveState>,
     /// See [`Extent::activations`].
     activations: u64,
+    /// Whether the next append has to go to a new segment; see `ranges.rs`.
+    must_roll: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -167,10 +172,12 @@ impl Segment {
                 largest: None,
                 modified: None,
                 activations: 0,
+                must_roll: false,
                 active: None,
             }),
             aborted: Mutex::new(None),
             inherited: Inherited::default(),
+            ranges: Mutex::default(),
             removed: Mutex::new(false),
         }
     }
@@ -340,7 +347,7 @@ impl Segment {
             None => ask.now_ms.saturating_sub(active.created_ms),
         };
         let outgrown = state.size > ask.segment_bytes.saturating_sub(ask.bytes);
-        state.size > 0 && (outgrown || since > ask.segment_ms)
+        state.size > 0 && (outgrown || state.must_roll || since > ask.segment_ms)
             || active.indexes.is_full(ask.limits)
             || relative(self.files.base_offset, ask.last_offset).is_none()
     }
@@ -361,6 +368,7 @@ impl Segment {
         }
         state.active = None;
         drop(state);
+        locked(&self.ranges).release();
         *locked(&self.handle) = Handle::Loose(Some(Arc::downgrade(&log)));
         Ok(files)
     }

@@ -62,6 +62,7 @@ impl Segment {
             state: RwLock::new(State::clone(&self.read())),
             aborted: Mutex::new(aborted),
             inherited: self.inherited.of_copy(),
+            ranges: Mutex::default(),
             removed: Mutex::new(false),
         }
     }

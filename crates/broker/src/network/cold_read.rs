@@ -55,7 +55,8 @@ fn read_without_wait(range: &FileRange) -> Option<Vec<u8>> {
     let mut bytes = vec![0; range.length];
     let mut buffers = [IoSliceMut::new(&mut bytes)];
     let read = rustix::io::preadv2(file, &mut buffers, range.position, ReadWriteFlags::NOWAIT);
-    (read == Ok(range.length)).then_some(bytes)
+    // A log withdraws the descriptor when it is truncated, which may have happened during the read.
+    (read == Ok(range.length) && range.source.descriptor().is_some()).then_some(bytes)
 }
 
 /// The state of one connection's file ranges.
