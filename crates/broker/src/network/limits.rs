@@ -11,6 +11,7 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::memory::memory_bytes;
 use crate::config::{Listener, NetworkConfig, NodeConfig};
 use crate::descriptors::Descriptors;
 
@@ -87,17 +88,6 @@ impl Drop for ByteShare {
     fn drop(&mut self) {
         self.set(0);
     }
-}
-
-/// The memory this process can have, in bytes: the machine's, or its control group's where that is less.
-fn memory_bytes() -> usize {
-    let info = rustix::system::sysinfo();
-    let machine = (info.totalram as usize).saturating_mul(info.mem_unit as usize);
-    let group = std::fs::read_to_string("/sys/fs/cgroup/memory.max")
-        .ok()
-        .and_then(|text| text.trim().parse().ok())
-        .unwrap_or(usize::MAX);
-    machine.min(group)
 }
 
 /// How many connections there are, and may be.

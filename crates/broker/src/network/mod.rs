@@ -11,6 +11,7 @@ mod end_log;
 mod handshakes;
 mod limits;
 mod log_limit;
+mod memory;
 mod port_holder;
 mod processor;
 mod processors;
