@@ -392,6 +392,7 @@ impl Opened {
             telemetry: Telemetry::new(&config),
             metrics,
             halt,
+            withdrawn: tokio::sync::watch::Sender::new(false),
             broker: OnceLock::new(),
             running: Arc::new(Running::new(config.clone())),
             config: config.clone(),
@@ -495,10 +496,11 @@ impl Opened {
         Ok(self.watch_disks()?)
     }
 
-    /// Has the log directories scrubbed, and brought back when they fail.
+    /// Has the log directories scrubbed, watched for hangs, and brought back when they fail.
     fn watch_disks(&self) -> std::io::Result<()> {
         let (replicas, disk) = (self.node.replicas(), self.dirs.metadata_dir.log_dir.disk());
         replicas.start_scrubbing(&self.node)?;
+        replicas.start_watchdog(&self.node, &self.dirs.metadata_dir.log_dir)?;
         replicas.start_keepers(&self.node, &self.parts.controller.loader, disk)
     }
 

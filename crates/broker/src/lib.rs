@@ -15,6 +15,8 @@ mod followers;
 pub mod format;
 mod halt;
 pub mod handlers;
+#[cfg(test)]
+mod hanging_disk;
 mod in_process;
 mod inside;
 mod log_levels;

@@ -176,6 +176,9 @@ fn has_leader(node: &Node) -> bool {
 }
 
 fn is_fenced(node: &Node) -> Option<String> {
+    if *node.withdrawn.borrow() {
+        return Some("fenced: a disk does not respond (log.dir.hang.timeout.ms)".to_owned());
+    }
     let image = node.metadata.image();
     let broker = image.cluster.broker(node.config.node_id);
     let is_serving = broker.is_some_and(|broker| !broker.fenced);

@@ -349,7 +349,7 @@ impl Beating {
             }
             let pause = match answer {
                 Ok(response) if response.should_shut_down => return,
-                Ok(response) if response.is_fenced || wish != Wish::Serve => HURRY,
+                Ok(response) if (response.is_fenced && !self.is_withdrawn()) || wish != Wish::Serve => HURRY,
                 Ok(_) => self.interval(),
                 Err(error) => {
                     if let Some(left_out) = REFUSALS.permit() {
@@ -401,6 +401,10 @@ impl Beating {
         image.cluster.broker(self.node.config.node_id).is_none()
     }
 
+    fn is_withdrawn(&self) -> bool {
+        *self.node.withdrawn.borrow()
+    }
+
     fn interval(&self) -> Duration {
         Duration::from_millis(self.node.config.sessions.heartbeat_interval_ms.unsigned_abs())
     }
@@ -421,7 +425,7 @@ impl Beating {
             broker_id: self.node.config.node_id.0,
             broker_epoch: self.epoch.0,
             current_metadata_offset: self.node.metadata.image().position.offset.0,
-            want_fence: wish == Wish::LeaveAtOnce,
+            want_fence: wish == Wish::LeaveAtOnce || self.is_withdrawn(),
             want_shut_down: wish != Wish::Serve,
             offline_log_dirs: self.node.replicas().failed_dirs(),
             cordoned_log_dirs: Some(self.node.replicas().cordoned_dirs()),

@@ -3,6 +3,8 @@
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use tokio::sync::watch;
+
 use crate::audit::Audit;
 use crate::cluster::Creations;
 use crate::config::NodeConfig;
@@ -56,6 +58,8 @@ pub struct Node {
     pub(crate) metrics: Arc<Metrics>,
     /// What a part calls when going on would do harm.
     pub(crate) halt: Arc<Halt>,
+    /// Whether the broker has withdrawn from its cluster because a disk hangs: it asks to be fenced and serves no clients.
+    pub(crate) withdrawn: watch::Sender<bool>,
     /// What only a broker has; there once its logs are open.
     pub(crate) broker: OnceLock<BrokerParts>,
 }

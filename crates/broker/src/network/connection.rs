@@ -23,6 +23,7 @@ use super::limits::{ByteShare, ConnectionPermit};
 use super::processor::Shared;
 use super::request_queue::{PermitWait, RequestQueue};
 use super::steps::Bell;
+use crate::config::ListenerUse;
 use crate::dispatch::{
     ApiTable, CloseReason, ConnectionInfo, Gate, Keeps, Order, Outcome, Pending, Place, Request, parse,
 };
@@ -571,6 +572,9 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.shared.leave(self.info.id);
+        if self.info.listener.used_by == ListenerUse::Broker && *self.shared.node.withdrawn.borrow() {
+            self.framed.reset_on_drop();
+        }
         if std::thread::panicking() {
             tracing::error!(peer = %self.info.peer, "a handler panicked; its connection is closed");
         }

@@ -55,6 +55,8 @@ pub(super) struct Parts {
     pub(super) budget: Arc<ByteBudget>,
     pub(super) queue: RequestQueue,
     pub(super) end_log: Arc<EndLog>,
+    /// Whether the broker has withdrawn; `None` for the controller's listeners, which go on.
+    pub(super) withdrawn: Option<watch::Receiver<bool>>,
 }
 
 /// What is configured for every connection.
@@ -200,7 +202,7 @@ async fn run(
     mut accepted: mpsc::Receiver<(Accepted, Counted)>,
     mut phase: watch::Receiver<Phase>,
 ) {
-    let end_log = parts.end_log;
+    let (end_log, mut withdrawn) = (parts.end_log, parts.withdrawn);
     let shared = Rc::new(Shared {
         node: parts.node,
         settings: parts.settings,
@@ -222,6 +224,10 @@ async fn run(
         }
         tokio::select! {
             given = accepted.recv(), if is_given_more => match given {
+                // A reset, as from a broker that is down.
+                Some((accepted, _)) if withdrawn.as_ref().is_some_and(|it| *it.borrow()) => {
+                    let _ = rustix::net::sockopt::set_socket_linger(&accepted.socket, Some(Duration::ZERO));
+                }
                 Some((accepted, counted)) => {
                     let (shared, end_log) = (shared.clone(), end_log.clone());
                     connections.spawn_local(async move {
@@ -236,6 +242,8 @@ async fn run(
                 }
             },
             Some(_) = connections.join_next(), if !connections.is_empty() => {}
+            // Its metadata may stand still with its disk. Clients that lose the connection ask another broker who leads.
+            Some(()) = next_withdrawal(&mut withdrawn) => connections.abort_all(),
             _ = give_back.tick() => mimalloc::collect(false),
             changed = phase.changed() => {
                 if changed.is_err() {
@@ -245,6 +253,17 @@ async fn run(
         }
     }
     connections.shutdown().await;
+}
+
+/// Returns when the broker withdraws; `None` where it never will.
+async fn next_withdrawal(withdrawn: &mut Option<watch::Receiver<bool>>) -> Option<()> {
+    let withdrawn = withdrawn.as_mut()?;
+    loop {
+        withdrawn.changed().await.ok()?;
+        if *withdrawn.borrow_and_update() {
+            return Some(());
+        }
+    }
 }
 
 async fn serve(accepted: Accepted, shared: Rc<Shared>, end_log: Arc<EndLog>) {

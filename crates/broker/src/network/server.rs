@@ -245,6 +245,7 @@ impl NetworkServer {
             budget: Arc::new(ByteBudget::new(config.queued_max_request_bytes)),
             queue,
             end_log: end_log.clone(),
+            withdrawn: matches!(serves, Serves::Clients).then(|| node.withdrawn.subscribe()),
         };
         let processors = Processors::start(parts, phase_receiver, network_threads)?;
         let limits = Arc::new(ConnectionLimits::new(match serves {

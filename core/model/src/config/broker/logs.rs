@@ -42,6 +42,8 @@ broker_keys! {
     "log.compressed.batch.check" String "records", ONE_OF(&["records", "header"]), ClusterWide,
         "How much of a compressed batch is checked before it is stored as it came: records decompresses it and looks at every record, as is always done with uncompressed ones; header trusts the producer for what the checksum covers, and costs no decompression. What needs the records, a compacted topic or another codec, reads them all the same. Gracchus's own.";
     "log.dir" List "/tmp/kafka-logs", ANY, ReadOnly, "The data directory, when log.dirs is unset.";
+    "log.dir.hang.timeout.ms" Long "10000", at_least(0), ReadOnly,
+        "A log directory counts as hung when a small test write is not synced within this time, or a sync of records takes twice as long. The broker then takes it offline; for the metadata directory or the last one, it gives up its leaderships and leaves the ISRs until the disk responds. Applies only while the broker shares an ISR with another. 0 turns the check off. Gracchus's own.";
     "log.dir.rebuild.delay.ms" Long "-1", at_least(-1), ClusterWide,
         "Once a log directory has been out of use for this long, its replicas are copied from their leaders into the other directories; with -1 they wait for it. Gracchus's own.";
     "log.dir.retry.backoff.ms" Long "5000", at_least(1), ReadOnly,

@@ -6,8 +6,10 @@
 mod doubts;
 mod keeper;
 mod mounts;
+mod probe;
 mod returning;
 mod slots;
+mod watchdog;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -1,0 +1,228 @@
+//! Acts on a disk that hangs without an error, so that other replicas stop waiting for this broker.
+//!
+//! A hung directory is failed if the broker can do without it. Otherwise the broker withdraws: it asks to be fenced and
+//! closes its clients' connections until the disk responds. A broker that shares no ISR holds up nobody, and is not watched.
+//!
+//! This thread never touches a disk or the lock of a partition. It counts time in its own ticks, so that a pause of the whole
+//! process is not taken for a hang.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use storage::LogDir;
+
+use super::probe::Probe;
+use crate::dispatch::Node;
+use crate::replicas::Replicas;
+use crate::replicas::dir::HostedDir;
+use crate::replicas::threads::{join_all, spawn};
+
+/// The ticks in `log.dir.hang.timeout.ms`.
+const TIMEOUT_TICKS: u32 = 20;
+/// The ticks from one probe to the next.
+const PROBE_TICKS: u32 = 4;
+
+impl Replicas {
+    /// Starts the watchdog, unless it is turned off.
+    pub(crate) fn start_watchdog(&self, node: &Arc<Node>, metadata_dir: &Arc<LogDir>) -> std::io::Result<()> {
+        if node.config.disks.hang_timeout.is_zero() {
+            return Ok(());
+        }
+        let watchdog = Watchdog {
+            node: node.clone(),
+            dirs: vec![Watched::new(metadata_dir.clone())],
+        };
+        let thread = spawn(&node.halt, "disk-watchdog", move || watchdog.run())?;
+        self.keepers.threads.lock().push(thread);
+        Ok(())
+    }
+}
+
+/// One directory.
+struct Watched {
+    log_dir: Arc<LogDir>,
+    /// `None` for a directory that holds only the metadata log.
+    hosted: Option<Arc<HostedDir>>,
+    probe: Probe,
+    probe_ticks: u32,
+    /// When the syncer's current round began.
+    round: Option<Instant>,
+    round_ticks: u32,
+    /// The thread that fails the directory, which may have to wait for a partition's lock.
+    failing: Option<JoinHandle<()>>,
+}
+
+impl Watched {
+    fn new(log_dir: Arc<LogDir>) -> Watched {
+        Watched {
+            log_dir,
+            hosted: None,
+            probe: Probe::default(),
+            probe_ticks: 0,
+            round: None,
+            round_ticks: 0,
+            failing: None,
+        }
+    }
+
+    fn tick(&mut self) {
+        self.probe_ticks = match self.probe.is_pending() {
+            true => self.probe_ticks.saturating_add(1),
+            false => 0,
+        };
+        let round = self.hosted.as_ref().and_then(|dir| dir.queue.lock().busy_since);
+        self.round_ticks = match round.is_some() && round == self.round {
+            true => self.round_ticks.saturating_add(1),
+            false => 0,
+        };
+        self.round = round;
+    }
+
+    /// For how many ticks it has not responded. A round of the syncer may be large, and gets twice the time; it shows what the
+    /// probe misses, such as a partition that is linked to another disk.
+    fn stalled_ticks(&self) -> u32 {
+        self.probe_ticks.max(self.round_ticks / 2)
+    }
+
+    fn is_failed(&self) -> bool {
+        self.hosted.as_ref().is_some_and(|dir| dir.is_failed())
+    }
+
+    /// Whether it has failed and no thread is left in it, so that its file can be closed.
+    fn is_done(&self) -> bool {
+        self.is_failed()
+            && !self.probe.is_pending()
+            && (self.failing.as_ref()).is_none_or(|it| it.is_finished() && self.round.is_none())
+    }
+
+    fn fail(&mut self, timeout: Duration) {
+        let Some(dir) = self.hosted.clone().filter(|_| self.failing.is_none()) else {
+            return;
+        };
+        let why = format!(
+            "its disk has not completed a sync for {} ms (log.dir.hang.timeout.ms)",
+            timeout.as_millis()
+        );
+        let halt = dir.halt().clone();
+        self.failing = spawn(&halt, "disk-failure", move || dir.fail(&why)).ok();
+    }
+}
+
+impl Drop for Watched {
+    fn drop(&mut self) {
+        join_all(self.failing.take());
+    }
+}
+
+struct Watchdog {
+    node: Arc<Node>,
+    /// The first is the directory of the metadata log.
+    dirs: Vec<Watched>,
+}
+
+impl Watchdog {
+    fn run(mut self) {
+        while self.probe_once().is_some() {}
+    }
+
+    /// Starts a probe of each directory, and watches them until the next is due. `None` when the broker stops.
+    fn probe_once(&mut self) -> Option<()> {
+        let replicas = self.node.replicas().clone();
+        let tick = (self.node.config.disks.hang_timeout / TIMEOUT_TICKS).max(Duration::from_millis(1));
+        self.follow_dirs(&replicas);
+        // A hang is followed to its end: the broker shares no ISR once it has withdrawn.
+        let is_stalled = self.dirs.iter().any(|dir| dir.stalled_ticks() > 0);
+        if !is_stalled && !self.shares_an_isr() {
+            self.set_withdrawn(None);
+            return replicas.keepers.stop.pause(tick * PROBE_TICKS);
+        }
+        for dir in &mut self.dirs {
+            if !dir.is_failed() && !dir.probe.is_pending() {
+                dir.probe_ticks = 0;
+                dir.probe.start(&dir.log_dir);
+            }
+        }
+        for _ in 0..PROBE_TICKS {
+            replicas.keepers.stop.pause(tick)?;
+            self.dirs.iter_mut().for_each(Watched::tick);
+            self.act();
+        }
+        Some(())
+    }
+
+    /// Takes in the directories that work, and lets go of those that have failed.
+    fn follow_dirs(&mut self, replicas: &Replicas) {
+        let metadata_dir = &self.node.config.metadata_log_dir;
+        self.dirs
+            .retain(|dir| !dir.is_done() || dir.log_dir.path() == metadata_dir);
+        for hosted in replicas.dirs.working() {
+            let is_it = |dir: &&mut Watched| Arc::ptr_eq(&dir.log_dir, hosted.log_dir());
+            if let Some(known) = self.dirs.iter_mut().find(is_it) {
+                known.hosted.get_or_insert_with(|| hosted.clone());
+            } else {
+                let mut new = Watched::new(hosted.log_dir().clone());
+                new.hosted = Some(hosted.clone());
+                self.dirs.push(new);
+            }
+        }
+    }
+
+    fn shares_an_isr(&self) -> bool {
+        let (image, id) = (self.node.metadata.image(), self.node.config.node_id);
+        let mut partitions = image.topics.partitions();
+        image.cluster.brokers().nth(1).is_some()
+            && partitions.any(|(_, _, it)| it.isr.len() > 1 && it.isr.contains(&id))
+    }
+
+    fn act(&mut self) {
+        let config = &self.node.config;
+        let responds = |dir: &Watched| !dir.is_failed() && dir.stalled_ticks() < TIMEOUT_TICKS / 2;
+        // Failing the last directory would halt the node.
+        let has_spare = self.dirs.first().is_some_and(responds)
+            && self.dirs.iter().any(|dir| dir.hosted.is_some() && responds(dir));
+        let image = self.node.metadata.image();
+        let registered = image.cluster.broker(config.node_id).map(|it| &it.log_dirs);
+        let is_known_as_failed = |dir: &Watched| {
+            let both = registered.zip(dir.hosted.as_ref());
+            both.is_some_and(|(online, dir)| !online.is_empty() && !online.contains(&dir.id()))
+        };
+        let mut cause = None;
+        for dir in &mut self.dirs {
+            if dir.stalled_ticks() < TIMEOUT_TICKS || is_known_as_failed(dir) {
+                continue;
+            }
+            if has_spare {
+                dir.fail(config.disks.hang_timeout);
+            }
+            // The failure has had no effect in time: the thread that applies metadata may hang on the same disk.
+            if !has_spare || dir.stalled_ticks() >= 2 * TIMEOUT_TICKS {
+                cause = Some(dir.log_dir.clone());
+            }
+        }
+        self.set_withdrawn(cause.as_deref());
+    }
+
+    fn set_withdrawn(&self, cause: Option<&LogDir>) {
+        if *self.node.withdrawn.borrow() == cause.is_some() {
+            return;
+        }
+        self.node.withdrawn.send_replace(cause.is_some());
+        // The next heartbeat leaves at once.
+        if let Some(dir) = self.node.replicas().dirs.first() {
+            dir.tell_news();
+        }
+        match cause {
+            Some(dir) => tracing::error!(
+                "the disk of {} has not completed a sync for {} ms (log.dir.hang.timeout.ms): this broker asks to be \
+                 fenced and serves no clients until it responds; check the disk",
+                dir.path().display(),
+                self.node.config.disks.hang_timeout.as_millis()
+            ),
+            None => tracing::warn!("no disk in use hangs any more: this broker serves again"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
