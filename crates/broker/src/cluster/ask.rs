@@ -139,6 +139,7 @@ pub(super) fn on_controller(
         proof,
         software: OnceLock::new(),
         muted_until_ms: AtomicI64::default(),
+        lacks_idempotence: false.into(),
         at_end: OnceLock::new(),
     })
 }

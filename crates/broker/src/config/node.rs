@@ -171,6 +171,8 @@ pub struct NetworkConfig {
     pub(crate) first_request_timeout_ms: i64,
     /// A client that does not read is disconnected after this; 0 for never.
     pub(crate) write_timeout_ms: i64,
+    /// A connection that produces without idempotence is not read while its oldest request is this old.
+    pub(crate) pipelining_window_ms: u64,
 }
 
 /// Answers to fetches.
@@ -592,6 +594,7 @@ fn network(reader: &Reader<'_>) -> NetworkConfig {
         connections_max_idle_ms: reader.number("connections.max.idle.ms"),
         first_request_timeout_ms: reader.number("connections.first.request.timeout.ms"),
         write_timeout_ms: reader.number("connections.write.timeout.ms"),
+        pipelining_window_ms: reader.number("produce.pipelining.window.ms"),
         of_listeners: ListenerConfig::read_all(reader),
         http_listener: http_listener(reader),
         versions: match reader.flag("unstable.api.versions.enable") {

@@ -1,7 +1,7 @@
 //! What a handler knows about the request beside its body.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -96,6 +96,8 @@ pub struct ConnectionInfo {
     pub software: OnceLock<ClientSoftware>,
     /// Until when nothing is read from it, by the steady clock: its client used more than its quota.
     pub muted_until_ms: AtomicI64,
+    /// Whether it has produced a batch without a producer id, which a retry would duplicate.
+    pub(crate) lacks_idempotence: AtomicBool,
     /// What ends with it: share sessions.
     pub(crate) at_end: OnceLock<AtEnd>,
 }
@@ -145,6 +147,7 @@ impl ConnectionInfo {
             proof: Proof::None,
             software: OnceLock::new(),
             muted_until_ms: AtomicI64::default(),
+            lacks_idempotence: AtomicBool::new(false),
             at_end: OnceLock::new(),
         }
     }
@@ -163,6 +166,11 @@ impl ConnectionInfo {
     /// is no socket.
     pub(crate) fn is_passed_on(&self) -> bool {
         self.peer.port() == 0 || self.listener.address.port() == 0
+    }
+
+    /// Limits the pipelining of this connection from now on (ADR 0016).
+    pub(crate) fn note_batch_without_idempotence(&self) {
+        self.lacks_idempotence.store(true, Ordering::Relaxed);
     }
 
     /// Reads nothing from the client for so long.

@@ -9,6 +9,7 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
@@ -252,7 +253,7 @@ impl Connection {
     fn start_received(&mut self, now: Instant, turns: &mut usize) -> Result<Step, End> {
         loop {
             self.follow_gate();
-            if !self.may_start() {
+            if !self.may_start(now) {
                 return Ok(Step::Blocked);
             }
             if *turns == 0 {
@@ -282,7 +283,7 @@ impl Connection {
                 }
             };
             let order = request.order();
-            if order == Order::Alone && !self.awaited.is_empty() {
+            if !self.awaited.is_empty() && (order == Order::Alone || self.would_miss_a_write(&request)) {
                 self.held_back = Some((request, bytes));
                 return Ok(Step::Blocked);
             }
@@ -309,7 +310,13 @@ impl Connection {
         self.framed.received_mut().set_frame_max(frame_max);
     }
 
-    fn may_start(&self) -> bool {
+    /// Whether a request is a read behind a write that is not committed yet, which its client expects to see.
+    fn would_miss_a_write(&self, request: &Request) -> bool {
+        let writes = |earlier: &Awaited| earlier.timed.is_some_and(|timed| timed.writes);
+        !request.writes() && self.awaited.iter().any(writes)
+    }
+
+    fn may_start(&self, now: Instant) -> bool {
         let last = self.awaited.back();
         self.closing.is_none()
             && !self.shared.draining()
@@ -317,7 +324,28 @@ impl Connection {
             && last.is_none_or(|last| last.order == Order::Pipelined && !last.has_yet_to_act())
             && self.awaited.len() < AWAITED_MAX
             && (self.awaited_bytes < AWAITED_BYTES_MAX || self.awaited.is_empty())
-            && self.framed.sending().len() < OUT_BYTES_MAX
+            && !self.is_output_full()
+            && !self.is_window_closed(now)
+    }
+
+    fn lacks_idempotence(&self) -> bool {
+        self.info.lacks_idempotence.load(Ordering::Relaxed)
+    }
+
+    /// After a failover a producer without idempotence duplicates all that was appended and not acknowledged, so nothing
+    /// more is appended while acknowledgements stall. This needs no timer: only a response opens the window again.
+    fn is_window_closed(&self, now: Instant) -> bool {
+        let oldest = self.awaited.front().and_then(|oldest| oldest.timed);
+        oldest.is_some_and(|oldest| {
+            self.lacks_idempotence() && now >= oldest.since + self.shared.settings.pipelining_window
+        })
+    }
+
+    /// Whether responses have to leave before another request starts. With one request at a time, all of them do.
+    fn is_output_full(&self) -> bool {
+        let queued = self.framed.sending().len();
+        queued >= OUT_BYTES_MAX
+            || (self.shared.settings.pipelining_window.is_zero() && queued > 0 && self.lacks_idempotence())
     }
 
     fn start(&self, request: Request, now: Instant) -> Outcome {
@@ -497,7 +525,7 @@ impl Connection {
         if self.framed.sending().is_empty() {
             return Ok(Step::Blocked);
         }
-        let was_full = self.framed.sending().len() >= OUT_BYTES_MAX;
+        let was_full = self.is_output_full();
         let (cold_reads, queue) = (&mut self.cold_reads, &self.shared.queue);
         let sent = self.framed.poll_send(context, |range, context| {
             cold_reads.poll_resident(range, queue, context)
@@ -506,7 +534,7 @@ impl Connection {
             result?;
         }
         self.deadlines.sending(self.framed.sending(), now);
-        if was_full && self.framed.sending().len() < OUT_BYTES_MAX {
+        if was_full && !self.is_output_full() {
             Ok(Step::Progress)
         } else {
             Ok(Step::Blocked)
@@ -514,7 +542,7 @@ impl Connection {
     }
 
     fn receive(&mut self, context: &mut Context<'_>, now: Instant) -> Result<Step, End> {
-        if self.held_back.is_some() || !self.may_start() {
+        if self.held_back.is_some() || !self.may_start(now) {
             return self.see_if_left(context);
         }
         let received = self.framed.received();

@@ -25,4 +25,6 @@ pub use server::BindError;
 pub(crate) use server::{Bound, NetworkServer, Serves, bind, bind_http};
 
 #[cfg(test)]
+mod pipelining_tests;
+#[cfg(test)]
 mod tests;

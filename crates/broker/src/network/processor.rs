@@ -64,6 +64,8 @@ pub(super) struct Parts {
 pub(super) struct Settings {
     pub(super) frame_max: usize,
     pub(super) timeouts: Timeouts,
+    /// `produce.pipelining.window.ms`.
+    pub(super) pipelining_window: Duration,
 }
 
 /// What the connections of one processor share.
@@ -313,6 +315,7 @@ mod tests {
             proof: crate::dispatch::Proof::None,
             software: OnceLock::new(),
             muted_until_ms: AtomicI64::default(),
+            lacks_idempotence: false.into(),
             at_end: OnceLock::new(),
         };
         Accepted {

@@ -241,6 +241,7 @@ impl NetworkServer {
             settings: Settings {
                 frame_max: config.socket_request_max_bytes,
                 timeouts: Timeouts::new(config),
+                pipelining_window: Duration::from_millis(config.pipelining_window_ms),
             },
             budget: Arc::new(ByteBudget::new(config.queued_max_request_bytes)),
             queue,

@@ -55,6 +55,8 @@ broker_keys! {
     "num.io.threads" Int "8", at_least(1), ClusterWide, "Threads for requests that may wait for a disk.";
     "num.network.threads" Int "3", at_least(1), ClusterWide,
         "Threads that serve connections. Each owns its share of them. Listeners share these threads, except those that have a number of their own or are not advertised.";
+    "produce.pipelining.window.ms" Long "30", at_least(0), ReadOnly,
+        "A connection that produces without idempotence is not read while its oldest request has waited this long for its response. That limits the duplicates after a failover. With 0 such a connection has one request at a time, as in Apache Kafka. Gracchus's own.";
     "producer.purgatory.purge.interval.requests" Int "1000", ANY, ReadOnly, LATER;
     "queued.max.request.bytes" Long "-1", ANY, ReadOnly,
         "Bytes of requests being read or waiting, and of answers not sent yet, over all connections; past that, connections are not read. -1 means a quarter of the memory.";

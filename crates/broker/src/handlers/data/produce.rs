@@ -304,10 +304,7 @@ impl Append {
             Ok((partition, (records, header))) => {
                 let transaction = header.as_ref().and_then(transaction_of);
                 let sequence = header.as_ref().and_then(sequence_of);
-                if let Some((batch, (named, _))) = sequence.zip(topic.ok()) {
-                    let early = &self.guide.replicas.early_batches;
-                    early.hand_over((named, data.index), batch.producer_id, partition);
-                }
+                self.note_producer(topic, data.index, partition, sequence);
                 let config = partition.config();
                 if config.is_copy {
                     return answer::refused(data.index, IS_A_COPY);
@@ -355,6 +352,23 @@ impl Append {
                 }
             }
             Err(refusal) => answer::refused(data.index, refusal),
+        }
+    }
+
+    /// Limits the pipelining of a producer without idempotence; tells the partition what any other was refused earlier.
+    fn note_producer(
+        &self,
+        topic: Result<Found<'_>, ErrorCode>,
+        index: i32,
+        partition: &HostedPartition,
+        batch: Option<Sequence>,
+    ) {
+        match batch.zip(topic.ok()) {
+            Some((batch, (named, _))) => {
+                let early = &self.guide.replicas.early_batches;
+                early.hand_over((named, index), batch.producer_id, partition);
+            }
+            None => self.guide.connection.note_batch_without_idempotence(),
         }
     }
 
