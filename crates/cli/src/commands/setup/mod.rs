@@ -5,6 +5,7 @@
 //! same command. A node that is made asks nobody, so that a whole cluster can start at one time.
 
 mod joined;
+mod mounts;
 mod settings;
 
 use std::fs::{DirBuilder, File};
@@ -25,6 +26,7 @@ use super::storage::not_formatted;
 use crate::args::with_runtime;
 use crate::failure::Usage;
 use joined::{Joined, let_voters_change};
+use mounts::Machine;
 
 const FOLDER: &str = "./gracchus-node";
 
@@ -35,6 +37,9 @@ pub(crate) struct SetupArgs {
     /// cluster; one that `gracchus dev` left is taken over [default with --join: ./gracchus-node]
     #[arg(short, long, value_name = "FOLDER")]
     data_dir: Option<PathBuf>,
+    /// Format an empty folder even though its disk does not seem to be mounted
+    #[arg(long, requires = "setup")]
+    ignore_unmounted: bool,
     /// Become a broker of the cluster that this broker is of. Only the first start asks it
     #[arg(long, value_name = "HOST:PORT")]
     join: Option<String>,
@@ -85,9 +90,15 @@ impl SetupArgs {
             .into_iter()
             .find_map(|key| given.get(key));
         let first = named.and_then(|dirs| dirs.split(',').next());
-        let own = identity(first.map_or(folder.as_path(), |dir| Path::new(dir.trim())));
-        if own.is_none() {
+        let metadata_dir = first.map_or_else(|| folder.clone(), |dir| PathBuf::from(dir.trim()));
+        let (own, machine) = (identity(&metadata_dir), Machine::read());
+        if own.is_some() {
+            machine.remember(&metadata_dir);
+        } else {
             check_none_was_used(&given)?;
+            if !self.ignore_unmounted {
+                machine.check_mounted(&metadata_dir)?;
+            }
         }
         let joined = match (&self.join, &own) {
             (Some(server), None) => Some(with_runtime(Joined::ask(server, self))?),
@@ -108,6 +119,7 @@ impl SetupArgs {
         write(&file, &changes).with_context(|| format!("{} cannot be written", file.display()))?;
         if own_id.is_none() {
             self.format(&file, &config, joined)?;
+            machine.remember(&metadata_dir);
         }
         Ok(file)
     }
@@ -138,6 +150,14 @@ impl SetupArgs {
             config.node_id,
             file.display()
         );
+        if self.join.is_none() {
+            tracing::warn!(
+                "{} was empty: this is a NEW cluster without topics. If you expected existing data, stop this node, remove \
+                 what it has created and mount the disk. `gracchus server {}` starts it without ever formatting",
+                config.metadata_log_dir.display(),
+                file.display()
+            );
+        }
         Ok(())
     }
 
