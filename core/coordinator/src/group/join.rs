@@ -1,10 +1,12 @@
 //! JoinGroup: who gets in, and as whom.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::roster::{Member, Offer, held_bytes, overhead_bytes};
 use super::{Group, Phase};
 use crate::error::GroupError;
+use crate::record::subscribed_topics;
 use crate::request::{JoinGroup, JoinRefused, Joined, Newcomers, Rejoins};
 use crate::shard::{Completion, Context, Happening};
 use crate::time::Now;
@@ -35,7 +37,7 @@ impl JoinGroup {
 impl<T> Group<T> {
     /// Decides on a JoinGroup. The answer comes now, or when the rebalance is over.
     pub(crate) fn join(&mut self, context: &mut Context<'_, T>, request: JoinGroup, token: T) {
-        if !self.has_room_for(context, &request.member) {
+        if !self.has_room_for(context, &request) {
             self.dismiss(context, &request.member);
             context.refuse_join(Some(token), GroupError::GroupFull, "");
             self.complete_join_if_all_joined(context);
@@ -57,8 +59,12 @@ impl<T> Group<T> {
 
     /// A full group takes no new members. While it gathers, those who already wait are the group: whoever comes last
     /// finds no place, also if it was a member before.
-    fn has_room_for(&self, context: &Context<'_, T>, member: &str) -> bool {
+    fn has_room_for(&self, context: &Context<'_, T>, request: &JoinGroup) -> bool {
         let limit = context.config.max_members;
+        // A static member has no member id after a restart.
+        let instance = request.instance.as_ref().filter(|_| request.member.is_empty());
+        let former = instance.and_then(|instance| self.roster.by_instance(instance));
+        let member = former.unwrap_or(&request.member);
         match &self.phase {
             Phase::Empty => true,
             Phase::PreparingRebalance(_) => {
@@ -202,9 +208,10 @@ impl<T> Group<T> {
     }
 
     /// A static member came back without its id: it takes the place, and the assignment, of its former self, whose
-    /// parked requests are fenced (rule 143).
+    /// parked requests are fenced (rule 143). A consumer with other topics needs a new assignment (KAFKA-12759).
     fn replace_static(&mut self, context: &mut Context<'_, T>, request: JoinGroup, old: Arc<str>, token: T) {
         let new = Arc::clone(&request.new_member);
+        let old_topics = self.topics_of(&old);
         let Some(removed) = self.roster.remove(&old) else {
             return;
         };
@@ -222,8 +229,9 @@ impl<T> Group<T> {
         self.roster.renew(&new, request.offer());
         self.expect(&new, context.now);
         self.roster.park_join(&new, token);
+        let has_same_topics = self.topics_of(&new) == old_topics;
         match &self.phase {
-            Phase::Stable(_) if self.roster.elect_protocol() == self.protocol => {
+            Phase::Stable(_) if has_same_topics && self.roster.elect_protocol() == self.protocol => {
                 let record = self.record(|_, member| member.assignment.clone());
                 context.write(&self.id, vec![record], Completion::Replaced(Box::new(replaced)));
             }
@@ -231,6 +239,12 @@ impl<T> Group<T> {
             Phase::CompletingRebalance(_) | Phase::Stable(_) => self.prepare_rebalance(context),
             Phase::PreparingRebalance(_) | Phase::Empty => self.complete_join_if_all_joined(context),
         }
+    }
+
+    /// The topics that a member subscribes to; `None` where it is no consumer, or its subscription cannot be decoded.
+    fn topics_of(&self, id: &str) -> Option<BTreeSet<Arc<str>>> {
+        let protocol = self.protocol.as_ref().filter(|_| self.is_of_consumers())?;
+        subscribed_topics(std::iter::once(self.roster.get(id)?.metadata(protocol)))
     }
 
     fn rename(&mut self, mut member: Member<T>, old: &str, new: &Arc<str>, now: Now) {

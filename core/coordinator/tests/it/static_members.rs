@@ -336,3 +336,47 @@ fn who_comes_first_to_a_rebalance_that_nobody_joined_waits_for_the_others_their_
     stage.run("at 101000");
     assert_eq!(stage.output, ["a: joined 2 range leader=a1 [a1/one b1/two]"]);
 }
+
+/// KAFKA-12759. The metadata is a subscription of version 0: its topics, and user data.
+#[test]
+fn a_consumer_that_restarts_with_other_topics_causes_a_rebalance() {
+    let [a, a_with_data, b] = [
+        "\0\0\0\0\0\x01\0\x01a\0\0\0\0",
+        "\0\0\0\0\0\x01\0\x01a\0\0\0\x01x",
+        "\0\0\0\0\0\x01\0\x01b\0\0\0\0",
+    ];
+    check(&format!(
+        "
+a: join i=one offers=range:{a}
+    a: joined 1 range leader=a1 [a1/one={a}]
+    log: g 0 []
+a: sync a1 1 i=one a1=x
+    log: g 1 [a1/one=x]
+    a: synced \"x\" consumer range
+a: join i=one offers=range:{a_with_data}
+    log: g 1 [a2/one=x]
+    a: joined 1 range leader=a2 [a2/one={a_with_data}] skip
+a: join i=one offers=range:{b}
+    a: joined 2 range leader=a3 [a3/one={b}]
+"
+    ));
+}
+
+#[test]
+fn a_static_member_returns_to_a_full_group() {
+    check_with(
+        GroupConfig {
+            initial_rebalance_delay_ms: 0,
+            max_members: 1,
+            ..GroupConfig::default()
+        },
+        "
+given static a with its assignment
+b: join i=two
+    b: GroupFull
+a: join i=one
+    log: g 1 [a2/one=x]
+    a: joined 1 range leader=a2 [a2/one] skip
+",
+    );
+}
