@@ -103,7 +103,7 @@ pub type TransactionPartition = (Arc<str>, i32);
 pub struct Transaction {
     /// Who may write.
     pub producer: ProducerIdentity,
-    /// The epoch before this one, where its producer has brought this one about: it may ask again. Not in the log.
+    /// The epoch before this one, where its producer has brought this one about: it may ask again.
     last_epoch: ProducerEpoch,
     /// The producer id before this one.
     previous_id: ProducerId,

@@ -1,4 +1,4 @@
-//! The records of `__transaction_state`, as Apache Kafka 4.4.0 writes them.
+//! The records of `__transaction_state`, as Apache Kafka 4.4.0 writes them, with the last epoch of KAFKA-20357.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,6 +71,7 @@ fn encode_value(transaction: &Transaction, versions: ValueVersions) -> Result<By
         previous_producer_id: transaction.previous_id.0,
         next_producer_id: transaction.next_id.0,
         producer_epoch: transaction.producer.epoch.0,
+        last_producer_epoch: transaction.last_epoch.0,
         transaction_timeout_ms: transaction.timeout_ms,
         transaction_status: transaction.state as i8,
         transaction_partitions: (!is_unused).then(|| partitions.collect()),
@@ -101,7 +102,7 @@ fn transaction(value: TransactionLogValue) -> Option<Transaction> {
             id: ProducerId(value.producer_id),
             epoch: ProducerEpoch(value.producer_epoch),
         },
-        last_epoch: ProducerEpoch::NONE,
+        last_epoch: ProducerEpoch(value.last_producer_epoch),
         previous_id: ProducerId(value.previous_producer_id),
         next_id: ProducerId(value.next_producer_id),
         timeout_ms: value.transaction_timeout_ms,

@@ -269,6 +269,11 @@ impl Transaction {
             {
                 self.stands(request.fresh_id, now_ms)
             }
+            // An abort by the coordinator has bumped the epoch. Clients recover from being fenced, but treat an invalid
+            // state as fatal (KAFKA-20785).
+            (TransactionState::PrepareAbort | TransactionState::CompleteAbort, true) if asks_again => {
+                Err(TransactionError::Fenced)
+            }
             // With V2 there may be nothing to abort: the client cannot know whether its first record arrived.
             (
                 TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort,

@@ -260,7 +260,7 @@ fn each_end_begins_an_epoch_and_there_may_be_nothing_to_abort() {
     assert_eq!(desk.end((101, 0), false, V2), Ok((101, 1)));
     desk.mark();
     assert_eq!(desk.end((101, 0), false, V2), Ok((101, 1)), "asked for again");
-    assert_eq!(desk.end((101, 0), true, V2), Err(InvalidState));
+    assert_eq!(desk.end((101, 0), true, V2), Err(Fenced));
     assert_eq!(
         desk.end((101, 1), true, V2),
         Err(InvalidState),
@@ -339,9 +339,22 @@ fn a_transaction_that_takes_too_long_is_aborted_and_its_producer_shut_out() {
         desk.take(step);
         assert_eq!(desk.state(), state);
     }
+    assert_eq!(desk.end((101, 0), true, V2), Err(Fenced), "before the markers");
     desk.mark();
-    assert_eq!(desk.end((101, 0), true, V2), Err(InvalidState));
+    assert_eq!(desk.end((101, 0), true, V2), Err(Fenced));
     assert_eq!(desk.init(Some((101, 0))), Ok((101, 1)));
+}
+
+/// KAFKA-20357.
+#[test]
+fn a_retried_init_gets_the_same_epoch_from_the_next_coordinator() {
+    let mut desk = Desk::new();
+    let own = desk.init(None).unwrap();
+    assert_eq!(desk.init(Some(own)), Ok((101, 1)));
+    let mut desk = Desk::on(desk.log);
+    assert_eq!(desk.init(Some(own)), Ok((101, 1)));
+    assert_eq!(desk.init(None), Ok((101, 2)));
+    assert_eq!(Desk::on(desk.log).init(Some((101, 1))), Err(Fenced));
 }
 
 #[test]

@@ -23,6 +23,9 @@ pub struct TransactionLogValue {
     pub producer_epoch: i16,
     #[wire(versions = "1+", tag = 3, default = -1)]
     pub next_producer_epoch: i16,
+    /// From KAFKA-20357, which is newer than Apache Kafka 4.4.0: that version skips the tag.
+    #[wire(versions = "1+", tag = 4, default = -1)]
+    pub last_producer_epoch: i16,
     pub transaction_timeout_ms: i32,
     pub transaction_status: i8,
     #[wire(default = Some(Vec::new()))]

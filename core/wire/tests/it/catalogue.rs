@@ -131,6 +131,8 @@ const OURS: &[&str] = &[
     "doubtful",
     "trouble",
     "mirrored_after",
+    // Kafka's own, but newer than the schema.
+    "last_producer_epoch",
 ];
 /// The same beside a `salted_password`; in the metadata log they are Kafka's.
 const OURS_OF_AN_UPSERTION: &[&str] = &["stored_key", "server_key"];
