@@ -12,7 +12,7 @@ use crate::error::BrokerError;
 
 /// For so long, answers with earlier leader epochs are taken to be those of a broker that lags. After that the cluster
 /// itself may have gone back, as when it was restored from a copy.
-const LAG_MAX: Duration = Duration::from_secs(60);
+pub(crate) const LAG_MAX: Duration = Duration::from_secs(60);
 
 /// A broker.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Groups: list, delete, and the offsets they committed. [`super::group_description`] describes one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{ErrorCode, TopicPartition, Uuid};
@@ -21,7 +21,7 @@ use wire::messages::offset_fetch::{
 use super::{PartitionOutcomes, checked};
 use crate::client::{Client, WhenMissing};
 use crate::connection::Connection;
-use crate::consumer::{GroupMetadata, Offsets};
+use crate::consumer::{GroupMetadata, Offsets, TopicIds};
 use crate::error::{BrokerError, ClientError};
 
 /// A group as lists show it.
@@ -238,7 +238,8 @@ impl Client {
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
     ) -> Result<PartitionOutcomes, ClientError> {
         self.retry("setting offsets", || async {
-            self.commit_once(group, &Committer::outsider(), offsets).await
+            self.commit_once(group, &Committer::outsider(), offsets, &TopicIds::new())
+                .await
         })
         .await
     }
@@ -247,6 +248,18 @@ impl Client {
     /// `UNKNOWN_MEMBER_ID`, `ILLEGAL_GENERATION` and `STALE_MEMBER_EPOCH` say that the group does not know the member so.
     /// Where one partition is refused, the others may be committed.
     pub async fn commit_offsets(&self, member: &GroupMetadata, offsets: &Offsets) -> Result<(), ClientError> {
+        self.commit_offsets_with_ids(member, offsets, &TopicIds::new())
+            .await
+    }
+
+    /// The same for offsets that were read from the topics of these ids. An offset of a topic that was re-created since
+    /// is not committed, and is the error `UNKNOWN_TOPIC_ID`.
+    pub async fn commit_offsets_with_ids(
+        &self,
+        member: &GroupMetadata,
+        offsets: &Offsets,
+        ids: &TopicIds,
+    ) -> Result<(), ClientError> {
         if offsets.is_empty() {
             return Ok(());
         }
@@ -256,7 +269,9 @@ impl Client {
             instance_id: member.group_instance_id.clone(),
         };
         let what = format!("committing the offsets of group `{}`", member.group_id);
-        let outcomes = self.retry(&what, || self.commit_once(&member.group_id, &committer, offsets));
+        let outcomes = self.retry(&what, || {
+            self.commit_once(&member.group_id, &committer, offsets, ids)
+        });
         for (partition, outcome) in outcomes.await? {
             outcome.map_err(|error| ClientError::broker(format!("committing {partition}"), error))?;
         }
@@ -269,9 +284,11 @@ impl Client {
         group: &str,
         committer: &Committer,
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
+        read_from: &TopicIds,
     ) -> Result<PartitionOutcomes, ClientError> {
+        let (ids, outdated) = self.ids_for_commit(offsets, read_from).await?;
         let mut topics: BTreeMap<Arc<str>, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
-        for (partition, committed) in offsets {
+        for (partition, committed) in offsets.iter().filter(|(it, _)| !outdated.contains(*it)) {
             let entry = OffsetCommitRequestPartition {
                 partition_index: partition.partition,
                 committed_offset: committed.offset,
@@ -280,7 +297,6 @@ impl Client {
             };
             topics.entry(partition.topic.clone()).or_default().push(entry);
         }
-        let ids = self.topic_ids(topics.keys()).await?;
         let topic = |(name, partitions): (Arc<str>, _)| OffsetCommitRequestTopic {
             topic_id: ids.get(&name).copied().unwrap_or_default(),
             name: Str::from(&*name),
@@ -303,14 +319,38 @@ impl Client {
             .call_at(&request, version, self.config().request_timeout)
             .await;
         let outcome = answered.and_then(|response| read_commit(group, response, &ids));
-        let outcomes = outcome.inspect_err(|error| self.note_coordinator_error(group, error))?;
+        let mut outcomes = outcome.inspect_err(|error| self.note_coordinator_error(group, error))?;
         // Not tried again with the new id: these may be offsets of the topic that is gone.
         let codes: Vec<ErrorCode> = outcomes
             .values()
             .filter_map(|it| Some(it.as_ref().err()?.code))
             .collect();
         self.renew_topic_ids(&ids, codes).await;
+        outcomes.extend(
+            outdated
+                .into_iter()
+                .map(|it| (it, Err(ErrorCode::UnknownTopicId.into()))),
+        );
         Ok(outcomes)
+    }
+
+    /// The topic ids to commit offsets under, and the partitions whose offsets were read from an earlier topic.
+    pub(crate) async fn ids_for_commit(
+        &self,
+        offsets: &Offsets,
+        read_from: &TopicIds,
+    ) -> Result<(BTreeMap<Arc<str>, Uuid>, BTreeSet<TopicPartition>), ClientError> {
+        let names: BTreeSet<&Arc<str>> = offsets.keys().map(|it| &it.topic).collect();
+        let mut ids = self.topic_ids(names.iter().copied()).await?;
+        let mut outdated = outdated_among(offsets, read_from, &mut ids);
+        if !outdated.is_empty() {
+            // It may be the cached metadata that is out of date.
+            let names = Vec::from_iter(names);
+            self.refresh_topics(&names, WhenMissing::Fail).await?;
+            ids = self.topic_ids(names.iter().copied()).await?;
+            outdated = outdated_among(offsets, read_from, &mut ids);
+        }
+        Ok((ids, outdated))
     }
 
     /// Asks for topics anew where an answer says that one of their ids is gone: it may have been made again.
@@ -373,6 +413,28 @@ impl Client {
         };
         Ok(names.iter().map(id).collect())
     }
+}
+
+/// The partitions that were read from another topic than `ids` has. A topic that `ids` lacks gets the id it was read
+/// from: a commit by name could reach a successor that is just being created.
+fn outdated_among(
+    offsets: &Offsets,
+    read_from: &TopicIds,
+    ids: &mut BTreeMap<Arc<str>, Uuid>,
+) -> BTreeSet<TopicPartition> {
+    let mut outdated = BTreeSet::new();
+    for partition in offsets.keys() {
+        let Some(read) = read_from.get(partition).filter(|id| !id.is_zero()) else {
+            continue;
+        };
+        let id = ids.entry(partition.topic.clone()).or_default();
+        if id.is_zero() {
+            *id = *read;
+        } else if id != read {
+            outdated.insert(partition.clone());
+        }
+    }
+    outdated
 }
 
 /// The indexes of partitions, by topic.

@@ -1,6 +1,7 @@
 //! Where to begin in partitions that have no offset yet: where the group was, or else at an end or a time.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use model::TopicPartition;
@@ -11,6 +12,7 @@ use crate::config::{ConsumerConfig, OffsetReset};
 use crate::consumer::commits::{Identity, PendingCommit};
 use crate::consumer::positions::{Place, Position};
 use crate::error::{ClientError, without_leader};
+use crate::metadata::Metadata;
 
 /// What was found, and what was not.
 #[derive(Debug, Default)]
@@ -21,6 +23,8 @@ pub(crate) struct Beginnings {
     pub(crate) failure: Option<ClientError>,
     /// Partitions that have no answer for now, and why.
     pub(crate) unreadable: BTreeMap<TopicPartition, ClientError>,
+    /// As of the lookup: it has the ids of the topics.
+    pub(crate) metadata: Arc<Metadata>,
 }
 
 /// Looks up the places of these positions. The group is asked once the consumer's `last_commit` has ended.
@@ -92,6 +96,7 @@ pub(crate) async fn find(
             found.places.insert(partition, (position.serial, place));
         }
     }
+    found.metadata = client.metadata();
     Ok(found)
 }
 

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{ErrorCode, TopicPartition};
+use model::{ErrorCode, TopicPartition, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
@@ -18,6 +18,9 @@ use crate::member::link::Standing;
 
 /// Of each partition the next offset to read.
 pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
+
+/// Of each partition the id of the topic that its offset was read from. Zero, or no entry, where that is not known.
+pub type TopicIds = BTreeMap<TopicPartition, Uuid>;
 
 /// Who a member of a group is at present: offsets count under it only while the group agrees (KIP-447).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,10 +110,10 @@ impl Identity {
         true
     }
 
-    async fn commit(mut self, client: &Client, offsets: &Offsets) -> Result<(), ClientError> {
+    async fn commit(mut self, client: &Client, offsets: &Offsets, ids: &TopicIds) -> Result<(), ClientError> {
         let deadline = Instant::now() + client.config().default_api_timeout;
         loop {
-            match client.commit_offsets(&self.group, offsets).await {
+            match client.commit_offsets_with_ids(&self.group, offsets, ids).await {
                 Err(error) if self.renew(&error, deadline).await => {}
                 committed => return committed,
             }
@@ -176,6 +179,7 @@ impl IntoFuture for PendingCommit {
 struct Commit {
     identity: Identity,
     offsets: Offsets,
+    ids: TopicIds,
     outcome: watch::Sender<Outcome>,
 }
 
@@ -202,7 +206,12 @@ impl Commits {
     }
 
     /// Commits after what is under way. Those that wait in one name become one, so that they are never many.
-    pub(super) fn begin(&mut self, identity: Identity, mut offsets: Offsets) -> PendingCommit {
+    pub(super) fn begin(
+        &mut self,
+        identity: Identity,
+        mut offsets: Offsets,
+        mut ids: TopicIds,
+    ) -> PendingCommit {
         self.begun = Instant::now();
         let mut queue = self.queue.lock();
         let is_idle = queue.is_none();
@@ -210,12 +219,14 @@ impl Commits {
         match waiting.back_mut() {
             Some(it) if it.identity.group == identity.group && it.identity.life == identity.life => {
                 it.offsets.append(&mut offsets);
+                it.ids.append(&mut ids);
             }
             _ => {
                 let (outcome, pending) = watch::channel(None);
                 waiting.push_back(Commit {
                     identity,
                     offsets,
+                    ids,
                     outcome,
                 });
                 self.last = PendingCommit(pending);
@@ -250,11 +261,12 @@ async fn work_off(client: Client, queue: Queue) {
     while let Some(Commit {
         identity,
         offsets,
+        ids,
         outcome,
     }) = next()
     {
         let (began, group) = (Instant::now(), identity.group.group_id.clone());
-        let committed = identity.commit(&client, &offsets).await;
+        let committed = identity.commit(&client, &offsets, &ids).await;
         let labels = [("client_id", client.config().client_id.clone())];
         match &committed {
             Ok(()) if offsets.is_empty() => {}

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::TopicPartition;
+use model::{TopicPartition, Uuid};
 use regex::Regex;
 use tokio::time::{Instant, timeout_at};
 
@@ -35,7 +35,7 @@ mod subscribed;
 
 pub use assignor::{Assignment, Assignor, Layout, Member, PartitionAssignor};
 pub use batch::{BorrowedRecord, BorrowedRecords, ConsumerBatch};
-pub use commits::{GroupMetadata, Offsets, PendingCommit};
+pub use commits::{GroupMetadata, Offsets, PendingCommit, TopicIds};
 pub use metrics::ConsumerMetrics;
 pub use receiving::RecordStream;
 pub use record::ConsumerRecord;
@@ -130,13 +130,28 @@ impl Consumer {
         }
     }
 
+    /// The leader epoch of the record before [`Consumer::position`], where it is known: commit it with that offset.
+    pub fn position_epoch(&self, partition: &TopicPartition) -> Option<i32> {
+        match self.positions.get(partition)?.place {
+            Place::At { leader_epoch, .. } if leader_epoch >= 0 => Some(leader_epoch),
+            _ => None,
+        }
+    }
+
     /// Reads on from another offset.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) -> Result<(), ClientError> {
-        let place = Place::At {
-            offset,
-            leader_epoch: -1,
-        };
-        self.move_to(partition, place)
+        self.seek_with_epoch(partition, offset, -1)
+    }
+
+    /// The same with the leader epoch of the record before that offset, or -1. With an epoch the consumer detects a
+    /// truncated log, and does not let a deposed leader reset its position (KIP-320).
+    pub fn seek_with_epoch(
+        &mut self,
+        partition: &TopicPartition,
+        offset: i64,
+        leader_epoch: i32,
+    ) -> Result<(), ClientError> {
+        self.move_to(partition, Place::At { offset, leader_epoch })
     }
 
     /// Reads on from the first record, from the end, or from some time ago.
@@ -151,6 +166,8 @@ impl Consumer {
             )));
         }
         self.positions.move_to(partition, place);
+        self.positions
+            .change(partition, |it| it.delivered_from = Uuid::default());
         Ok(())
     }
 
@@ -291,7 +308,9 @@ impl Consumer {
             ..Beginnings::default()
         });
         for (partition, (serial, place)) in found.places {
-            self.positions.found(&partition, serial, place);
+            let topic_id = found.metadata.topic(&partition.topic).map(|it| it.id);
+            self.positions
+                .found(&partition, serial, place, topic_id.unwrap_or_default());
         }
         for (partition, error) in &found.unreadable {
             self.fetcher.unreadable(partition, error);

@@ -6,6 +6,7 @@ use model::{TopicPartition, Uuid};
 use tokio::time::Instant;
 
 use crate::config::OffsetReset;
+use crate::metadata::LAG_MAX;
 
 /// Where the next record of a partition comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +35,9 @@ pub(crate) struct Position {
     pub(crate) end: Option<i64>,
     pub(crate) ahead: Ahead,
     pub(crate) route: Route,
+    /// The topic of the last record given out since the last seek, or zero. It outlasts the reset that follows the
+    /// re-creation of the topic, since the application may still commit that record's offset.
+    pub(crate) delivered_from: Uuid,
 }
 
 /// How far fetching is ahead of a position.
@@ -57,6 +61,25 @@ pub(crate) struct Route {
     /// The replica that the leader named, and until when that holds.
     pub(crate) nearby: Option<(i32, Instant)>,
     pub(crate) not_before: Option<Instant>,
+    /// Since when the leader's epoch has been older than the position's.
+    pub(crate) stale_since: Option<Instant>,
+    /// The topic for which the group's offset was looked up; zero for a position that came otherwise.
+    pub(crate) found_in: Uuid,
+}
+
+impl Route {
+    /// Whether the leader is presumed deposed (KIP-320). Not forever: the position may come from another cluster.
+    pub(crate) fn doubts_leader(&self) -> bool {
+        self.stale_since.is_some_and(|since| since.elapsed() < LAG_MAX)
+    }
+
+    /// The id of the topic that the position is in; zero when unknown.
+    pub(crate) fn known_topic_id(&self) -> Uuid {
+        match self.topic_id.is_zero() {
+            true => self.found_in,
+            false => self.topic_id,
+        }
+    }
 }
 
 impl Position {
@@ -71,6 +94,16 @@ impl Position {
     /// Moves on behind a record of this epoch.
     pub(crate) fn advance(&mut self, offset: i64, leader_epoch: i32) {
         self.place = Place::At { offset, leader_epoch };
+        self.delivered_from = self.route.topic_id;
+    }
+
+    /// The id of the topic that an offset to be committed belongs to; zero when unknown.
+    pub(crate) fn topic_id_of(&self, offset: i64) -> Uuid {
+        let is_position = matches!(self.place, Place::At { offset: at, .. } if at == offset);
+        match is_position || self.delivered_from.is_zero() {
+            true => self.route.known_topic_id(),
+            false => self.delivered_from,
+        }
     }
 
     /// How far it is from the end.
@@ -112,6 +145,7 @@ impl Positions {
             end: before.and_then(|it| it.end),
             ahead: Ahead::default(),
             route: Route::default(),
+            delivered_from: before.map(|it| it.delivered_from).unwrap_or_default(),
         };
         self.partitions.insert(partition.clone(), position);
     }
@@ -139,12 +173,13 @@ impl Positions {
     }
 
     /// Takes the place that was looked up for a partition, unless it was put somewhere else meanwhile.
-    pub(crate) fn found(&mut self, partition: &TopicPartition, serial: u64, place: Place) {
-        if self
-            .get(partition)
-            .is_some_and(|position| position.serial == serial)
-        {
-            self.move_to(partition, place);
+    pub(crate) fn found(&mut self, partition: &TopicPartition, serial: u64, place: Place, topic_id: Uuid) {
+        let Some(before) = self.get(partition).filter(|it| it.serial == serial) else {
+            return;
+        };
+        self.move_to(partition, place);
+        if before.place == Place::Committed {
+            self.change(partition, |it| it.route.found_in = topic_id);
         }
     }
 

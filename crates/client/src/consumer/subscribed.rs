@@ -12,7 +12,7 @@ use super::assignor::{Assignor, Assignors, PartitionAssignor};
 use super::commits::{Commits, Identity};
 use super::group::{GroupEvent, Membership, Partitions, Subscription};
 use super::positions::Positions;
-use super::{Consumer, ConsumerRecord, GroupMetadata, Interest, Offsets, PendingCommit};
+use super::{Consumer, ConsumerRecord, GroupMetadata, Interest, Offsets, PendingCommit, TopicIds};
 use crate::admin::CommittedOffset;
 use crate::aside::Aside;
 use crate::client::Client;
@@ -65,6 +65,8 @@ struct Share {
     parting: Option<PendingCommit>,
     /// It has to join the group, again or for the first time.
     has_to_join: bool,
+    /// It has once joined again over topics that it had not subscribed to.
+    has_rejected: bool,
     /// When the rebalance began that is under way.
     began: Option<Instant>,
     /// It is a member, and has nothing to read.
@@ -247,7 +249,22 @@ impl Consumer {
     /// The same with these offsets.
     pub fn commit_offsets_in_background(&mut self, offsets: Offsets) -> Result<PendingCommit, ClientError> {
         let identity = self.identity().ok_or_else(without_group)?;
-        Ok(self.group.commits.begin(identity, offsets))
+        let ids = self.topic_ids(&offsets);
+        Ok(self.group.commits.begin(identity, offsets, ids))
+    }
+
+    /// The ids of the topics that this consumer has read these offsets from. Its own commits use them, and fail with
+    /// `UNKNOWN_TOPIC_ID` for a topic that was re-created since. For a transaction, pass them to
+    /// [`Producer::send_offsets_with_ids`](crate::Producer::send_offsets_with_ids).
+    pub fn topic_ids(&self, offsets: &Offsets) -> TopicIds {
+        let ids = offsets.iter().map(|(partition, committed)| {
+            let id = self
+                .positions
+                .get(partition)
+                .map(|it| it.topic_id_of(committed.offset));
+            (partition.clone(), id.unwrap_or_default())
+        });
+        ids.collect()
     }
 
     /// What the group has committed of these partitions, whoever has them, once this consumer's own commits and any open
@@ -443,6 +460,11 @@ impl Consumer {
         let mut wanted = share.target.clone();
         wanted.retain(|partition, _| self.interest.covers(&partition.topic));
         if is_classic {
+            // A static member may get the assignment of its earlier subscription (KAFKA-12759). Only once, since a
+            // custom assignor may give it such topics every time.
+            if wanted.len() < share.target.len() && !share.has_rejected {
+                (share.has_to_join, share.has_rejected) = (true, true);
+            }
             // What a join does not name as its own may go to anybody.
             share.target.clone_from(&wanted);
         }

@@ -3,11 +3,12 @@
 //! They have connections of their own, so that they wait neither behind records nor behind a group that rebalances.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use model::acl::{Operation, Resource};
-use model::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition};
+use model::{ErrorCode, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 use parking_lot::Mutex;
 use wire::Request;
 use wire::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
@@ -16,11 +17,12 @@ use wire::messages::end_txn::EndTxnRequest;
 use wire::messages::init_producer_id::InitProducerIdRequest;
 use wire::messages::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+    TxnOffsetCommitResponse,
 };
 
 use crate::backoff::Backoff;
 use crate::client::{Client, Coordinated, Use};
-use crate::consumer::{GroupMetadata, Offsets};
+use crate::consumer::{GroupMetadata, Offsets, TopicIds};
 use crate::error::{BrokerError, ClientError};
 use crate::patience::Patience;
 use crate::producer::accumulator::{Protocol, Standing};
@@ -28,6 +30,8 @@ use crate::producer::batch::Identity;
 
 /// The last version of AddPartitionsToTxn for clients; later ones are between brokers.
 const ADD_PARTITIONS_MAX: i16 = 3;
+/// The version of TxnOffsetCommit that names topics by id.
+const OFFSETS_BY_ID: i16 = 6;
 /// The last version of InitProducerId before two-phase commits.
 const INIT_MAX: i16 = 5;
 
@@ -177,9 +181,25 @@ impl Coordinator {
         standing: Standing,
         member: &GroupMetadata,
         offsets: &Offsets,
+        read_from: &TopicIds,
     ) -> Result<(), ClientError> {
         let group = member.group_id.as_str();
         let what = format!("sending the offsets of group `{group}` to the transaction");
+        let mut ids = BTreeMap::new();
+        if !read_from.is_empty() {
+            let found = self.retry(&what, || self.client.ids_for_commit(offsets, read_from));
+            let (current, outdated) = found.await?;
+            if let Some(partition) = outdated.first() {
+                let what = format!("sending the offset of {partition} to the transaction");
+                return Err(ClientError::broker(what, ErrorCode::UnknownTopicId.into()));
+            }
+            ids = current;
+        }
+        let has_ids = !ids.is_empty() && !ids.values().any(|id| id.is_zero());
+        let version_max = match standing.protocol {
+            Protocol::V2 if has_ids => OFFSETS_BY_ID,
+            protocol => protocol.version_max(),
+        };
         let topics = by_topic(offsets.iter().map(|(partition, committed)| {
             let entry = TxnOffsetCommitRequestPartition {
                 partition_index: partition.partition,
@@ -190,9 +210,9 @@ impl Coordinator {
             (partition, entry)
         }));
         let topics = topics.map(|(name, partitions)| TxnOffsetCommitRequestTopic {
+            topic_id: ids.get(&*name).copied().unwrap_or_default(),
             name,
             partitions,
-            ..TxnOffsetCommitRequestTopic::default()
         });
         let request = TxnOffsetCommitRequest {
             transactional_id: self.id.as_str().into(),
@@ -206,19 +226,19 @@ impl Coordinator {
         };
         self.retry(&what, || async {
             let address = self.client.coordinator(group).await?.address();
-            let answered = self.call_at(&address, &request, standing.protocol.version_max());
+            let answered = self.call_at(&address, &request, version_max);
             let checked = answered.await.and_then(|response| {
-                let codes = response.topics.iter().flat_map(|topic| {
-                    let results = topic.partitions.iter();
-                    results.map(|result| (&*topic.name, result.error_code))
-                });
-                worst(codes, Operation::Read).map_err(|it| {
+                check_commit(&response, &ids).map_err(|it| {
                     ClientError::broker(&what, it.needing(Operation::Read, Resource::group(group)))
                 })
             });
-            checked.inspect_err(|error| self.client.note_coordinator_error(group, error))
+            match checked.inspect_err(|error| self.client.note_coordinator_error(group, error)) {
+                // Retriable by its code, but the id of a deleted topic never comes back.
+                Err(error) if error.code() == Some(ErrorCode::UnknownTopicId) => Ok(Err(error)),
+                checked => checked.map(Ok),
+            }
         })
-        .await
+        .await?
     }
 
     /// Ends the transaction; yields who the producer is from then on.
@@ -339,6 +359,27 @@ fn by_topic<'a, T>(
         topics.entry(&partition.topic).or_default().push(entry);
     }
     topics.into_iter().map(|(name, entries)| (name.into(), entries))
+}
+
+fn check_commit(
+    response: &TxnOffsetCommitResponse,
+    ids: &BTreeMap<Arc<str>, Uuid>,
+) -> Result<(), BrokerError> {
+    let codes = response.topics.iter().flat_map(|topic| {
+        let by_id = ids.iter().find(|(_, id)| !id.is_zero() && **id == topic.topic_id);
+        let name = by_id.map_or(&*topic.name, |(name, _)| &**name);
+        topic
+            .partitions
+            .iter()
+            .map(move |result| match result.error_code {
+                // As in versions before 6, so that the member counts as fenced.
+                code if code == ErrorCode::GroupIdNotFound.code() => {
+                    (name, ErrorCode::IllegalGeneration.code())
+                }
+                code => (name, code),
+            })
+    });
+    worst(codes, Operation::Read)
 }
 
 /// Of the errors of partitions the one that says most: what lasts before what passes, and last that one was not tried.

@@ -4,7 +4,7 @@
 use model::ErrorCode;
 use tokio::time::timeout;
 
-use crate::consumer::{GroupMetadata, Offsets};
+use crate::consumer::{GroupMetadata, Offsets, TopicIds};
 use crate::error::ClientError;
 use crate::producer::accumulator::{Phase, Protocol, Standing, Transaction};
 use crate::producer::coordinator::{Coordinator, End};
@@ -77,14 +77,29 @@ impl Producer {
         offsets: &Offsets,
         group: &GroupMetadata,
     ) -> Result<(), ClientError> {
+        self.send_offsets_with_ids(offsets, &TopicIds::new(), group).await
+    }
+
+    /// The same for offsets that were read from the topics of these ids ([`Consumer::topic_ids`](crate::Consumer::topic_ids)).
+    /// If one was re-created since, this fails with `UNKNOWN_TOPIC_ID`, and the transaction must be aborted. Where the
+    /// broker takes these offsets only by name, the ids are compared with the client's metadata.
+    pub async fn send_offsets_with_ids(
+        &self,
+        offsets: &Offsets,
+        ids: &TopicIds,
+        group: &GroupMetadata,
+    ) -> Result<(), ClientError> {
         self.in_turn("sending offsets to the transaction", async {
             let standing = self.transaction(|it| {
                 let standing = it.require(&[Phase::Open])?;
                 if !offsets.is_empty() {
                     let earlier = it.offsets.remove(&group.group_id);
-                    let mut all = earlier.map(|(_, offsets)| offsets).unwrap_or_default();
+                    let (mut all, mut all_ids) = earlier.map(|(_, all, ids)| (all, ids)).unwrap_or_default();
                     all.extend(offsets.clone());
-                    it.offsets.insert(group.group_id.clone(), (group.clone(), all));
+                    all_ids.retain(|partition, _| !offsets.contains_key(partition));
+                    all_ids.extend(ids.clone());
+                    it.offsets
+                        .insert(group.group_id.clone(), (group.clone(), all, all_ids));
                 }
                 Ok(standing)
             })?;
@@ -215,17 +230,19 @@ impl Producer {
     async fn hand_over_offsets(&self, standing: Standing) -> Result<(), ClientError> {
         let coordinator = self.coordinator()?;
         let next = |it: &mut Transaction| {
-            let (member, offsets) = it.offsets.values().next()?.clone();
+            let (member, offsets, ids) = it.offsets.values().next()?.clone();
             it.is_started = true;
             let is_added = standing.protocol == Protocol::V2 || it.groups.contains(&member.group_id);
-            Some((member, offsets, is_added))
+            Some((member, offsets, ids, is_added))
         };
-        while let Some((member, offsets, is_added)) = self.transaction(|it| Ok(next(it)))? {
+        while let Some((member, offsets, ids, is_added)) = self.transaction(|it| Ok(next(it)))? {
             if !is_added {
                 let added = coordinator.add_group(standing.identity, &member.group_id).await;
                 added.map_err(|error| self.fail(&error))?;
             }
-            let sent = coordinator.commit_offsets(standing, &member, &offsets).await;
+            let sent = coordinator
+                .commit_offsets(standing, &member, &offsets, &ids)
+                .await;
             sent.map_err(|error| self.fail(&error))?;
             self.transaction(|it| {
                 it.offsets.remove(&member.group_id);

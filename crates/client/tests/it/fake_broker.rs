@@ -104,6 +104,10 @@ pub(crate) struct State {
     pub(crate) answers_with_a_dead_broker: usize,
     /// Whether those answers have it lead all partitions too.
     pub(crate) dead_broker_leads: bool,
+    /// The leader epoch of committed offsets, where they have one.
+    pub(crate) committed_epoch: Option<i32>,
+    /// What the next SyncGroup returns, whatever the leader assigns.
+    pub(crate) stale_assignment: Option<Bytes>,
 }
 
 pub(crate) struct FakeBroker {
@@ -584,7 +588,7 @@ fn join_group(state: &mut State, request: JoinGroupRequest, error: i16) -> JoinG
     }
 }
 
-fn sync_group(_: &mut State, request: SyncGroupRequest, error_code: i16) -> SyncGroupResponse {
+fn sync_group(state: &mut State, request: SyncGroupRequest, error_code: i16) -> SyncGroupResponse {
     let own = request
         .assignments
         .iter()
@@ -593,8 +597,8 @@ fn sync_group(_: &mut State, request: SyncGroupRequest, error_code: i16) -> Sync
         error_code,
         protocol_type: request.protocol_type.clone(),
         protocol_name: request.protocol_name.clone(),
-        assignment: own
-            .map(|assignment| assignment.assignment.clone())
+        assignment: (state.stale_assignment.take())
+            .or(own.map(|assignment| assignment.assignment.clone()))
             .unwrap_or_default(),
         ..SyncGroupResponse::default()
     }
@@ -639,6 +643,7 @@ fn offset_fetch(state: &mut State, request: OffsetFetchRequest, error_code: i16)
             .map(|index| OffsetFetchResponsePartitions {
                 partition_index: *index,
                 committed_offset: state.committed.get(index).copied().unwrap_or(-1),
+                committed_leader_epoch: state.committed_epoch.unwrap_or(-1),
                 ..OffsetFetchResponsePartitions::default()
             });
         OffsetFetchResponseTopics {

@@ -69,7 +69,7 @@ pub(crate) async fn create(client: &Client, replicas: &[&[i32]]) {
 }
 
 /// Writes records whose values and timestamps are these numbers.
-async fn write(client: &Client, partition: i32, numbers: impl IntoIterator<Item = i64>) {
+pub(crate) async fn write(client: &Client, partition: i32, numbers: impl IntoIterator<Item = i64>) {
     let config = ProducerConfig::default().batch_size(200usize);
     let codec = [Codec::None, Codec::Lz4][partition as usize % 2];
     let producer = Producer::new(client.clone(), config.compression(codec));

@@ -13,5 +13,6 @@ mod groups;
 mod producing;
 mod redirected;
 mod sharing;
+mod stale;
 mod transacting;
 mod typed;

@@ -11,7 +11,7 @@ use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
 use crate::fake_broker::{FakeBroker, OTHER_NODE};
 use crate::fetching::{config, t};
 
-fn append(broker: &FakeBroker, offset: i64, value: &str) {
+pub(crate) fn append(broker: &FakeBroker, offset: i64, value: &str) {
     let mut batch = BatchBuilder::new().with_base_offset(Offset(offset));
     batch
         .append_at(Offset(offset), 1, None, Some(value.as_bytes()), &[])
@@ -36,7 +36,7 @@ async fn sent_away(answer: PartitionData) -> (FakeBroker, FakeBroker, Consumer) 
     (leader, other, consumer)
 }
 
-async fn next(consumer: &mut Consumer) -> Bytes {
+pub(crate) async fn next(consumer: &mut Consumer) -> Bytes {
     let record = tokio::time::timeout(Duration::from_secs(60), consumer.recv()).await;
     record.unwrap().unwrap().value.unwrap()
 }

@@ -28,6 +28,8 @@ pub(super) struct Asked {
     pub(super) serial: u64,
     /// Whether it went to the leader, whose word alone moves a position back.
     pub(super) is_of_leader: bool,
+    /// Whether the leader's epoch is older than the position's.
+    pub(super) is_leader_stale: bool,
 }
 
 /// What a broker answered, or why not.
@@ -152,7 +154,7 @@ impl Fetcher {
             None => self.take_records(partition, asked, data, position),
             // What was fetched ahead may fail before its time.
             Some(_) if is_out_of_range && position.ahead.answers > 0 => self.back_off(position),
-            Some(error) if is_out_of_range => {
+            Some(error) if is_out_of_range && !position.route.doubts_leader() => {
                 tracing::info!(%partition, offset = asked.wanted.offset, "the offset is out of range");
                 positions.move_to(partition, Place::End(self.config.auto_offset_reset));
                 if self.config.auto_offset_reset == OffsetReset::None {

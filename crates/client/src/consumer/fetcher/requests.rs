@@ -83,8 +83,16 @@ impl Fetcher {
             wait = wait.min(self.client.config().retry_backoff);
         }
         for partition in plan.made_anew {
-            tracing::warn!(%partition, "its topic was deleted and made again; beginning as auto.offset.reset says");
-            positions.move_to(&partition, Place::End(self.config.auto_offset_reset));
+            // Before the first fetch it may be the metadata that was stale: the group's offset is looked up again.
+            let mut place = Place::Committed;
+            if positions
+                .get(&partition)
+                .is_some_and(|it| !it.route.topic_id.is_zero())
+            {
+                tracing::warn!(%partition, "its topic was deleted and made again; beginning as auto.offset.reset says");
+                place = Place::End(self.config.auto_offset_reset);
+            }
+            positions.move_to(&partition, place);
             positions.change(&partition, |it| it.end = None);
         }
         self.refresh_stale();
@@ -115,7 +123,7 @@ impl Fetcher {
                 self.unreadable(partition, &without_leader());
                 continue;
             };
-            let ids = [position.route.topic_id, asked.wanted.topic_id];
+            let ids = [position.route.known_topic_id(), asked.wanted.topic_id];
             if ids[0] != ids[1] && !ids.iter().any(|id| id.is_zero()) {
                 plan.made_anew.push(partition.clone());
                 plan.is_incomplete = true;
@@ -137,9 +145,17 @@ impl Fetcher {
     ) {
         let node = self.nodes.entry(broker).or_default();
         node.is_busy = true;
-        for partition in asked.keys() {
+        for (partition, it) in &asked {
             positions.change(partition, |position| {
                 position.ahead.is_asked = true;
+                // A deposed leader may never return an error, so the search for its successor does not wait for one.
+                let route = &mut position.route;
+                route.stale_since = it
+                    .is_leader_stale
+                    .then(|| route.stale_since.unwrap_or_else(Instant::now));
+                if route.doubts_leader() {
+                    self.stale.insert(partition.topic.clone());
+                }
                 // It was assigned anew between two requests: only a new session tells its end again.
                 if position.end.is_none() && node.session.knows(partition) {
                     node.session.failed();
@@ -203,6 +219,7 @@ fn source(
         wanted,
         serial: position.serial,
         is_of_leader: broker == leader,
+        is_leader_stale: (0..last_epoch).contains(&leader_epoch),
     };
     Some((broker, asked))
 }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{ErrorCode, TopicPartition};
 
 use super::Accumulator;
-use crate::consumer::{GroupMetadata, Offsets};
+use crate::consumer::{GroupMetadata, Offsets, TopicIds};
 use crate::error::ClientError;
 use crate::producer::batch::Identity;
 
@@ -56,7 +56,7 @@ pub(crate) struct Transaction {
     /// The groups that the coordinator was told of.
     pub(crate) groups: BTreeSet<String>,
     /// Offsets that their group has not confirmed yet.
-    pub(crate) offsets: BTreeMap<String, (GroupMetadata, Offsets)>,
+    pub(crate) offsets: BTreeMap<String, (GroupMetadata, Offsets, TopicIds)>,
     /// While partitions are being added: the id under which that is waited for, as a batch is.
     adding: Option<u64>,
 }
