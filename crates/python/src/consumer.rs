@@ -260,13 +260,13 @@ impl Consumer {
         })
     }
 
-    /// To an offset, `OFFSET_BEGINNING`, or else the end.
-    fn seek(&self, py: Python<'_>, place: Place, offset: i64) -> PyResult<()> {
+    /// To an offset with its leader epoch or -1, to `OFFSET_BEGINNING`, or else to the end.
+    fn seek(&self, py: Python<'_>, place: Place, offset: i64, leader_epoch: i32) -> PyResult<()> {
         let partition = partition_of(place);
         let moved = self.with(py, |consumer| {
             self.ready.lock().discard(std::slice::from_ref(&partition));
             match offset {
-                0.. => consumer.seek(&partition, offset),
+                0.. => consumer.seek_with_epoch(&partition, offset, leader_epoch),
                 OFFSET_BEGINNING => consumer.seek_to(&partition, OffsetReset::Earliest),
                 _ => consumer.seek_to(&partition, OffsetReset::Latest),
             }
@@ -281,7 +281,7 @@ impl Consumer {
             let mut ready = self.ready.lock();
             for partition in &partitions {
                 if let Some(first) = ready.records.iter().find(|record| record.partition == *partition) {
-                    consumer.seek(partition, first.offset)?;
+                    consumer.seek_with_epoch(partition, first.offset, first.leader_epoch)?;
                 }
             }
             ready.discard(&partitions);

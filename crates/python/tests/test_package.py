@@ -10,6 +10,7 @@ import tempfile
 import threading
 import time
 import unittest
+import unittest.mock
 import zlib
 from pathlib import Path
 
@@ -25,7 +26,7 @@ MODULE = BUILT / ("libgracchus_python." + ("dylib" if sys.platform == "darwin" e
 Path(SITE.name, "gracchus/_native.abi3.so").symlink_to(MODULE.resolve(strict=True))
 sys.path.insert(0, SITE.name)
 
-from gracchus import Consumer, KafkaError, KafkaException, Producer, TopicPartition, _settings
+from gracchus import OFFSET_STORED, Consumer, KafkaError, KafkaException, Producer, TopicPartition, _settings
 from gracchus.admin import AclOperation, AdminClient, ConfigResource, NewTopic
 
 CLUSTER = {}
@@ -78,6 +79,25 @@ class Package(unittest.TestCase):
         self.assertEqual((ran.stderr, ran.stdout), ("", "delivered\nb'ada' b'hello'\n"))
         listed = re.search(r"have no effect:(.*?)\n\n", readme, re.S).group(1)
         self.assertEqual(set(re.findall(r"`(.*?)`", listed)), _settings.WITHOUT_EFFECT)
+
+    def test_stored_offsets_of_a_deleted_topic_are_not_committed_for_its_successor(self):
+        topic, consumer = self.topic(records=3), self.consumer(enable_auto_commit=False)
+        consumer.assign([TopicPartition(topic, 0)])
+        self.assertEqual(len(consumer.consume(3, PATIENCE)), 3)
+        AdminClient(CLUSTER).delete_topics([topic])[topic].result(PATIENCE)
+        self.topic(records=5)
+        # A refused commit refreshes the metadata, which must not let the next one through.
+        for _ in range(2):
+            self.assertFails(KafkaError.UNKNOWN_TOPIC_ID, lambda: consumer.commit(asynchronous=False))
+
+    def test_a_seek_keeps_the_leader_epoch_of_its_offset(self):
+        topic, consumer = self.topic(records=3), self.consumer(enable_auto_commit=False)
+        consumer.commit(offsets=[TopicPartition(topic, 0, 2, None, 0)], asynchronous=False)
+        consumer.assign([TopicPartition(topic, 0)])
+        native = consumer._opened = unittest.mock.Mock(wraps=consumer._opened)
+        consumer.seek(TopicPartition(topic, 0, OFFSET_STORED))
+        native.seek.assert_called_once_with((topic, 0), 2, 0)
+        self.assertEqual(consumer.poll(PATIENCE).offset(), 2)
 
     def test_settings_that_nobody_knows_are_refused(self):
         for wrong in ({"lingre.ms": 1}, {"ssl.ca.locaton": "x"}, {"acks": 2}, {"enable.ssl.certificate.verification": False}):

@@ -91,7 +91,7 @@ class Consumer(Client):
             for at, offset in firsts.items():
                 if self._opened is not None and at in self._assigned:
                     self._note_given()
-                    self._consumer.seek(at, offset)
+                    self._consumer.seek(at, offset, -1)
                     self._move(at, (offset, -1))
 
     def _step(self, consumer: Any, messages: list[Message], count: int, deadline: Deadline) -> bool:
@@ -303,15 +303,14 @@ class Consumer(Client):
 
     def seek(self, partition: TopicPartition) -> None:
         """Reads on from its offset, which may be `OFFSET_BEGINNING`, `OFFSET_END` or `OFFSET_STORED`."""
-        offset = partition.offset
-        if offset < OFFSET_BEGINNING:
-            offset = self.committed([partition])[0].offset
+        target = self.committed([partition])[0] if partition.offset < OFFSET_BEGINNING else partition
+        offset, epoch = target.offset, -1 if target.leader_epoch is None else target.leader_epoch
         if offset == OFFSET_INVALID:
             if self._reset not in ("earliest", "latest"):
                 raise failure(KafkaError._NO_OFFSET, "no offset is committed, and auto.offset.reset names no end")
             offset = OFFSET_BEGINNING if self._reset == "earliest" else OFFSET_END
         with self._lock:
-            self._consumer.seek(place(partition), offset)
+            self._consumer.seek(place(partition), offset, epoch)
             self._forget([place(partition)])
 
     def pause(self, partitions: list[TopicPartition]) -> None:
