@@ -26,6 +26,19 @@ pub(crate) fn tasks(plan: &Plan, counts: &Counts) -> Vec<TaskId> {
     plan.subtopologies.iter().enumerate().flat_map(of).collect()
 }
 
+/// A hash of what an assignment depends on: of each subtopology its sources with their partition counts, and its
+/// changelogs. It is FNV-1a, because instances of different builds compare it.
+pub(crate) fn fingerprint(plan: &Plan, counts: &Counts) -> u64 {
+    let mut words = Vec::new();
+    for (id, part) in plan.subtopologies.iter().enumerate() {
+        let sources = part.sources.keys();
+        words.extend(sources.map(|topic| format!("{id}:{topic}:{}", counts.get(topic).unwrap_or(&0))));
+        words.extend(logged(plan, id).map(|store| format!("{id}:{}", plan.topic_of(store))));
+    }
+    let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    words.join(",").bytes().fold(0xcbf2_9ce4_8422_2325, mix)
+}
+
 /// The stores of a subtopology that have changelogs.
 pub(crate) fn logged(plan: &Plan, subtopology: usize) -> impl Iterator<Item = StoreId> {
     let stores = plan.subtopologies[subtopology].stores.iter().copied();

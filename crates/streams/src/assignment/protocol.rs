@@ -11,7 +11,7 @@ use crate::task::TaskId;
 /// The kind of the group. Not `consumer`: tools would read the bytes as a consumer's.
 pub(crate) const PROTOCOL_TYPE: &str = "gracchus-streams";
 pub(crate) const PROTOCOL_NAME: &str = "tasks";
-const VERSION: i16 = 1;
+const VERSION: i16 = 2;
 
 /// What a thread says when it joins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,6 +24,8 @@ pub(crate) struct Subscription {
     pub(crate) ready: Tasks,
     /// Of each task whose state its process has, the sum of the places in the changelogs.
     pub(crate) offsets: BTreeMap<TaskId, i64>,
+    /// Version 2: it has rejected an outdated verdict. A follower's join causes a rebalance only if it says something new.
+    pub(crate) has_rejected: Option<bool>,
 }
 
 /// An instance that answers queries.
@@ -42,6 +44,8 @@ pub(crate) struct Verdict {
     pub(crate) share: Share,
     pub(crate) is_complete: bool,
     pub(crate) hosts: Vec<Host>,
+    /// Version 2: the [`fingerprint`](super::partitions::fingerprint) of what was assigned. A failure has none.
+    pub(crate) fingerprint: Option<u64>,
 }
 
 /// What has bytes in a message.
@@ -76,6 +80,32 @@ impl Field for bool {
 
     fn get(bytes: &mut &[u8]) -> Option<bool> {
         Some(bytes.try_get_u8().ok()? != 0)
+    }
+}
+
+impl Field for u64 {
+    fn put(&self, out: &mut Vec<u8>) {
+        out.put_u64(*self);
+    }
+
+    fn get(bytes: &mut &[u8]) -> Option<u64> {
+        bytes.try_get_u64().ok()
+    }
+}
+
+/// A last field, which a message of an earlier version lacks.
+impl<T: Field> Field for Option<T> {
+    fn put(&self, out: &mut Vec<u8>) {
+        if let Some(value) = self {
+            value.put(out);
+        }
+    }
+
+    fn get(bytes: &mut &[u8]) -> Option<Option<T>> {
+        match bytes.is_empty() {
+            true => Some(None),
+            false => T::get(bytes).map(Some),
+        }
     }
 }
 
@@ -156,8 +186,8 @@ fields! {
 fields! {
     Share { active, standby, warmup }
     Host { server, active, standby }
-    Subscription { process, server, has, ready, offsets }
-    Verdict { failure, share, is_complete, hosts }
+    Subscription { process, server, has, ready, offsets, has_rejected }
+    Verdict { failure, share, is_complete, hosts, fingerprint }
 }
 
 #[cfg(test)]
@@ -178,8 +208,11 @@ mod tests {
         };
         let mut bytes = encode(&said).to_vec();
         assert!((0..bytes.len()).all(|end| decode::<Subscription>(&bytes[..end]).is_none()));
-        bytes[1] = 2;
-        bytes.push(9);
-        assert_eq!(decode(&bytes), Some(said));
+        bytes[1] = 1;
+        assert_eq!(decode(&bytes), Some(said.clone()), "version 1");
+        bytes[1] = 3;
+        bytes.extend([1, 9]);
+        let has_rejected = Some(true);
+        assert_eq!(decode(&bytes), Some(Subscription { has_rejected, ..said }));
     }
 }

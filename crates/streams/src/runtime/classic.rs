@@ -14,7 +14,7 @@ use client::{Bytes, Client, ClientError, TopicPartition};
 use super::group::{Change, Holdings};
 use super::{Shared, topics};
 use crate::assignment::protocol::{self, Host, PROTOCOL_NAME, PROTOCOL_TYPE, Subscription, Verdict};
-use crate::assignment::{Member, Problem, Tasks, partitions};
+use crate::assignment::{Member, Problem, Share, Tasks, partitions};
 use crate::error::{Result, StreamsError};
 use crate::task::TaskId;
 
@@ -32,11 +32,14 @@ pub(super) struct Classic {
     /// What its last join said.
     ready: Tasks,
     topic_changes: u64,
+    /// A static member's first verdict may be the one from before its restart: the broker returns that without a rebalance.
+    may_inherit: bool,
+    has_rejected: bool,
 }
 
 impl Classic {
     pub(super) fn start(shared: &Arc<Shared>, client: Client, group_instance_id: Option<String>) -> Classic {
-        let consumer = &shared.config.consumer;
+        let (consumer, may_inherit) = (&shared.config.consumer, group_instance_id.is_some());
         let config = MemberConfig {
             group_id: shared.config.application_id.clone(),
             group_instance_id,
@@ -53,6 +56,8 @@ impl Classic {
             phase: Phase::HasToJoin,
             ready: Tasks::new(),
             topic_changes: 0,
+            may_inherit,
+            has_rejected: false,
         }
     }
 
@@ -63,9 +68,17 @@ impl Classic {
                 let unreadable =
                     || StreamsError::invalid("the leader of the group has assigned what cannot be read");
                 let verdict: Verdict = protocol::decode(&assignment).ok_or_else(unreadable)?;
+                if std::mem::take(&mut self.may_inherit) && self.is_outdated(&verdict) {
+                    tracing::info!(
+                        "the assignment does not match this instance's topology, partitions or address; rejoining"
+                    );
+                    (self.phase, self.has_rejected) = (Phase::HasToJoin, true);
+                    return Ok(None);
+                }
                 if !verdict.failure.is_empty() {
                     return Err(StreamsError::Invalid(verdict.failure));
                 }
+                self.check_tasks(&verdict.share)?;
                 self.phase = Phase::Assigned {
                     at: Instant::now(),
                     is_complete: verdict.is_complete,
@@ -80,6 +93,29 @@ impl Classic {
             ClassicEvent::Failed(error) => return Err(error.into()),
         }
         Ok(None)
+    }
+
+    fn is_outdated(&self, verdict: &Verdict) -> bool {
+        let Shared {
+            plan, config, counts, ..
+        } = &*self.shared;
+        let is_listed =
+            |server: &String| server.is_empty() || verdict.hosts.iter().any(|host| host.server == *server);
+        verdict.fingerprint != Some(partitions::fingerprint(plan, &counts.lock()))
+            || !config.application_server.as_ref().is_none_or(is_listed)
+    }
+
+    /// The leader may run another topology.
+    fn check_tasks(&self, share: &Share) -> Result {
+        let mut all = share.active.iter().chain(&share.standby).chain(&share.warmup);
+        match all.find(|task| task.subtopology >= self.shared.plan.subtopologies.len()) {
+            Some(task) => Err(StreamsError::invalid(format!(
+                "the group leader assigned task {task}, but this topology has no subtopology {}; stop the instances \
+                 that run another topology, or choose another application.id",
+                task.subtopology
+            ))),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn ask_again(&mut self) {
@@ -136,6 +172,7 @@ impl Classic {
             has: holdings.share.clone(),
             ready: self.ready.clone(),
             offsets: self.shared.local()?.offsets()?,
+            has_rejected: Some(self.has_rejected),
         };
         self.member
             .join(vec![(PROTOCOL_NAME.to_owned(), protocol::encode(&subscription))]);
@@ -222,11 +259,13 @@ async fn assign(shared: &Shared, client: &Client, members: &Named) -> Result<Vec
             .extend(share.standby.union(&share.warmup));
     }
     hosts.retain(|host| !host.server.is_empty());
+    let fingerprint = Some(partitions::fingerprint(plan, &counts));
     let verdict = |share| Verdict {
         failure: String::new(),
         share,
         is_complete: solution.is_complete,
         hosts: hosts.clone(),
+        fingerprint,
     };
     Ok(solution.shares.into_iter().map(verdict).collect())
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Acks, Client, ClientError, ErrorCode, Offsets, Producer, ProducerConfig};
+use client::{Acks, Client, ClientError, ErrorCode, Offsets, Producer, ProducerConfig, TopicIds};
 use tokio::time::{sleep, timeout};
 
 use super::group::Group;
@@ -98,11 +98,16 @@ impl Writer {
     }
 
     /// Commits offsets behind all that was sent, and only if all of it was written.
-    pub(super) async fn commit(&mut self, offsets: &Offsets, group: &Group) -> Result<(), ClientError> {
+    pub(super) async fn commit(
+        &mut self,
+        offsets: &Offsets,
+        ids: &TopicIds,
+        group: &Group,
+    ) -> Result<(), ClientError> {
         if self.is_transactional() {
             self.begin()?;
             self.producer
-                .send_offsets_to_transaction(offsets, &group.metadata())
+                .send_offsets_with_ids(offsets, ids, &group.metadata())
                 .await?;
             self.producer.commit_transaction().await?;
             self.is_in_transaction = false;
@@ -110,13 +115,19 @@ impl Writer {
         }
         self.producer.try_flush().await?;
         for _ in 1..STALE_TRIES {
-            match self.client.commit_offsets(&group.metadata(), offsets).await {
+            match self
+                .client
+                .commit_offsets_with_ids(&group.metadata(), offsets, ids)
+                .await
+            {
                 Err(error) if error.code() == Some(ErrorCode::StaleMemberEpoch) => {}
                 outcome => return outcome,
             }
             sleep(self.client.config().retry_backoff).await;
         }
-        self.client.commit_offsets(&group.metadata(), offsets).await
+        self.client
+            .commit_offsets_with_ids(&group.metadata(), offsets, ids)
+            .await
     }
 
     /// So that readers need not wait for a thread that has failed.

@@ -11,7 +11,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::restorer::Restorer;
+use super::restorer::{Changelog, Restorer};
 use super::status::Command;
 use super::{Shared, topics, worker};
 use crate::assignment::partitions;
@@ -187,7 +187,8 @@ async fn follow_global(
     store: &SharedStore,
 ) -> Result {
     let topic = store.topic();
-    let (topic_id, extents) = topics::patiently(client, || async {
+    let changelog = topics::patiently(client, || async {
+        let seen_at = worker::wall_clock();
         let found = topics::require(client, std::slice::from_ref(topic)).await?;
         let all = (0..found.counts[topic]).map(|index| TopicPartition::new(topic.clone(), index));
         let all: Vec<TopicPartition> = all.collect();
@@ -196,10 +197,17 @@ async fn follow_global(
         let starts = topics::offsets(client, &all, OffsetSpec::Earliest, stable).await?;
         let ends = topics::offsets(client, &all, OffsetSpec::Latest, stable).await?;
         let extents = all.iter().map(|it| (it.clone(), starts[it]..ends[it]));
-        Ok((found.ids[topic], extents.collect::<Vec<_>>()))
+        let extents = extents.collect();
+        let retentions = topics::delete_retentions(client, std::slice::from_ref(topic)).await?;
+        Ok(Changelog {
+            id: found.ids[topic],
+            extents,
+            seen_at,
+            delete_retention_ms: retentions.get(&**topic).copied(),
+        })
     })
     .await?;
-    restorer.follow(id, store, topic_id, &extents)
+    restorer.follow(id, store, &changelog)
 }
 
 /// A thread that closes the instance at the first signal, halts it at the second, and ends with it.

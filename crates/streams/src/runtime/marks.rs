@@ -8,7 +8,8 @@ use client::Uuid;
 use crate::error::Result;
 use crate::state::SharedStore;
 
-const CHECKPOINT_VERSION: u8 = 1;
+/// Version 1 lacks [`Checkpoint::current_at`].
+const CHECKPOINT_VERSION: u8 = 2;
 
 /// How much of a topic is in a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +17,8 @@ pub(super) struct Checkpoint {
     pub(super) topic_id: Uuid,
     /// The next offset to read, by partition.
     pub(super) offsets: BTreeMap<i32, i64>,
+    /// The wall clock, in milliseconds, before which the store has missed no tombstone; `None` where that is not known.
+    pub(super) current_at: Option<i64>,
 }
 
 impl Checkpoint {
@@ -26,18 +29,28 @@ impl Checkpoint {
     }
 
     fn decode(mut bytes: &[u8]) -> Option<Checkpoint> {
-        bytes.try_get_u8().ok().filter(|it| *it == CHECKPOINT_VERSION)?;
+        let version = bytes.try_get_u8().ok()?;
         let topic_id = Uuid(bytes.try_get_u128().ok()?.to_be_bytes());
+        let current_at = match version {
+            1 => None,
+            CHECKPOINT_VERSION => Some(bytes.try_get_i64().ok()?).filter(|at| *at >= 0),
+            _ => return None,
+        };
         let mut offsets = BTreeMap::new();
         while !bytes.is_empty() {
             offsets.insert(bytes.try_get_i32().ok()?, bytes.try_get_i64().ok()?);
         }
-        Some(Checkpoint { topic_id, offsets })
+        Some(Checkpoint {
+            topic_id,
+            offsets,
+            current_at,
+        })
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut out = vec![CHECKPOINT_VERSION];
         out.put_slice(&self.topic_id.0);
+        out.put_i64(self.current_at.unwrap_or(-1));
         for (partition, offset) in &self.offsets {
             out.put_i32(*partition);
             out.put_i64(*offset);
@@ -69,6 +82,19 @@ pub(super) fn time_of_metadata(metadata: &str) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_checkpoint_of_version_1_is_read_without_a_time() {
+        let bytes = [&[1][..], &[7; 16], &[0, 0, 0, 3], &[0, 0, 0, 0, 0, 0, 0, 9]].concat();
+        let mut expected = Checkpoint {
+            topic_id: Uuid([7; 16]),
+            offsets: [(3, 9)].into(),
+            current_at: None,
+        };
+        assert_eq!(Checkpoint::decode(&bytes).as_ref(), Some(&expected));
+        expected.current_at = Some(1000);
+        assert_eq!(Checkpoint::decode(&expected.encode()), Some(expected));
+    }
 
     #[test]
     fn the_time_of_a_partition_is_written_as_java_writes_it() {

@@ -12,6 +12,7 @@ use client::{
 };
 
 use super::marks::Checkpoint;
+use super::worker::wall_clock;
 use crate::config::StreamsConfig;
 use crate::error::Result;
 use crate::record::Origin;
@@ -38,6 +39,44 @@ struct Followed<O> {
     /// Its partitions, each with the offset at which it is restored.
     ends: Vec<(TopicPartition, i64)>,
     times: Times,
+    /// The end offsets at some wall clock: a store that reaches them was current at that time.
+    target: (BTreeMap<i32, i64>, i64),
+}
+
+/// The topic of a store, as the cluster described it.
+pub(super) struct Changelog {
+    pub(super) id: Uuid,
+    /// The partitions to follow.
+    pub(super) extents: Vec<(TopicPartition, Range<i64>)>,
+    /// The wall clock before the extents were requested.
+    pub(super) seen_at: i64,
+    /// `None` where it is not compacted.
+    pub(super) delete_retention_ms: Option<i64>,
+}
+
+impl Changelog {
+    fn ends(&self) -> BTreeMap<i32, i64> {
+        self.extents
+            .iter()
+            .map(|(it, extent)| (it.partition, extent.end))
+            .collect()
+    }
+
+    /// Why a store cannot be restored from its checkpoint on, if it cannot.
+    fn objection(&self, checkpoint: &Checkpoint) -> Option<String> {
+        let fits = |(index, offset): (&i32, &i64)| {
+            let mut all = self.extents.iter();
+            all.any(|(it, extent)| it.partition == *index && (extent.start..=extent.end).contains(offset))
+        };
+        if checkpoint.topic_id != self.id || !checkpoint.offsets.iter().all(fits) {
+            return Some("the local state does not fit its topic".to_owned());
+        }
+        let (age, retention) = (self.seen_at - checkpoint.current_at?, self.delete_retention_ms?);
+        // A tenth is left for catching up.
+        (age >= retention - retention / 10 && checkpoint.offsets != self.ends()).then(|| {
+            format!("the local state is {age} ms old and may have missed tombstones (delete.retention.ms={retention})")
+        })
+    }
 }
 
 /// What entries expire by. Without transactions the end of a changelog may be of records that will be processed again,
@@ -86,24 +125,14 @@ impl<O: Copy + PartialEq> Restorer<O> {
         self.followed.is_empty()
     }
 
-    /// Goes on from the store's checkpoint; where that does not fit the topic, from an empty store.
-    pub(super) fn follow(
-        &mut self,
-        owner: O,
-        store: &SharedStore,
-        topic_id: Uuid,
-        extents: &[(TopicPartition, Range<i64>)],
-    ) -> Result {
-        let mut checkpoint = Checkpoint::of(store)?;
-        let fits = |(index, offset): (&i32, &i64)| {
-            let mut all = extents.iter();
-            all.any(|(it, extent)| it.partition == *index && (extent.start..=extent.end).contains(offset))
-        };
-        if checkpoint.topic_id != topic_id || !checkpoint.offsets.iter().all(fits) {
+    /// Goes on from the store's checkpoint; where that does not fit the topic or is too old, from an empty store.
+    pub(super) fn follow(&mut self, owner: O, store: &SharedStore, changelog: &Changelog) -> Result {
+        let (mut checkpoint, extents) = (Checkpoint::of(store)?, &changelog.extents);
+        if let Some(objection) = changelog.objection(&checkpoint) {
             if !checkpoint.offsets.is_empty() {
                 tracing::warn!(
                     topic = &**store.topic(),
-                    "the local state does not fit its topic, and is restored anew"
+                    "{objection}; restoring it from the beginning"
                 );
             }
             let mut store = store.write();
@@ -111,7 +140,7 @@ impl<O: Copy + PartialEq> Restorer<O> {
                 store.clear()?;
             }
             checkpoint = Checkpoint {
-                topic_id,
+                topic_id: changelog.id,
                 ..Checkpoint::default()
             };
         }
@@ -125,6 +154,10 @@ impl<O: Copy + PartialEq> Restorer<O> {
                 .or_insert(extent.start);
             self.consumer.seek(partition, *offset)?;
         }
+        // An empty store can miss only the tombstones of what it reads from now on.
+        if checkpoint.current_at.is_none() || checkpoint.offsets == changelog.ends() {
+            checkpoint.current_at = Some(changelog.seen_at);
+        }
         store.write().commit(&checkpoint.encode())?;
         self.followed.push(Followed {
             owner,
@@ -135,6 +168,7 @@ impl<O: Copy + PartialEq> Restorer<O> {
                 .map(|(it, extent)| (it.clone(), extent.end))
                 .collect(),
             times: Times::default(),
+            target: (changelog.ends(), changelog.seen_at),
         });
         Ok(())
     }
@@ -199,6 +233,7 @@ impl<O: Copy + PartialEq> Restorer<O> {
                 Some(offsets) if offsets == it.checkpoint.offsets => {}
                 Some(offsets) => {
                     it.checkpoint.offsets = offsets;
+                    it.note_progress(&self.consumer);
                     let mut store = it.store.write();
                     store.commit(&it.checkpoint.encode())?;
                     if let Some(time) = it.times.sure(self.unsure_records) {
@@ -237,6 +272,27 @@ pub(super) struct Advance<O> {
 }
 
 impl<O> Followed<O> {
+    /// Dates the checkpoint. Only after a fetch has brought something: otherwise the consumer's ends may be of any age.
+    fn note_progress(&mut self, consumer: &Consumer) {
+        let Checkpoint {
+            offsets, current_at, ..
+        } = &mut self.checkpoint;
+        let has_reached =
+            |ends: &BTreeMap<i32, i64>| ends.iter().all(|(index, end)| offsets.get(index) >= Some(end));
+        if !has_reached(&self.target.0) {
+            return;
+        }
+        *current_at = Some(self.target.1);
+        let partitions = self.ends.iter();
+        let ends = partitions.map(|(it, _)| Some((it.partition, consumer.position(it)? + consumer.lag(it)?)));
+        if let Some(ends) = ends.collect() {
+            self.target = (ends, wall_clock());
+            if has_reached(&self.target.0) {
+                *current_at = Some(self.target.1);
+            }
+        }
+    }
+
     fn take(&mut self, run: &[ConsumerRecord], reaction: &Reaction) -> Result {
         let mut store = self.store.write();
         for record in run {

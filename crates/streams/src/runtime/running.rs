@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use client::{CommittedOffset, Consumer, ConsumerRecord, Offsets, Producer, TopicPartition};
+use client::{CommittedOffset, Consumer, ConsumerRecord, Offsets, Producer, TopicIds, TopicPartition};
 
 use super::marks::{Checkpoint, time_to_metadata};
 use crate::config::StreamsConfig;
@@ -20,6 +20,9 @@ const SLICE: Duration = Duration::from_millis(20);
 const STEP_MAX: usize = 256;
 /// A task makes way for the producer when it has so much output.
 const OUTPUT_BYTES: usize = 256 << 10;
+
+/// How often the checkpoint of a store without changes gets a new time, in milliseconds: each costs a write to the disk.
+const REDATE_MS: i64 = 60_000;
 
 /// What is noted of an input beside its queue.
 #[derive(Clone, Default)]
@@ -43,6 +46,10 @@ pub(super) struct Running {
     pub(super) has_sent: bool,
     /// How many of the records that it left out are counted.
     dropped: u64,
+    /// The topics of its inputs when it began. Its offsets are not those of a successor of the same name.
+    pub(super) topic_ids: TopicIds,
+    /// The wall clock when the checkpoints of all its stores last got a new time.
+    redated_at: i64,
 }
 
 impl Running {
@@ -58,6 +65,8 @@ impl Running {
             step: 1,
             has_sent: false,
             dropped: 0,
+            topic_ids: TopicIds::new(),
+            redated_at: 0,
         }
     }
 
@@ -158,9 +167,14 @@ impl Running {
             let offset = next.or(input.position.map(|(offset, _)| offset)).unwrap_or(place);
             if has_written || offset != place || !feed.is_committed {
                 let epoch = input.position.filter(|(behind, _)| *behind == offset);
+                // Behind a marker, or before the first record. The next record's epoch is as good as the previous one's.
+                let otherwise = || match input.queue.front() {
+                    Some(record) => record.leader_epoch,
+                    None => consumer.position_epoch(&input.partition).unwrap_or(-1),
+                };
                 let committed = CommittedOffset {
                     offset,
-                    leader_epoch: epoch.map_or(-1, |(_, epoch)| epoch),
+                    leader_epoch: epoch.map_or_else(otherwise, |(_, epoch)| epoch),
                     metadata: time_to_metadata(input.time),
                 };
                 offsets.insert(input.partition.clone(), committed);
@@ -168,8 +182,15 @@ impl Running {
         }
     }
 
-    /// The cluster has taken the commit: only now do the changes go to the engines.
-    pub(super) fn committed(&mut self, plan: &Plan, offsets: &Offsets, producer: &Producer) -> Result {
+    /// The cluster has taken the commit: only now do the changes go to the engines. It also shows that the task had
+    /// no other owner at `began_at`, the wall clock before the commit.
+    pub(super) fn committed(
+        &mut self,
+        plan: &Plan,
+        offsets: &Offsets,
+        producer: &Producer,
+        began_at: i64,
+    ) -> Result {
         for (input, feed) in self.task.inputs.iter().zip(&mut self.feeds) {
             if let Some(committed) = offsets.get(&input.partition) {
                 (feed.place, feed.is_committed) = (Some(committed.offset), true);
@@ -179,11 +200,17 @@ impl Running {
             self.task.environment.id.partition,
             self.task.environment.stream_time,
         );
+        let is_due = began_at - self.redated_at >= REDATE_MS;
+        if is_due {
+            self.redated_at = began_at;
+        }
         for (id, store) in self.task.stores() {
-            if store.read().uncommitted_bytes() > 0 {
+            let is_logged = plan.stores[id.0].changelog.is_some();
+            if store.read().uncommitted_bytes() > 0 || (is_logged && is_due) {
                 let mut checkpoint = Checkpoint::default();
-                if plan.stores[id.0].changelog.is_some() {
+                if is_logged {
                     checkpoint = Checkpoint::of(store)?;
+                    checkpoint.current_at = Some(began_at);
                     let written = producer.written_up_to(&TopicPartition::new(store.topic().clone(), index));
                     let offset = checkpoint.offsets.entry(index).or_default();
                     *offset = written.unwrap_or_default().max(*offset);

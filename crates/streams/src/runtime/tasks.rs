@@ -13,9 +13,9 @@ use tokio::task::{JoinError, JoinSet};
 use super::group::Holdings;
 use super::local::{Role, Stores};
 use super::marks::time_of_metadata;
-use super::restorer::Restorer;
+use super::restorer::{Changelog, Restorer};
 use super::running::Running;
-use super::{Shared, topics};
+use super::{Shared, topics, worker};
 use crate::assignment::{Share, partitions};
 use crate::error::{Result, StreamsError};
 use crate::task::{Output, Reaction, Task, TaskId, TaskSettings};
@@ -40,6 +40,9 @@ pub(super) struct Answer {
     found: topics::Found,
     committed: Offsets,
     changelogs: BTreeMap<TopicPartition, Range<i64>>,
+    delete_retentions: BTreeMap<String, i64>,
+    /// The wall clock before the question was asked.
+    asked_at: i64,
 }
 
 pub(super) struct Tasks {
@@ -219,12 +222,13 @@ impl Tasks {
                 for store in partitions::logged(&self.shared.plan, id.subtopology).map(|it| &stores[&it]) {
                     let partition = TopicPartition::new(store.topic().clone(), id.partition);
                     let extent = answer.changelogs[&partition].clone();
-                    self.restorer.follow(
-                        id,
-                        store,
-                        answer.found.ids[store.topic()],
-                        &[(partition, extent)],
-                    )?;
+                    let changelog = Changelog {
+                        id: answer.found.ids[store.topic()],
+                        extents: vec![(partition, extent)],
+                        seen_at: answer.asked_at,
+                        delete_retention_ms: answer.delete_retentions.get(&**store.topic()).copied(),
+                    };
+                    self.restorer.follow(id, store, &changelog)?;
                 }
                 waiting.step = Step::Following(answer.clone());
             }
@@ -259,7 +263,8 @@ impl Tasks {
             .assign(&Vec::from_iter(self.readers.keys().cloned()));
         for (place, partition) in read.iter().enumerate() {
             if let Some(committed) = answer.committed.get(partition) {
-                self.consumer.seek(partition, committed.offset)?;
+                self.consumer
+                    .seek_with_epoch(partition, committed.offset, committed.leader_epoch)?;
                 task.resume_at(place, time_of_metadata(&committed.metadata).unwrap_or(-1));
             } else if plan.repartition_topics.contains_key(&partition.topic) {
                 self.consumer.seek_to(partition, OffsetReset::Earliest)?;
@@ -276,7 +281,10 @@ impl Tasks {
         if config.is_exactly_once() && read.iter().all(is_ours) {
             task.environment.resumed_at = i64::MAX;
         }
-        self.running.insert(id, Running::new(task, &answer.committed));
+        let mut running = Running::new(task, &answer.committed);
+        let with_id = |it: &TopicPartition| Some((it.clone(), *answer.found.ids.get(&it.topic)?));
+        running.topic_ids = read.iter().filter_map(with_id).collect();
+        self.running.insert(id, running);
         self.shared.local()?.set_role(id, Some(Role::Active));
         tracing::info!(task = %id, "the task runs");
         Ok(())
@@ -334,7 +342,7 @@ async fn ask(
     tasks: &[(TaskId, Role)],
     written: &[Arc<str>],
 ) -> Result<Answer> {
-    let plan = &shared.plan;
+    let (plan, asked_at) = (&shared.plan, worker::wall_clock());
     topics::require_written(client, &shared.config, written).await?;
     let found = topics::look_up(client, &topics::names(plan)).await?;
     let (mut inputs, mut changelogs) = (Vec::new(), Vec::new());
@@ -362,6 +370,8 @@ async fn ask(
         }
         changelogs.extend(logged);
     }
+    let logged: BTreeSet<Arc<str>> = changelogs.iter().map(|it| it.topic.clone()).collect();
+    let delete_retentions = topics::delete_retentions(client, &Vec::from_iter(logged)).await?;
     // In this order: when the offsets are stable, what their transaction has written lies below the high watermarks.
     let committed = client
         .stable_offsets(&shared.config.application_id, &inputs)
@@ -371,5 +381,7 @@ async fn ask(
         found,
         committed,
         changelogs: topics::extents(client, &changelogs).await?,
+        delete_retentions,
+        asked_at,
     })
 }

@@ -210,6 +210,34 @@ pub(super) async fn check_policies(client: &Client, plan: &Plan, config: &Stream
     Ok(())
 }
 
+/// For how long each of these topics keeps tombstones, in milliseconds; those that are not compacted are left out. One
+/// whose configuration may not be described is taken to be compacted, with Kafka's default.
+pub(super) async fn delete_retentions(client: &Client, names: &[Arc<str>]) -> Result<BTreeMap<String, i64>> {
+    const DEFAULT_MS: i64 = 86_400_000;
+    let mut retentions = BTreeMap::new();
+    if names.is_empty() {
+        return Ok(retentions);
+    }
+    let topics: Vec<_> = names
+        .iter()
+        .map(|name| ConfigResource::Topic(name.to_string()))
+        .collect();
+    for (name, entries) in client.describe_configs(&topics, ConfigDetail::Values).await? {
+        let entries = entries.unwrap_or_default();
+        let value = |key: &str| {
+            entries
+                .iter()
+                .find(|it| it.name == key)
+                .and_then(|it| it.value.clone())
+        };
+        if value("cleanup.policy").is_none_or(|policy| policy.contains("compact")) {
+            let retention = value("delete.retention.ms").and_then(|it| it.parse().ok());
+            retentions.insert(name, retention.unwrap_or(DEFAULT_MS));
+        }
+    }
+    Ok(retentions)
+}
+
 /// The same end of several partitions.
 pub(super) async fn offsets(
     client: &Client,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use client::{Client, ClientError, Offsets, RecordsToDelete, TopicPartition};
+use client::{Client, ClientError, Offsets, RecordsToDelete, TopicIds, TopicPartition};
 use metrics::{counter, gauge, histogram};
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
@@ -94,7 +94,7 @@ pub(super) fn run(
     }))
 }
 
-fn wall_clock() -> i64 {
+pub(super) fn wall_clock() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
@@ -273,12 +273,15 @@ impl Worker {
             return self.recover(error).await;
         }
         if !offsets.is_empty() {
-            if let Err(error) = self.writer.commit(&offsets, &self.group).await {
+            let all = self.tasks.running.values();
+            let ids: TopicIds = all.flat_map(|it| it.topic_ids.clone()).collect();
+            let began_at = wall_clock();
+            if let Err(error) = self.writer.commit(&offsets, &ids, &self.group).await {
                 return self.recover(error).await;
             }
             let plan = &self.shared.plan;
             for running in self.tasks.running.values_mut().filter(|it| it.is_placed()) {
-                running.committed(plan, &offsets, &self.writer.producer)?;
+                running.committed(plan, &offsets, &self.writer.producer, began_at)?;
             }
             let own = offsets
                 .into_iter()

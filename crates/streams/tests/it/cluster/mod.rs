@@ -3,6 +3,7 @@
 mod dsl;
 mod failing;
 mod moving;
+mod stale;
 mod state;
 
 use std::collections::BTreeMap;
