@@ -55,7 +55,9 @@ async function planned(change: Change): Promise<Plan> {
       ? new Error([`${head}:`, ...reasons(told)].join("\n"))
       : error;
   });
-  return change.kind === "set_user" || change.kind === "alter_settings" ? { ...plan, change } : plan;
+  const hasSecrets = change.kind === "set_user" || change.kind === "alter_settings";
+  // The plan's change also has its `basis`, which the server compares before it applies.
+  return hasSecrets ? { ...plan, change: { ...plan.change, ...change } } : plan;
 }
 
 /** Changes that put one value in the place of another: what they do, and whether that loses something, goes by the old one. */

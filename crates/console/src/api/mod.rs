@@ -24,7 +24,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
-use views::{Change, Names, Owner};
+use views::{Basis, Change, Names, Owner, Plan};
 use web::{Costly, Permit, Refusal, User};
 
 use crate::Settings;
@@ -340,16 +340,44 @@ async fn quotas(State(api): Shared, user: User) -> Answer {
     )
 }
 
+/// The `change` of a plan: beside its own fields it has the `basis` of that plan.
+#[derive(Deserialize)]
+struct PlannedChange {
+    #[serde(flatten)]
+    change: Change,
+    /// Without it the change is applied whatever the present values are.
+    basis: Option<Basis>,
+}
+
+async fn planned(api: &Api, user: &User, change: &Change) -> Result<(Plan, Option<Basis>), Refusal> {
+    let plan = match schemas::Call::of(change) {
+        Some(call) => call.plan(api, user, change.clone()).await?,
+        None => api.look(user, views::plan(user.client(), change)).await?,
+    };
+    let basis = api.look(user, Basis::of(user.client(), &plan).boxed()).await?;
+    Ok((plan, basis))
+}
+
 async fn plan(State(api): Shared, user: User, Sent(change, _held): Sent<Change>) -> Answer {
-    match schemas::Call::of(&change) {
-        Some(call) => shown(call.plan(&api, &user, change).await?),
-        None => shown(api.look(&user, views::plan(user.client(), &change)).await?),
+    let (plan, basis) = planned(&api, &user, &change).await?;
+    let mut plan = serde_json::json!(plan);
+    if let Some(basis) = basis {
+        plan["change"]["basis"] = serde_json::json!(basis);
     }
+    shown(plan)
 }
 
 /// In a task of its own: a browser that goes away must not leave a change half done.
-async fn apply(State(api): Shared, user: User, Sent(change, _held): Sent<Change>) -> Answer {
+async fn apply(State(api): Shared, user: User, Sent(sent, _held): Sent<PlannedChange>) -> Answer {
     let permit = user.permit(Costly::Change)?;
+    let PlannedChange { change, basis } = sent;
+    if let Some(basis) = basis
+        && let (_, Some(now)) = planned(&api, &user, &change).await?
+        && let Some(difference) = basis.difference(&now)
+    {
+        let message = format!("{difference}; nothing was changed, plan again");
+        return Err(Refusal::new(StatusCode::CONFLICT, message));
+    }
     let applying = tokio::spawn(async move {
         let _permit = permit;
         match schemas::Call::of(&change) {

@@ -54,6 +54,9 @@ pub(super) async fn plan_reset(client: &Client, group: &str, topics: &[String], 
             "group {group} has no offsets to shift there; choose another place to move it to"
         )));
     }
+    // The offsets will be committed under the cached topic ids, which may be those of deleted topics.
+    let names = BTreeSet::from_iter(reset.offsets.keys().map(|it| it.topic.clone()));
+    client.refresh_leaders(&Vec::from_iter(names)).await?;
     let line = |topics: &[String], to: &str| {
         let line = Line::new("group reset-offsets")
             .name(group)

@@ -3,6 +3,7 @@
 //! Those of schemas are the console's: they go through the registry.
 
 mod access;
+mod basis;
 mod groups;
 mod line;
 mod moves;
@@ -17,6 +18,7 @@ use futures_util::future::BoxFuture;
 
 use crate::asking::refusal;
 use crate::{Applied, Change, Plan, ResetTo, Step};
+pub use basis::Basis;
 pub use line::quoted;
 
 type Planned = Result<Plan, ClientError>;

@@ -2,6 +2,7 @@
 
 mod changes;
 mod rights;
+mod stale;
 mod views;
 
 use std::sync::Arc;
