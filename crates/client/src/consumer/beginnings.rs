@@ -36,11 +36,8 @@ pub(crate) async fn find(
     unknown: BTreeMap<TopicPartition, Position>,
 ) -> Result<Beginnings, ClientError> {
     let mut found = Beginnings::default();
-    let of_group: Vec<TopicPartition> = unknown
-        .iter()
-        .filter(|(_, position)| position.place == Place::Committed)
-        .map(|(partition, _)| partition.clone())
-        .collect();
+    let of_group = unknown.iter().filter(|(_, it)| it.place == Place::Committed);
+    let of_group: Vec<TopicPartition> = of_group.map(|(it, _)| it.clone()).collect();
     let committed = match identity {
         Some(identity) if !of_group.is_empty() => {
             // A failure is in the log, and means that some records are read again.
