@@ -194,6 +194,10 @@ pub trait SettingTarget {
     fn apply(&mut self, key: &str, value: &str) -> Result<(), SettingError>;
 }
 
+/// The type of [`ProducerConfig::transactional_id`](field@ProducerConfig::transactional_id).
+/// `TransactionalId::None` means no transactions.
+pub type TransactionalId = Option<String>;
+
 macro_rules! setting_target {
     ($($name:ident),*) => {
         $(impl SettingTarget for $name {

@@ -27,7 +27,8 @@ pub use admin::*;
 pub use client::{Client, WhenMissing};
 pub use config::{
     AcknowledgementMode, Acks, AcquireMode, ClientConfig, ConsumerConfig, GroupProtocol, IsolationLevel,
-    KeyHash, OffsetReset, ProducerConfig, SettingTarget, ShareConsumerConfig, apply_settings,
+    KeyHash, OffsetReset, ProducerConfig, SettingTarget, ShareConsumerConfig, TransactionalId,
+    apply_settings,
 };
 pub use consumer::*;
 pub use error::{BrokerError, ClientError};

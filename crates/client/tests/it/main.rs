@@ -12,6 +12,7 @@ mod field;
 mod groups;
 mod producing;
 mod redirected;
+mod released;
 mod sharing;
 mod stale;
 mod transacting;

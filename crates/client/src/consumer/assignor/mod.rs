@@ -130,6 +130,21 @@ impl Assignor {
         Assignor::CooperativeSticky,
     ];
 
+    /// The name in JoinGroup.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Assignor::Range => "range",
+            Assignor::RoundRobin => "roundrobin",
+            Assignor::Sticky => "sticky",
+            Assignor::CooperativeSticky => "cooperative-sticky",
+        }
+    }
+
+    /// Whether members keep their partitions while they rejoin (KIP-429).
+    pub fn is_cooperative(&self) -> bool {
+        *self == Assignor::CooperativeSticky
+    }
+
     /// The assignor of that name, which may be the name of Java's class.
     pub fn by_name(name: &str) -> Option<Assignor> {
         let class = name.strip_prefix("org.apache.kafka.clients.consumer.");
@@ -156,16 +171,11 @@ impl Assignor {
 
 impl PartitionAssignor for Assignor {
     fn name(&self) -> &str {
-        match self {
-            Assignor::Range => "range",
-            Assignor::RoundRobin => "roundrobin",
-            Assignor::Sticky => "sticky",
-            Assignor::CooperativeSticky => "cooperative-sticky",
-        }
+        Assignor::name(self)
     }
 
     fn is_cooperative(&self) -> bool {
-        *self == Assignor::CooperativeSticky
+        Assignor::is_cooperative(self)
     }
 
     fn user_data(&self, last: &[TopicPartition], generation: i32) -> Option<Bytes> {
