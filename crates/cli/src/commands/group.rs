@@ -76,6 +76,9 @@ pub(crate) struct ResetArgs {
     /// Set the offsets, instead of only showing them
     #[arg(long)]
     execute: bool,
+    /// Only show the offsets; this is the default
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }

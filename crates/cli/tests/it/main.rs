@@ -18,6 +18,7 @@ mod memory;
 mod perf;
 mod plans;
 mod records;
+mod released;
 mod restarts;
 mod scripts;
 mod secure;
