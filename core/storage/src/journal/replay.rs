@@ -1,5 +1,7 @@
 //! Reading what a journal holds: for a recovery, and for tools.
 
+mod legacy;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
@@ -334,6 +336,8 @@ pub struct JournalContent {
     is_kept_damaged: bool,
     /// Names of its files that something else has: a folder, a pipe.
     no_files: Vec<&'static str>,
+    /// The files of the first release's journal that were read, the older one first.
+    legacy: Vec<&'static str>,
     damage: Vec<String>,
     /// Whether entries may be missing by that.
     is_in_part: bool,
@@ -535,6 +539,7 @@ impl JournalContent {
             disk.remove_file(&path)?;
             disk.sync_dir(dir)?;
         }
+        self.finish_legacy(disk, dir, replayed)?;
         if replayed == Replayed::InPart {
             // The small file last: as long as it is there, so must be the others.
             for name in [NAMES[0], NAMES[1], NOTE] {

@@ -12,7 +12,7 @@ use model::{BrokerEpoch, Uuid};
 use super::LogDir;
 
 /// Apache Kafka leaves the file alone.
-const LIVES: &str = "gracchus-broker-epoch";
+pub(crate) const LIVES: &str = "gracchus-broker-epoch";
 /// A line for each partition: the id of its topic, and its index.
 const LACKING: &str = "gracchus-lacking";
 

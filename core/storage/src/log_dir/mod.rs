@@ -28,6 +28,7 @@ pub use checkpoints::{Arrival, Checkpoints};
 pub use folder::{FolderKind, PartitionFolder};
 pub use future::{Assigned, FoundFuture, FutureFate, Switch, can_have_future, settle_moves};
 pub use lives::DirLives;
+pub(crate) use lives::LIVES;
 use meta_properties::META_PROPERTIES;
 pub use meta_properties::{MetaProperties, MetaPropertiesError};
 pub use partition_metadata::PartitionMetadata;

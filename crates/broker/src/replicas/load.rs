@@ -189,7 +189,10 @@ fn load_dir(
         .partition_folders()
         .map_err(OpenError::at(log_dir.path()))?;
     let (disk, path) = (&**log_dir.disk(), log_dir.path());
-    let journal = JournalContent::read(disk, path).map_err(OpenError::at(path))?;
+    let mut journal = JournalContent::read(disk, path).map_err(OpenError::at(path))?;
+    journal
+        .read_legacy(disk, path, last_shutdown.shutdown)
+        .map_err(OpenError::at(path))?;
     let load = DirLoad {
         dir,
         is_journal_left: AtomicBool::new(!journal.damage().is_empty()),
