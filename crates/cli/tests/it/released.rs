@@ -1,9 +1,20 @@
-//! Command lines of released versions.
+//! Command lines of released versions, and the data that they wrote: `tests/released/data`.
+
+use std::process::Command;
 
 use serde_json::Value;
 
-use crate::gracchus::Dev;
+use crate::gracchus::{Dev, Server, free_port, run};
 use crate::share_groups::words;
+use crate::web::ask;
+
+/// Nothing expires or is compacted, however old the fixtures become.
+const SETTINGS: &str = "log.retention.ms=-1\noffsets.retention.minutes=2147483647\nlog.cleaner.enable=false\n\
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS;User:admin\n\
+    sasl.enabled.mechanisms=SCRAM-SHA-256\ngroup.initial.rebalance.delay.ms=0";
+
+/// `admin:sesame`, a user of the fixtures.
+const AS_ADMIN: &str = "Authorization: Basic YWRtaW46c2VzYW1l\r\n";
 
 #[test]
 fn group_reset_takes_dry_run() {
@@ -18,4 +29,71 @@ fn group_reset_takes_dry_run() {
     assert_eq!(both.code, 2, "{both:?}");
     let group: Value = serde_json::from_str(&dev.run(&words("group describe g -o json")).ok()).unwrap();
     assert_eq!(group[0]["partitions"][0]["offset"], 1);
+}
+
+/// Whether `found` equals `expected`, apart from fields of objects that `expected` does not name.
+fn matches(found: &Value, expected: &Value) -> bool {
+    match (found, expected) {
+        (Value::Object(found), Value::Object(expected)) => expected
+            .iter()
+            .all(|(name, value)| found.get(name).is_some_and(|it| matches(it, value))),
+        (Value::Array(found), Value::Array(expected)) => {
+            found.len() == expected.len() && found.iter().zip(expected).all(|(it, value)| matches(it, value))
+        }
+        _ => found == expected,
+    }
+}
+
+/// Starts a node on a fixture, and makes the requests of its `expected.json` in order.
+fn opens_whole(name: &str) {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().to_str().unwrap();
+    let archive = format!(
+        "{}/../../tests/released/data/{name}.tar.gz",
+        env!("CARGO_MANIFEST_DIR")
+    );
+    let tar = Command::new("tar").args(["-xzf", &archive, "-C", path]).status();
+    assert!(tar.unwrap().success());
+    let port = free_port();
+    let [plain, sasl, registry] = [0, 1, 2].map(|step| format!("127.0.0.1:{}", port + step));
+    let listeners = format!(
+        "listeners=PLAINTEXT://{plain},SASL_PLAINTEXT://{sasl},CONTROLLER://127.0.0.1:0\n\
+         schema.registry.listener=http://{registry}"
+    );
+    let _node = Server::start(&directory, &[SETTINGS, &listeners]);
+    let expected = std::fs::read_to_string(directory.path().join("expected.json")).unwrap();
+    let checks: Vec<(String, Value)> = serde_json::from_str(&expected).unwrap();
+    for (request, expected) in checks {
+        let found = if request.starts_with("GET ") {
+            ask(&registry, &request, AS_ADMIN, "").1
+        } else {
+            let server = if request.contains("sasl") { &sasl } else { &plain };
+            let line = format!("{} -b {server} -o json", request.replace("DIRECTORY", path));
+            let printed = run(&words(&line), "").ok();
+            let values = serde_json::Deserializer::from_str(&printed).into_iter::<Value>();
+            values.map(Result::unwrap).collect()
+        };
+        assert!(
+            matches(&found, &expected),
+            "{request}\n   found {found}\nexpected {expected}"
+        );
+    }
+}
+
+macro_rules! fixtures {
+    ($($test:ident: $name:literal,)*) => {
+        $(#[test]
+        fn $test() {
+            opens_whole($name);
+        })*
+    };
+}
+
+fixtures! {
+    data_of_3553e042_opens_whole_after_a_clean_shutdown: "3553e042-stopped",
+    data_of_3553e042_opens_whole_after_a_kill: "3553e042-killed",
+    format_0_of_6e90ad78_opens_whole_after_a_clean_shutdown: "6e90ad78-format-0-stopped",
+    format_0_of_6e90ad78_opens_whole_after_a_kill: "6e90ad78-format-0-killed",
+    format_1_of_6e90ad78_opens_whole_after_a_clean_shutdown: "6e90ad78-format-1-stopped",
+    format_1_of_6e90ad78_opens_whole_after_a_kill: "6e90ad78-format-1-killed",
 }

@@ -11,6 +11,8 @@ mod group;
 mod local;
 mod marks;
 mod query;
+#[cfg(test)]
+mod released;
 mod restorer;
 mod running;
 mod status;
