@@ -9,6 +9,7 @@ mod dist;
 mod docs;
 mod features;
 mod ledger;
+mod released;
 mod run;
 mod sim;
 mod tidy;
@@ -20,12 +21,15 @@ use std::process::ExitCode;
 
 const HELP: &str = "cargo xtask CHORE
 
-  verify                  tidy, fmt, clippy, tests, doc, deny, generated docs, counts, dashboard, console; writes nothing
+  verify                  tidy, fmt, clippy, tests, doc, deny, generated docs, released, counts, dashboard, console;
+                          writes nothing
   verify --quick          tidy and fmt, then clippy and tests of what the change concerns: for the inner loop
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs
   tidy                    layers, sizes, the index of ARCHITECTURE.md, the opening of files; prints the lines of each room
   docs [--check]          writes docs/generated from the binary's own tables, or says whether it is current
   features                writes docs/generated/features.md alone, from what the suites found last; builds no broker
+  released [--extend]     fails if a command, flag, key, metric, route or library item in tests/released is gone;
+                          --extend adds the current ones to those lists, at a release
 
   dist                    one static binary with its manual, completions and unit for systemd, in target/dist and packed
 
@@ -127,6 +131,8 @@ fn chore() -> Result<()> {
         ("docs", []) => docs::write(),
         ("docs", [check]) if check == "--check" => docs::check(),
         ("features", []) => docs::write_features(),
+        ("released", []) => released::check(),
+        ("released", [extend]) if extend == "--extend" => released::extend(),
         ("dist", []) => dist::dist(),
         (_, rest) if campaign::JUDGES.contains(&chore) => campaign::conformance(chore, rest),
         ("console", rest) => web::console(rest),

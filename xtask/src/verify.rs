@@ -1,8 +1,9 @@
 //! `verify` and `fix`: the same list, once looking and once repairing.
 
 use crate::run::{cargo, has_subcommand, is_installed, root, run, step};
-use crate::{campaign, changed, docs, tidy, web};
+use crate::{campaign, changed, docs, released, tidy, web};
 use anyhow::{Result, bail};
+use std::path::PathBuf;
 use std::process::Command;
 
 /// Whether the tree is fit to land.
@@ -28,6 +29,7 @@ pub(crate) fn verify() -> Result<()> {
     step("deny", deny)?;
     step("generated docs", docs::check)?;
     step("python", python)?;
+    step("released", released::check)?;
     step("counts", counts)?;
     step("dashboard", dashboard)?;
     step("console", console)
@@ -76,14 +78,19 @@ fn python() -> Result<()> {
     if !is_installed("python3") {
         return skipped_without("python3", is_ci());
     }
+    run(Command::new("python3")
+        .arg(root().join("crates/python/tests/test_package.py"))
+        .env("GRACCHUS_BUILT", build_as_tested()?))
+}
+
+/// Builds the binary, the libraries and the Python module, and returns their directory.
+pub(crate) fn build_as_tested() -> Result<PathBuf> {
     // With a test among the targets, features are those of the step `tests`: only the module is left to be built.
     // A macro that is asked for by itself has another profile, and all that uses it would be built again.
     run(&mut cargo(
         "build --quiet --locked --workspace --exclude gracchus-wire-derive --lib --tests",
     ))?;
-    run(Command::new("python3")
-        .arg(root().join("crates/python/tests/test_package.py"))
-        .env("GRACCHUS_BUILT", campaign::target_dir().join("debug")))
+    Ok(campaign::target_dir().join("debug"))
 }
 
 /// Whether the dashboard shows something, where there is a Prometheus to draw it from.
@@ -103,12 +110,12 @@ fn console() -> Result<()> {
     }
 }
 
-fn is_ci() -> bool {
+pub(crate) fn is_ci() -> bool {
     std::env::var_os("CI").is_some_and(|value| !value.is_empty())
 }
 
 /// A developer may go without a program; CI may not, or nobody would look.
-fn skipped_without(program: &str, is_ci: bool) -> Result<()> {
+pub(crate) fn skipped_without(program: &str, is_ci: bool) -> Result<()> {
     if is_ci {
         bail!("{program} is not installed, and with CI set what needs it may not be skipped");
     }

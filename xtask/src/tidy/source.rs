@@ -67,6 +67,25 @@ impl Source {
         marked.filter_map(|rest| rest.split_once("fn ")?.1.split('(').next())
     }
 
+    /// The plain string literals outside tests, without their quotes.
+    pub(crate) fn strings(&self) -> Vec<&str> {
+        let mut strings = Vec::new();
+        let mut at = 0;
+        while let Some(quote) = self.text[at..].find('"').filter(|_| !self.is_test()) {
+            let start = at + quote;
+            at = start + 1;
+            // Not a quote in a comment, a character or a raw string: those are masked before the quote too, or not at all.
+            let masked = self.masked.as_bytes();
+            if masked[start] == b's' && (start == 0 || masked[start - 1] != b's') {
+                at = start + quoted_length(&self.text[start..]);
+                if !self.tests.iter().any(|tests| tests.contains(&start)) {
+                    strings.extend(self.text.get(start + 1..at - 1));
+                }
+            }
+        }
+        strings
+    }
+
     /// Lines of code outside tests.
     pub(crate) fn code_lines(&self) -> usize {
         if self.is_test() {

@@ -5,6 +5,7 @@
 mod bounds;
 mod command_line;
 mod configuration;
+mod names;
 mod protocol;
 
 /// Which page.
@@ -18,6 +19,10 @@ pub(crate) enum Page {
     Bounds,
     /// Every command with its options.
     CommandLine,
+    /// Every command and flag, one per line, for `cargo xtask released`.
+    Commands,
+    /// Every configuration key that has a table, one per line, for `cargo xtask released`.
+    Keys,
 }
 
 /// The text of a page; `command` is the whole command line.
@@ -27,6 +32,8 @@ pub(crate) fn text(page: Page, command: clap::Command) -> String {
         Page::Configuration => configuration::page(),
         Page::Bounds => bounds::page(),
         Page::CommandLine => command_line::page(command),
+        Page::Commands => names::commands(command),
+        Page::Keys => names::keys(),
     }
 }
 

@@ -4,6 +4,8 @@
 
 use std::process::ExitCode;
 
+use clap::{Command, CommandFactory as _};
+
 mod acls;
 mod admin;
 mod api_versions;
@@ -41,6 +43,7 @@ mod topics;
 mod transactions;
 
 use crate::failure::exit_code_of_script;
+pub(crate) use node::SERVER_START_SHELL_FLAGS;
 use options::{Misuse, Script};
 
 /// A script that was called, with its arguments.
@@ -54,8 +57,8 @@ pub(crate) struct Invocation {
 enum Reading {
     /// By its list of flags.
     Flags(&'static Script),
-    /// In its own way.
-    Own(fn(&[String]) -> ExitCode),
+    /// In its own way; the second function describes what it takes.
+    Own(fn(&[String]) -> ExitCode, fn() -> Command),
 }
 
 use Reading::{Flags, Own};
@@ -75,24 +78,51 @@ const SERVED: [(&str, Reading); 30] = [
     ("kafka-dump-log", Flags(&dump_log::SCRIPT)),
     ("kafka-producer-perf-test", Flags(&producer_perf::SCRIPT)),
     ("kafka-consumer-perf-test", Flags(&consumer_perf::SCRIPT)),
-    ("kafka-e2e-latency", Own(e2e_latency::start)),
-    ("kafka-server-start", Own(node::server_start)),
-    ("kafka-server-stop", Own(|it| node::run(it, server_stop::run))),
-    ("kafka-storage", Own(node::storage)),
+    (
+        "kafka-e2e-latency",
+        Own(e2e_latency::start, || e2e_latency::SCRIPT.syntax()),
+    ),
+    (
+        "kafka-server-start",
+        Own(node::server_start, node::ServerStart::command),
+    ),
+    (
+        "kafka-server-stop",
+        Own(
+            |it| node::run(it, server_stop::run),
+            server_stop::ServerStop::command,
+        ),
+    ),
+    ("kafka-storage", Own(node::storage, node::Storage::command)),
     ("kafka-streams-groups", Flags(&streams_groups::SCRIPT)),
-    ("kafka-cluster", Own(|it| node::run(it, cluster::run))),
+    (
+        "kafka-cluster",
+        Own(|it| node::run(it, cluster::run), cluster::Cluster::command),
+    ),
     ("kafka-configs", Flags(&configs::SCRIPT)),
-    ("kafka-features", Own(|it| node::run(it, features::run))),
+    (
+        "kafka-features",
+        Own(|it| node::run(it, features::run), features::Features::command),
+    ),
     ("kafka-leader-election", Flags(&leader_election::SCRIPT)),
     (
         "kafka-metadata-quorum",
-        Own(|it| node::run(it, metadata_quorum::run)),
+        Own(
+            |it| node::run(it, metadata_quorum::run),
+            metadata_quorum::MetadataQuorum::command,
+        ),
     ),
     ("kafka-broker-api-versions", Flags(&api_versions::SCRIPT)),
     ("kafka-client-metrics", Flags(&client_metrics::SCRIPT)),
     ("kafka-get-offsets", Flags(&get_offsets::SCRIPT)),
     ("kafka-log-dirs", Flags(&log_dirs::SCRIPT)),
-    ("kafka-transactions", Own(|it| node::run(it, transactions::run))),
+    (
+        "kafka-transactions",
+        Own(
+            |it| node::run(it, transactions::run),
+            transactions::Transactions::command,
+        ),
+    ),
     ("kafka-acls", Flags(&acls::SCRIPT)),
     ("kafka-delegation-tokens", Flags(&delegation_tokens::SCRIPT)),
     ("kafka-reassign-partitions", Flags(&reassign_partitions::SCRIPT)),
@@ -104,6 +134,14 @@ const NOT_SERVED: &str = "connect-distributed connect-internal-topics connect-mi
     connect-standalone kafka-jmx kafka-metadata-shell kafka-run-class kafka-share-consumer-perf-test \
     kafka-streams-application-reset kafka-verifiable-consumer \
     kafka-verifiable-producer kafka-verifiable-share-consumer trogdor";
+
+/// The subcommands and flags of each script that is served.
+pub(crate) fn syntaxes() -> impl Iterator<Item = Command> {
+    SERVED.into_iter().map(|(name, reading)| match reading {
+        Flags(script) => script.syntax().name(name),
+        Own(_, syntax) => syntax().name(name),
+    })
+}
 
 /// The script of Kafka's that a word names.
 fn name_in(text: &str) -> Option<&'static str> {
@@ -137,7 +175,7 @@ impl Invocation {
     pub(crate) fn run(self) -> ExitCode {
         match SERVED.into_iter().find(|(name, _)| *name == self.name) {
             Some((_, Flags(script))) => run(script, &self.arguments),
-            Some((_, Own(start))) => start(&self.arguments),
+            Some((_, Own(start, _))) => start(&self.arguments),
             None => exit_code_of_script(Err(not_served(self.name))),
         }
     }

@@ -11,10 +11,13 @@ use crate::commands::server::{self, ServerArgs};
 use crate::commands::storage::{self, StorageCommand};
 use crate::failure;
 
+/// The flags of `kafka-server-start` that clap does not see.
+pub(crate) const SERVER_START_SHELL_FLAGS: [&str; 4] = ["--version", "-daemon", "-name", "-loggc"];
+
 /// Runs a node as Kafka's script does.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-server-start")]
-struct ServerStart {
+pub(super) struct ServerStart {
     #[command(flatten)]
     args: ServerArgs,
 }
@@ -22,7 +25,7 @@ struct ServerStart {
 /// Formats data directories as Kafka's script does.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-storage")]
-enum Storage {
+pub(super) enum Storage {
     #[command(flatten)]
     Own(StorageCommand),
     #[command(flatten)]
@@ -63,7 +66,8 @@ pub(super) fn storage(arguments: &[String]) -> ExitCode {
 }
 
 pub(super) fn server_start(arguments: &[String]) -> ExitCode {
-    if arguments.iter().any(|argument| argument == "--version") {
+    let [version, daemon, name, loggc] = SERVER_START_SHELL_FLAGS;
+    if arguments.iter().any(|argument| argument == version) {
         println!("{}", super::version());
         return ExitCode::SUCCESS;
     }
@@ -72,12 +76,12 @@ pub(super) fn server_start(arguments: &[String]) -> ExitCode {
     let mut is_daemon = false;
     loop {
         rest = match rest {
-            [flag, rest @ ..] if flag == "-daemon" => {
+            [flag, rest @ ..] if flag == daemon => {
                 is_daemon = true;
                 rest
             }
-            [flag, _, rest @ ..] if flag == "-name" => rest,
-            [flag, rest @ ..] if flag == "-loggc" => rest,
+            [flag, _, rest @ ..] if flag == name => rest,
+            [flag, rest @ ..] if flag == loggc => rest,
             _ => break,
         };
     }

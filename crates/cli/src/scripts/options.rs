@@ -1,7 +1,7 @@
 //! The flags of scripts, as jopt-simple reads them: `--flag value` or `--flag=value`, repeated where that makes sense, no
 //! abbreviations, in any order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::str::FromStr;
@@ -195,6 +195,13 @@ impl Script {
             parsed.values.entry(flag.name).or_default().push(value);
         }
         Ok(parsed)
+    }
+
+    /// Its flags as clap describes a command: for listing them, not for parsing.
+    pub(crate) fn syntax(&self) -> clap::Command {
+        let names: BTreeSet<_> = self.all_flags().map(|flag| flag.name).collect();
+        let flags = names.into_iter().map(|name| clap::Arg::new(name).long(name));
+        clap::Command::default().disable_help_flag(true).args(flags)
     }
 
     fn all_flags(&self) -> impl Iterator<Item = &Flag> {
