@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 
@@ -94,6 +94,8 @@ pub(crate) struct HostedDir {
     shortages: LogLimit,
     /// Whether one has lacked since the upkeep has looked.
     pub(super) lacked_descriptor: AtomicBool,
+    /// How many syncs of files have returned. A long round is no hang while this rises.
+    pub(super) syncs_returned: AtomicU64,
 }
 
 impl HostedDir {
@@ -126,6 +128,7 @@ impl HostedDir {
             broken: Mutex::default(),
             shortages: LogLimit::new(),
             lacked_descriptor: AtomicBool::new(false),
+            syncs_returned: AtomicU64::new(0),
         })
     }
 

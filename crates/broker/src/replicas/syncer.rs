@@ -219,7 +219,9 @@ impl HostedDir {
     /// goes on once there is one (rule 111).
     fn sync_one(&self, partition: &Arc<HostedPartition>, unsynced: &Unsynced) -> std::io::Result<()> {
         loop {
-            match unsynced.sync() {
+            let synced = unsynced.sync();
+            self.syncs_returned.fetch_add(1, Ordering::Relaxed);
+            match synced {
                 Err(error) if has_no_descriptor(&error) && !self.is_failed() => {
                     self.no_descriptor("sync", &error);
                     let mut others = self.members();
@@ -268,6 +270,7 @@ impl HostedDir {
             }
         }
         self.log_dir().sync_file_system()?;
+        self.syncs_returned.fetch_add(1, Ordering::Relaxed);
         for (partition, unsynced) in covered {
             partition.synced(&unsynced);
         }

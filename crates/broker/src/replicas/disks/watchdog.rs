@@ -7,6 +7,7 @@
 //! process is not taken for a hang.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -46,8 +47,8 @@ struct Watched {
     hosted: Option<Arc<HostedDir>>,
     probe: Probe,
     probe_ticks: u32,
-    /// When the syncer's current round began.
-    round: Option<Instant>,
+    /// When the syncer's current round began, and how many syncs have returned.
+    round: Option<(Instant, u64)>,
     round_ticks: u32,
     /// The thread that fails the directory, which may have to wait for a partition's lock.
     failing: Option<JoinHandle<()>>,
@@ -71,7 +72,10 @@ impl Watched {
             true => self.probe_ticks.saturating_add(1),
             false => 0,
         };
-        let round = self.hosted.as_ref().and_then(|dir| dir.queue.lock().busy_since);
+        let round = self.hosted.as_ref().and_then(|dir| {
+            let began = dir.queue.lock().busy_since?;
+            Some((began, dir.syncs_returned.load(Ordering::Relaxed)))
+        });
         self.round_ticks = match round.is_some() && round == self.round {
             true => self.round_ticks.saturating_add(1),
             false => 0,
@@ -79,7 +83,7 @@ impl Watched {
         self.round = round;
     }
 
-    /// For how many ticks it has not responded. A round of the syncer may be large, and gets twice the time; it shows what the
+    /// For how many ticks it has not responded. A sync of records may be large, and gets twice the time; it shows what the
     /// probe misses, such as a partition that is linked to another disk.
     fn stalled_ticks(&self) -> u32 {
         self.probe_ticks.max(self.round_ticks / 2)

@@ -94,3 +94,27 @@ fn a_single_node_waits_for_its_disk() {
     broker.release();
     assert_eq!(client.next_answered(), Some(id));
 }
+
+// Without `syncfs`, thousands of partitions are synced one after the other.
+#[test]
+fn a_long_round_is_no_hang_while_its_syncs_return() {
+    let mut fixture = crate::replicas::fixture::Fixture::new();
+    fixture.topic("t", 1, &[]);
+    let partition = fixture.replicas().partition("t", 0).unwrap();
+    partition.never_sync();
+    let dir = partition.dir().clone();
+    let mut watched = super::Watched::new(dir.log_dir().clone());
+    watched.hosted = Some(dir.clone());
+    let began = std::time::Instant::now();
+    let mut tick = || {
+        dir.queue.lock().busy_since = Some(began);
+        watched.tick();
+        watched.stalled_ticks()
+    };
+    for _ in 0..4 {
+        crate::replicas::tests::append(&partition, replication::Acks::Leader).unwrap();
+        dir.sync_files(std::slice::from_ref(&partition));
+        assert_eq!(tick(), 0);
+    }
+    wait_until(|| tick() > 0);
+}
