@@ -94,6 +94,8 @@ pub(crate) struct HostedDir {
     shortages: LogLimit,
     /// Whether one has lacked since the upkeep has looked.
     pub(super) lacked_descriptor: AtomicBool,
+    /// Held where files are synced one by one, and given up when that needs a descriptor and the process has no other.
+    pub(super) spare_descriptor: Mutex<Option<std::fs::File>>,
     /// How many syncs of files have returned. A long round is no hang while this rises.
     pub(super) syncs_returned: AtomicU64,
 }
@@ -128,6 +130,7 @@ impl HostedDir {
             broken: Mutex::default(),
             shortages: LogLimit::new(),
             lacked_descriptor: AtomicBool::new(false),
+            spare_descriptor: Mutex::default(),
             syncs_returned: AtomicU64::new(0),
         })
     }

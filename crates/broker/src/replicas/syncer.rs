@@ -243,17 +243,44 @@ impl HostedDir {
             self.lacked_descriptor.store(false, Ordering::Relaxed);
             self.close_rolled(self.members());
         }
+        let mut spare = self.spare_descriptor.lock();
+        if spare.is_none() && !self.log_dir().can_sync_file_system() {
+            *spare = std::fs::File::open("/dev/null").ok();
+        }
     }
 
-    /// Syncs those that hold files open for it, in a way that needs no descriptor. In the caller's turn to sync.
+    /// Syncs those that hold files open for it, in a way that needs no descriptor but the spare one. In the caller's turn to sync.
     fn close_rolled(&self, mut partitions: Vec<Arc<HostedPartition>>) {
         partitions.retain(|partition| partition.with(|replica, _| replica.log().holds_files()) == Some(true));
-        if partitions.is_empty() || self.is_failed() || !self.log_dir().can_sync_file_system() {
+        if partitions.is_empty() || self.is_failed() {
             return;
         }
-        if let Err(error) = self.sync_together(&partitions) {
+        let synced = match self.log_dir().can_sync_file_system() {
+            true => self.sync_together(&partitions),
+            false => self.sync_with_spare(&partitions),
+        };
+        if let Err(error) = synced {
             self.fail(&format!("sync: {error}"));
         }
+    }
+
+    /// Each partition that is synced closes its rolled files, which leaves descriptors for the next.
+    fn sync_with_spare(&self, partitions: &[Arc<HostedPartition>]) -> std::io::Result<()> {
+        drop(self.spare_descriptor.lock().take());
+        for partition in partitions {
+            let Some(unsynced) = self.unsynced_of(partition) else {
+                continue;
+            };
+            let synced = unsynced.sync();
+            self.syncs_returned.fetch_add(1, Ordering::Relaxed);
+            match synced {
+                Ok(()) => partition.synced(&unsynced),
+                Err(error) if has_no_descriptor(&error) => break,
+                Err(_) if partition.is_gone() => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// Syncs the whole file system: what one call covers costs less than a sync of each file.
@@ -288,6 +315,26 @@ mod tests {
         fixture.topic("orders", 2, &[]);
         let partitions = [0, 1].map(|index| fixture.replicas().partition("orders", index).unwrap());
         (fixture, partitions)
+    }
+
+    #[test]
+    fn rolled_segments_give_up_their_descriptors_without_syncfs_too() {
+        let mut fixture = Fixture::new();
+        fixture.replicas().upkeep.stop.call();
+        fixture.topic("orders", 1, &[("segment.bytes", "1048576")]);
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        orders.never_sync();
+        let dir = orders.dir();
+        assert!(dir.log_dir().note_file_system_of("/proc".as_ref()));
+        dir.free_descriptors();
+        assert!(dir.spare_descriptor.lock().is_some());
+        for _ in 0..2 {
+            super::super::tests::append_value(&orders, replication::Acks::Leader, &[7; 800_000]).unwrap();
+        }
+        let holds_files = || orders.with(|replica, _| replica.log().holds_files());
+        assert_eq!(holds_files(), Some(true));
+        dir.close_rolled(vec![orders.clone()]);
+        assert_eq!(holds_files(), Some(false));
     }
 
     /// As [`HostedDir::queue_for_sync`] does.
