@@ -10,7 +10,7 @@ use crate::disk::DiskFile;
 /// The least that a disk writes atomically.
 const SECTOR: u64 = 512;
 
-/// Whether a batch with a wrong checksum can be a torn write: sectors that were not written read as zeros.
+/// Whether a batch with a wrong checksum or offset can be a torn write: sectors that were not written read as zeros.
 pub(super) fn may_be_torn(file: &dyn DiskFile, batch: &Scanned) -> io::Result<bool> {
     let mut buffer = Vec::new();
     let mut position = batch.position;

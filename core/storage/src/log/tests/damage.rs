@@ -194,3 +194,16 @@ fn recovery_tells_a_damaged_batch_from_one_that_a_power_loss_has_torn() {
     }
     assert!(torn > 0, "no crash left a wrong checksum");
 }
+
+#[test]
+fn a_damaged_base_offset_is_no_torn_write_although_the_checksum_holds() {
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, small());
+    append(&mut log, &batch(&["v"]));
+    sync(&mut log);
+    disk.restart();
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    disk.flip_bit(segment, 2, 0).unwrap();
+    let (_, report) = reopen(&disk, small(), Shutdown::Unclean, 0);
+    assert_eq!(report.damaged_at, Some(Offset(0)));
+}
