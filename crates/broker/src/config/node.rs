@@ -16,7 +16,7 @@ use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::sasl::SaslConfig;
 use super::scrubber::ScrubberConfig;
 use super::secured::SecuredConfig;
-use super::security_keys::{refuse_unread, remove_replaced};
+use super::security_keys::{is_shadowed, refuse_unread, remove_replaced};
 use super::share_groups::ShareGroupsConfig;
 use super::share_partitions::SharePartitionsConfig;
 use super::streams_groups::StreamsGroupsConfig;
@@ -324,7 +324,8 @@ impl NodeConfig {
         for (name, text) in settings {
             remove_replaced(&mut properties, name, text);
         }
-        properties.extend(settings.iter().map(|(name, text)| (name.clone(), text.clone())));
+        let effective = settings.iter().filter(|(name, _)| !is_shadowed(settings, name));
+        properties.extend(effective.map(|(name, text)| (name.clone(), text.clone())));
         let reader = Reader {
             properties: &properties,
             mistakes: &mistakes,

@@ -6,6 +6,7 @@ use model::config::{ConfigError, Update, broker_key, broker_keys};
 use security::jaas;
 use transport::keys;
 
+use super::given::Properties;
 use super::listeners::{Listener, invalid};
 use super::node::NodeConfig;
 use super::reader::Reader;
@@ -112,5 +113,33 @@ pub(crate) fn replaces(name: &str, other: &str) -> bool {
 pub(super) fn remove_replaced<V>(settings: &mut BTreeMap<String, V>, name: &str, value: &str) {
     if !value.trim().is_empty() && (name.contains("ssl.") || name.contains("sasl.")) {
         settings.retain(|other, _| !replaces(name, other));
+    }
+}
+
+/// Whether a dynamic setting names a store file beside a dynamic inline store. Earlier releases accepted that and used the
+/// inline one. Refusing both at a start would fall back to the stores of the node's file, which may trust a retired CA.
+pub(super) fn is_shadowed(dynamic: &Properties, name: &str) -> bool {
+    let is_inline =
+        |other: &str| other.ends_with("ssl.truststore.certificates") || other.ends_with("ssl.keystore.key");
+    let mut others = dynamic.iter().filter(|(_, text)| !text.trim().is_empty());
+    name.ends_with("store.location") && others.any(|(other, _)| is_inline(other) && replaces(other, name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_two_dynamic_trust_stores_of_an_earlier_release_the_inline_one_stays_in_use() {
+        let own = |key: &str| format!("listener.name.plaintext.ssl.truststore.{key}");
+        let node = NodeConfig::from_properties(testkit::settings(&[])).unwrap();
+        let dynamic = Properties::from([
+            (own("location"), "old.pem".into()),
+            (own("certificates"), "new".into()),
+        ]);
+        let secured = node.with_running(&dynamic).unwrap().secured;
+        let stores =
+            ["location", "certificates"].map(|key| secured.of("PLAINTEXT", &format!("ssl.truststore.{key}")));
+        assert_eq!(stores, [None, Some("new".to_owned())]);
     }
 }

@@ -237,6 +237,7 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
     };
     let (image, mut wanted) = (node.metadata.image(), wanted(change));
     let exchanged = exchanged(&image, change, &wanted);
+    check_one_source(&image, change, &wanted, &exchanged)?;
     wanted.extend(exchanged.into_iter().map(|name| (name, "")));
     let then = node.running.check(&image, &wanted, reach).map_err(wrong)?;
     for (name, _) in &wanted {
@@ -264,6 +265,29 @@ fn exchanged<'a>(image: &'a Image, change: &AlterConfigs, wanted: &[(&str, &str)
         .map(|name| &**name)
         .filter(|name| is_deleted(name) && wanted.iter().any(|(other, _)| replaces(other, name)))
         .collect()
+}
+
+/// Refuses a change that would leave a store set under two keys.
+fn check_one_source(
+    image: &Image,
+    change: &AlterConfigs,
+    wanted: &[(&str, &str)],
+    exchanged: &[&str],
+) -> Result<(), Refusal> {
+    let stored = image.configs.of(ConfigKind::BROKER, &change.name).iter();
+    let kept = stored
+        .map(|(name, value)| (&**name, &**value))
+        .filter(|(name, _)| !exchanged.contains(name) && wanted.iter().all(|(other, _)| other != name));
+    let is_set = |(_, value): &(&str, &str)| !value.trim().is_empty();
+    let all: Vec<_> = wanted.iter().copied().chain(kept).filter(is_set).collect();
+    for (name, _) in wanted.iter().copied().filter(is_set) {
+        if let Some((other, _)) = all.iter().find(|(other, _)| replaces(name, other)) {
+            return Err(wrong(format!(
+                "{name} conflicts with {other}, which is also set; delete one of them"
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn node_id(name: &str) -> Result<i32, Refusal> {
