@@ -15,6 +15,7 @@ mod gracchus;
 mod growing;
 mod manuals;
 mod memory;
+mod mounts;
 mod perf;
 mod plans;
 mod records;

@@ -95,6 +95,7 @@ impl SetupArgs {
         if own.is_some() {
             machine.remember(&metadata_dir);
         } else {
+            check_not_redirected(&given, &folder)?;
             check_none_was_used(&given)?;
             if !self.ignore_unmounted {
                 machine.check_mounted(&metadata_dir)?;
@@ -172,6 +173,21 @@ impl SetupArgs {
             .clone()
             .or_else(beside)
             .filter(|_| self.join.is_some())
+    }
+}
+
+/// A node must not leave its data behind because a variable, perhaps one that earlier releases ignored, names other directories.
+fn check_not_redirected(given: &Given, folder: &Path) -> Result<(), Usage> {
+    let mut origins = ["metadata.log.dir", "log.dirs", "log.dir"]
+        .into_iter()
+        .filter_map(|key| given.origin(key));
+    match origins.next() {
+        Some(Origin::Variable(variable)) if identity(folder).is_some() => Err(Usage(format!(
+            "{} holds a node, but {variable} names a directory that is not formatted: unset the variable, or choose \
+             another --data-dir",
+            folder.display()
+        ))),
+        _ => Ok(()),
     }
 }
 
