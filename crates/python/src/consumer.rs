@@ -274,6 +274,16 @@ impl Consumer {
         moved?.map_err(raised)
     }
 
+    /// Back to a record that was returned.
+    fn rewind(&self, py: Python<'_>, place: Place, offset: i64) -> PyResult<()> {
+        let partition = partition_of(place);
+        let moved = self.with(py, |consumer| {
+            self.ready.lock().discard(std::slice::from_ref(&partition));
+            consumer.rewind(&partition, offset, -1)
+        });
+        moved?.map_err(raised)
+    }
+
     fn pause(&self, py: Python<'_>, places: Vec<Place>) -> PyResult<()> {
         let partitions = partitions_of(places);
         let paused = self.with(py, |consumer| {
@@ -281,7 +291,7 @@ impl Consumer {
             let mut ready = self.ready.lock();
             for partition in &partitions {
                 if let Some(first) = ready.records.iter().find(|record| record.partition == *partition) {
-                    consumer.seek_with_epoch(partition, first.offset, first.leader_epoch)?;
+                    consumer.rewind(partition, first.offset, first.leader_epoch)?;
                 }
             }
             ready.discard(&partitions);

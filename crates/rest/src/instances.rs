@@ -73,7 +73,7 @@ impl Instance {
         let firsts: BTreeMap<_, _> = held.map(|it| (it.partition, it.offset)).collect();
         for (partition, offset) in firsts {
             // It is assigned: that changes only through what this returns.
-            let _ = self.consumer.seek(&partition, offset);
+            let _ = self.consumer.rewind(&partition, offset, -1);
         }
         &mut self.consumer
     }

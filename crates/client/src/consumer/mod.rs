@@ -154,6 +154,23 @@ impl Consumer {
         self.move_to(partition, Place::At { offset, leader_epoch })
     }
 
+    /// Reads again from a record that this consumer has returned, given with its leader epoch or -1. Unlike a seek, this
+    /// keeps in mind which topic the record was in, so the offset is not used for a successor of that topic.
+    pub fn rewind(
+        &mut self,
+        partition: &TopicPartition,
+        offset: i64,
+        leader_epoch: i32,
+    ) -> Result<(), ClientError> {
+        let topic_id = self.positions.get(partition).map(|it| it.topic_id_of(offset));
+        self.seek_with_epoch(partition, offset, leader_epoch)?;
+        self.positions.change(partition, |it| {
+            it.route.topic_id = topic_id.unwrap_or_default();
+            it.delivered_from = it.route.topic_id;
+        });
+        Ok(())
+    }
+
     /// Reads on from the first record, from the end, or from some time ago.
     pub fn seek_to(&mut self, partition: &TopicPartition, end: OffsetReset) -> Result<(), ClientError> {
         self.move_to(partition, Place::End(end))

@@ -123,6 +123,20 @@ async fn offsets_of_a_deleted_topic_are_not_committed_for_its_successor() {
 }
 
 #[tokio::test]
+async fn a_position_that_was_rewound_stays_in_its_topic() {
+    let (_cluster, client, mut consumer) = with_three_records().await;
+    for value in ["0", "1", "2"] {
+        assert_eq!(next(&mut consumer).await, value);
+    }
+    consumer.rewind(&t(0), 2, -1).unwrap();
+    recreate(&client).await;
+    write(&client, 0, 10..15).await;
+    let committed = consumer.commit().await.map_err(|it| it.code());
+    assert_eq!(committed, Err(Some(ErrorCode::UnknownTopicId)));
+    assert_eq!(next(&mut consumer).await, "10");
+}
+
+#[tokio::test]
 async fn a_committed_offset_of_a_deleted_topic_is_not_used_for_its_successor() {
     let (_cluster, client, mut consumer) = with_three_records().await;
     client.alter_offsets("g", &at(2)).await.unwrap();

@@ -91,7 +91,7 @@ class Consumer(Client):
             for at, offset in firsts.items():
                 if self._opened is not None and at in self._assigned:
                     self._note_given()
-                    self._consumer.seek(at, offset, -1)
+                    self._consumer.rewind(at, offset)
                     self._move(at, (offset, -1))
 
     def _step(self, consumer: Any, messages: list[Message], count: int, deadline: Deadline) -> bool:
