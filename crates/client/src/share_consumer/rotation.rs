@@ -17,7 +17,8 @@ impl Rotation {
     /// The next of `brokers`, which ascend, and how long its fetch may wait; `None` while a fetch is in flight. Only the last
     /// fetch of a round waits, so that idle brokers do not delay the records of another.
     pub(super) fn next(&self, brokers: &[i32], max_wait: Duration) -> Option<(i32, Duration)> {
-        if self.is_fetching {
+        // A broker that has lost its partitions may be dead, and is not waited for.
+        if self.is_fetching && self.last.is_some_and(|last| brokers.contains(&last)) {
             return None;
         }
         let later = brokers.iter().find(|broker| Some(**broker) > self.last);
@@ -42,6 +43,14 @@ impl Rotation {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_silent_broker_is_not_waited_for_once_others_lead_its_partitions() {
+        let mut rotation = Rotation::default();
+        rotation.fetch_sent(1);
+        assert_eq!(rotation.next(&[1, 2], Duration::ZERO), None);
+        assert_eq!(rotation.next(&[2], Duration::ZERO), Some((2, Duration::ZERO)));
+    }
 
     #[test]
     fn brokers_take_turns_and_a_fetch_waits_only_after_the_others_had_no_records() {
