@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Client, ConfigChange, IsolationLevel, OffsetSpec, Topic};
-use model::TopicPartition;
+use model::{CONSUMER_OFFSETS, TopicPartition};
 use tokio::time::{sleep, timeout};
 use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 
@@ -71,12 +71,33 @@ impl Mirror {
         Err(MirrorError::Refused(format!("nothing was promoted: {obstacle}")))
     }
 
+    /// ListGroups leaves out the groups of an offsets partition without a leader, and reports no error.
+    async fn check_coordinators(&self) -> Result<(), MirrorError> {
+        if self.selection.groups.is_none() {
+            return Ok(());
+        }
+        let metadata = self.source.refresh_all().await.map_err(MirrorError::Source)?;
+        let mut partitions = metadata
+            .topic(CONSUMER_OFFSETS)
+            .into_iter()
+            .flat_map(|it| &it.partitions);
+        match partitions.find(|it| it.leader.is_none()) {
+            Some(partition) => Err(MirrorError::Refused(format!(
+                "nothing was promoted: {CONSUMER_OFFSETS}-{} has no leader at the source, so its groups cannot be \
+                 copied; start its brokers",
+                partition.index
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Copies what the source has now. The result includes what `earlier` runs copied and missed.
     async fn catch_up(
         &self,
         earlier: &Progress,
         on_progress: &mut (dyn FnMut(&Progress) + Send),
     ) -> Result<Progress, MirrorError> {
+        self.check_coordinators().await?;
         let run = Run::new(self, Until::CaughtUp, Purpose::Promote);
         let mut progress = run.finish(on_progress).await?;
         if let Some(stopped) = progress.notices.iter().find(|it| it.kind == NoticeKind::Stopped) {

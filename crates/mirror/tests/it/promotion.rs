@@ -61,3 +61,19 @@ async fn partitions_and_topics_created_during_the_watch_are_copied() {
     assert_eq!(sides.same("new", 0).await, [0]);
     assert_eq!(setting(&sides.target, "new", "mirror.source").await, "");
 }
+
+#[tokio::test]
+async fn nothing_is_promoted_while_groups_of_the_source_have_no_coordinator() {
+    let mut sides = Sides::with(2, &[("offsets.topic.replication.factor", "1")], &[]);
+    // Creates the offsets topic, with partitions on both brokers.
+    sides.source.committed_offsets("g").await.unwrap();
+    sides.clusters[0].stop_broker(2).unwrap();
+    until(async || {
+        let metadata = sides.source.refresh_all().await.unwrap();
+        let offsets = metadata.topic("__consumer_offsets").unwrap();
+        offsets.partitions.iter().any(|it| it.leader.is_none())
+    })
+    .await;
+    let refused = sides.mirror().promote(|_| {}).await.unwrap_err().to_string();
+    assert!(refused.contains("has no leader at the source"), "{refused}");
+}
