@@ -2,10 +2,11 @@
 //!
 //! A list stays in use after its `nextUpdate`: refusing every peer then would stop a cluster because a job was late.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use rustls::CertificateError;
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::CertificateRevocationListDer;
-use rustls::pki_types::pem::PemObject;
 use security::der::{Der, INTEGER, SEQUENCE};
 use security::settings::{SettingError, Settings, text, wrong};
 use webpki::{
@@ -52,6 +53,24 @@ impl Crl {
     }
 }
 
+/// All CRLs of a PEM file, or `None` if one is damaged: to skip it would admit the certificates that it revokes. Markers
+/// count wherever they are, as in files that were concatenated with byte order marks or without a final newline.
+fn pem_blocks(mut bytes: Vec<u8>) -> Option<Vec<CertificateRevocationListDer<'static>>> {
+    const BEGIN: &str = "-----BEGIN X509 CRL-----";
+    const END: &str = "-----END X509 CRL-----";
+    // PEM is ASCII, so this decodes UTF-16.
+    bytes.retain(|byte| *byte != 0);
+    let text = String::from_utf8_lossy(&bytes);
+    if text.matches(BEGIN).count() != text.matches(END).count() {
+        return None;
+    }
+    let decode = |block: &str| {
+        let body: String = block.split_once(END)?.0.split_ascii_whitespace().collect();
+        STANDARD.decode(body).ok().map(Into::into)
+    };
+    text.split(BEGIN).skip(1).map(decode).collect()
+}
+
 impl Crls {
     pub(super) fn read(settings: Settings<'_>) -> Result<Crls, SettingError> {
         let Some(path) = text(settings, KEY) else {
@@ -66,11 +85,19 @@ impl Crls {
         if bytes.len() > STORE_BYTES_MAX {
             return Err(format!("the file is larger than {} MiB", STORE_BYTES_MAX >> 20));
         }
-        let all: Vec<CertificateRevocationListDer<'static>> = match bytes.first() == Some(&SEQUENCE) {
-            true => vec![bytes.into()],
-            false => CertificateRevocationListDer::pem_slice_iter(&bytes)
-                .collect::<Result<_, _>>()
-                .map_err(|_| "the file has a damaged PEM block")?,
+        // Every CRL in DER has the tag of an integer or an OID, and no text has those bytes.
+        let is_binary = bytes.iter().any(|byte| (1..=8).contains(byte));
+        let is_one_element = Der(&bytes)
+            .element(SEQUENCE)
+            .is_some_and(|it| it.whole.len() == bytes.len());
+        let all = match (is_binary, is_one_element) {
+            (true, true) => vec![bytes.into()],
+            (true, false) => {
+                return Err(
+                    "the file is neither PEM nor exactly one CRL in DER; it may be truncated".to_owned(),
+                );
+            }
+            (false, _) => pem_blocks(bytes).ok_or("the file has a damaged PEM block")?,
         };
         if all.is_empty() {
             return Err("the file has no CRL; it must be PEM or DER".to_owned());

@@ -142,10 +142,37 @@ fn a_file_without_a_usable_list_is_refused() {
         ca.certificate.as_bytes(),
         &der[..40],
         cut_second.as_bytes(),
+        (pem.clone() + &pem[pem.len() / 2..]).as_bytes(),
+        &[pem.as_bytes(), &der].concat(),
+        &[&der[..], &der].concat(),
     ] {
         let file = file_with(content);
         let pairs = [TRUST, (CRL, file.path().to_str().unwrap())];
         let read = Connector::read(&|key| setting(&pairs, key));
         assert_eq!(read.err().map(|error| error.key).as_deref(), Some(CRL));
+    }
+}
+
+#[test]
+fn no_list_is_skipped_for_how_its_file_was_saved() {
+    let ca = Party::new("ca", 1, None);
+    let peer = Party::new("peer", 3, Some(&ca));
+    let (old, new) = (ca.crl(&[]), ca.crl(&[3]));
+    let utf16 = format!("\u{feff}{new}")
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect::<Vec<_>>();
+    for (case, content) in [
+        ("BOM", format!("\u{feff}{old}\u{feff}{new}").into_bytes()),
+        ("no newline", format!("{}{new}", old.trim_end()).into_bytes()),
+        (
+            "indented",
+            (old.clone() + &new).replace('\n', "\r\n  ").into_bytes(),
+        ),
+        ("text first", format!("0: {new}").into_bytes()),
+        ("UTF-16", [old.as_bytes(), &utf16].concat()),
+    ] {
+        let shown = peer.key.clone() + &peer.certificate;
+        check(case, refusals(&shown, &ca.certificate, content), "Revoked");
     }
 }
