@@ -37,14 +37,28 @@ fn security_key<'a>(name: &'a str, listeners: &[Listener]) -> Option<(Option<&'a
         Some((mechanism, key)) if jaas::module_of(&mechanism.to_uppercase()).is_some() => key,
         _ => key,
     };
-    let is_of =
-        |family: &str| key.starts_with(family) || listener.is_some() && key.contains(&format!(".{family}"));
-    (is_of("ssl.") || is_of("sasl.") || key == "connections.max.reauth.ms").then_some((listener, key))
+    let is_security = family(listener, key).is_some() || key == "connections.max.reauth.ms";
+    is_security.then_some((listener, key))
+}
+
+/// `ssl.` or `sasl.`, if the key is meant as one of those: also in capitals or with underscores, or with the family left out
+/// after a listener of the same name, as in `listener.name.ssl.client.auth`.
+fn family(listener: Option<&str>, key: &str) -> Option<&'static str> {
+    let key = key.to_lowercase().replace('_', ".");
+    ["sasl.", "ssl."].into_iter().find(|family| {
+        let is_left_out = || broker_key(&key).is_none() && broker_key(&format!("{family}{key}")).is_some();
+        key.starts_with(family)
+            || listener.is_some() && (key.contains(&format!(".{family}")) || is_left_out())
+    })
 }
 
 /// Why a security setting is refused for its name. Harmless keys of clients, such as `sasl.mechanism`, are not.
 pub(super) fn unread(name: &str, listeners: &[Listener]) -> Option<String> {
-    let (_, key) = security_key(name, listeners).filter(|(_, key)| broker_key(key).is_none())?;
+    let (listener, key) = security_key(name, listeners)?;
+    if broker_key(key).is_some() {
+        let has_capitals = listener.is_some_and(|it| it != it.to_lowercase());
+        return has_capitals.then(|| "a listener's name must be in lower case here".to_owned());
+    }
     if keys::is_store(key) {
         let text =
             "a node does not read librdkafka's names for stores; use ssl.keystore.* and ssl.truststore.*";
@@ -64,7 +78,8 @@ pub(super) fn refuse_unread(reader: &Reader<'_>, config: &NodeConfig) {
         let Some(why) = unread(name, &config.listeners).filter(|_| !text.trim().is_empty()) else {
             continue;
         };
-        let is_used = match split(name, &config.listeners).1.contains("sasl.") {
+        let (listener, key) = split(name, &config.listeners);
+        let is_used = match family(listener, key) == Some("sasl.") {
             true => protocols.iter().any(|it| it.has_sasl()),
             false => protocols.iter().any(|it| it.has_tls()),
         };
@@ -128,6 +143,27 @@ pub(super) fn is_shadowed(dynamic: &Properties, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_misspelt_security_key_is_not_taken_for_an_unsupported_one() {
+        for name in [
+            "listener.name.ssl.client.auth",
+            "listener.name.ssl.crl.location",
+            "listener.name.SSL.ssl.crl.location",
+            "listener.name.sasl.enabled.mechanisms",
+            "SSL.crl.location",
+            "ssl_crl_location",
+        ] {
+            assert!(unread(name, &[]).is_some(), "{name}");
+        }
+        for name in [
+            "listener.name.ssl.ssl.client.auth",
+            "listener.name.sasl_ssl.plain.sasl.jaas.config",
+            "listener.name.ssl.max.connections",
+        ] {
+            assert_eq!(unread(name, &[]), None, "{name}");
+        }
+    }
 
     #[test]
     fn of_two_dynamic_trust_stores_of_an_earlier_release_the_inline_one_stays_in_use() {
