@@ -330,6 +330,13 @@ impl DirLoad<'_> {
             }
             // A crash while it was made: nothing can have been appended yet (rule 17).
             Ok(None) if !self.was_in_use(folder, key)? => return self.remove(folder),
+            Ok(None) if disk.is_link(&folder.path).unwrap_or(false) && !self.has_records(folder)? => {
+                return Err(OpenError::Content {
+                    path: path.to_string(),
+                    what: "the target of this symbolic link has no log; mount or restore it and restart"
+                        .to_owned(),
+                });
+            }
             Ok(None) => format!("{path}/partition.metadata is missing"),
             Err(error) if lacks_descriptors(&error) => return Err(error),
             Err(error) => error.to_string(),
@@ -548,6 +555,11 @@ mod tests {
         let [target, away] = ["target", "away"].map(|name| fixture.dir.path().join(name));
         std::fs::rename(&folder, &away).unwrap();
         std::os::unix::fs::symlink(&target, &folder).unwrap();
+        fixture.open().unwrap();
+        assert!(is_offline(&fixture, "orders") && !is_offline(&fixture, "other"));
+        fixture.close();
+
+        std::fs::create_dir(&target).unwrap();
         fixture.open().unwrap();
         assert!(is_offline(&fixture, "orders") && !is_offline(&fixture, "other"));
         fixture.close();
