@@ -167,7 +167,14 @@ pub(crate) async fn run(command: MirrorCommand) -> anyhow::Result<()> {
         }
         MirrorCommand::Promote { args, .. } => {
             let (mirror, mut teller) = (args.mirror().await?, Teller::new(args.cluster.output));
-            let promoting = async { Ok(mirror.promote(|it| teller.tell(it)).await?) };
+            let on_progress = |progress: &Progress| {
+                // Watching a source that is quiet is not worth a line.
+                if progress.lag() == 0 {
+                    teller.last = Instant::now();
+                }
+                teller.tell(progress);
+            };
+            let promoting = async { Ok(mirror.promote(on_progress).await?) };
             let progress = until_signal(promoting, "stopped; the same command promotes what is left").await?;
             // For what only the promotion itself has found.
             teller.last = Instant::now();
