@@ -437,7 +437,7 @@ impl Segment {
                 Step::Entry(entry) => entry,
             };
             if let Some(fault) = self.fault(&entry, next_offset, &*file, how)? {
-                is_damaged = !torn::may_be_torn(&*file, &entry)?;
+                is_damaged = !torn::may_be_torn(&*file, &entry, next_offset)?;
                 scanner.reread(position, length);
                 break Some(fault);
             }

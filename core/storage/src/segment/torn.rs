@@ -4,21 +4,27 @@
 
 use std::io;
 
+use model::Offset;
+
 use super::Scanned;
 use crate::disk::DiskFile;
 
 /// The least that a disk writes atomically.
 const SECTOR: u64 = 512;
+const OFFSET_BYTES: u64 = 8;
 
 /// Whether a batch with a wrong checksum or offset can be a torn write: sectors that were not written read as zeros.
-pub(super) fn may_be_torn(file: &dyn DiskFile, batch: &Scanned) -> io::Result<bool> {
+pub(super) fn may_be_torn(file: &dyn DiskFile, batch: &Scanned, expected: Offset) -> io::Result<bool> {
     let mut buffer = Vec::new();
     let mut position = batch.position;
     while position < batch.end() {
         let end = (position + 1).next_multiple_of(SECTOR).min(batch.end());
         buffer.resize(usize::try_from(end - position).unwrap_or(0), 0);
         file.read_exact_at(&mut buffer, position)?;
-        if buffer.iter().all(|byte| *byte == 0) {
+        // Sound batches have zeros there too: the high bytes of the offset, and the last record's header count.
+        let is_offset = end < batch.position + OFFSET_BYTES && batch.base_offset == expected;
+        let is_last_byte = position + 1 == batch.end();
+        if !is_offset && !is_last_byte && buffer.iter().all(|byte| *byte == 0) {
             return Ok(true);
         }
         position = end;

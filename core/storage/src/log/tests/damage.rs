@@ -207,3 +207,20 @@ fn a_damaged_base_offset_is_no_torn_write_although_the_checksum_holds() {
     let (_, report) = reopen(&disk, small(), Shutdown::Unclean, 0);
     assert_eq!(report.damaged_at, Some(Offset(0)));
 }
+
+#[test]
+fn damage_is_recognized_wherever_a_batch_lies_in_its_sectors() {
+    for length in 0..512 {
+        let disk = SimDisk::new(1);
+        let mut log = create(&disk, LogConfig::default());
+        let first = batch(&[&"v".repeat(length)]);
+        append(&mut log, &first);
+        append(&mut log, &batch(&[&"v".repeat(200)]));
+        sync(&mut log);
+        disk.restart();
+        let segment = Path::new("/data/t-0/00000000000000000000.log");
+        disk.flip_bit(segment, first.len() as u64 + 100, 0).unwrap();
+        let (_, report) = reopen(&disk, LogConfig::default(), Shutdown::Unclean, 0);
+        assert_eq!(report.damaged_at, Some(Offset(1)), "{length}");
+    }
+}
