@@ -337,6 +337,10 @@ mod tests {
                 changeable(&running.config()) != before
             });
             assert!(changes, "{} is not read by NodeConfig::with_running", key.name);
+            // An inline store would hide the store file that comes next.
+            if key.name.starts_with("ssl.") {
+                set(&running, &mut image, "1", key.name, None);
+            }
         }
     }
 
