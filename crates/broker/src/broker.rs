@@ -165,9 +165,22 @@ impl Broker {
             true => Ok(None),
             false => NetworkServer::start(bound, apis, node.clone(), serves).map(Some),
         };
-        let cluster_network = serve(controllers, Serves::Nodes)?;
-        opened.join()?;
-        let client_network = serve(clients, Serves::Clients)?;
+        let mut cluster_network = None;
+        let started = (|| {
+            cluster_network = serve(controllers, Serves::Nodes)?;
+            opened.join()?;
+            Ok(serve(clients, Serves::Clients)?)
+        })();
+        let client_network = match started {
+            Ok(network) => network,
+            Err(error) => {
+                opened.parts.abandon();
+                if let Some(network) = cluster_network {
+                    network.stop(Duration::ZERO);
+                }
+                return Err(error);
+            }
+        };
         progress.reached(Step::Serves);
         log_addresses(&node.config, &listeners);
         // Harnesses of Apache Kafka wait for this very line.
@@ -232,7 +245,7 @@ impl Broker {
             node.replicas().begin_stop();
             network.stop(DRAIN_PATIENCE);
         }
-        self.parts.stop();
+        self.parts.stop(Logs::Close);
         if let Some(network) = self.cluster_network {
             network.stop(Duration::ZERO);
         }
@@ -274,8 +287,22 @@ pub(crate) fn start_parts(
     bound: &[Bound],
 ) -> Result<Parts, StartError> {
     let mut opened = Opened::open(disk, config, bound, &Arc::default())?;
-    opened.join()?;
-    Ok(opened.parts)
+    match opened.join() {
+        Ok(()) => Ok(opened.parts),
+        Err(error) => {
+            opened.parts.abandon();
+            Err(error)
+        }
+    }
+}
+
+/// What a stop does with the partitions' logs.
+#[derive(Clone, Copy)]
+enum Logs {
+    /// Flushes them, and marks the shutdown clean.
+    Close,
+    /// Leaves them as a killed process does: the next start recovers them.
+    Abandon,
 }
 
 /// What of a node has to be stopped.
@@ -301,7 +328,16 @@ impl Parts {
     }
 
     /// Stops a node that nobody asks any more.
-    pub(crate) fn stop_all(mut self) {
+    pub(crate) fn stop_all(self) {
+        self.stop_unserved(Logs::Close);
+    }
+
+    /// Ends the threads of a start that failed, so that its directories are unlocked when it returns.
+    fn abandon(self) {
+        self.stop_unserved(Logs::Abandon);
+    }
+
+    fn stop_unserved(mut self, logs: Logs) {
         self.leave();
         if let Some(broker) = self.node.broker.get() {
             broker.share_partitions.begin_stop();
@@ -310,11 +346,11 @@ impl Parts {
             broker.share_states.begin_stop();
             broker.replicas.begin_stop();
         }
-        self.stop();
+        self.stop(logs);
     }
 
     /// Everything behind the network, once nothing asks it any more.
-    fn stop(self) {
+    fn stop(self, logs: Logs) {
         if let Some(broker) = self.node.broker.get() {
             broker.share_partitions.stop();
             broker.followers.stop();
@@ -324,13 +360,16 @@ impl Parts {
         }
         self.controller.stop();
         // Apache Kafka may be next, and would draw others than those that are registered.
-        if self.node.metadata.image().features.has_directory_ids() {
+        if matches!(logs, Logs::Close) && self.node.metadata.image().features.has_directory_ids() {
             for error in self.nameless.iter().filter_map(|dir| dir.publish_id().err()) {
                 tracing::warn!("the id of a directory is not in its meta.properties: {error}");
             }
         }
         if let Some(broker) = self.node.broker.get() {
-            broker.replicas.close(self.broker_epoch);
+            match logs {
+                Logs::Close => broker.replicas.close(self.broker_epoch),
+                Logs::Abandon => broker.replicas.abandon(),
+            }
         }
         self.node.peers.stop();
         self.node.audit.stop();
@@ -460,7 +499,13 @@ impl Opened {
         let groups = Groups::of_replicas(config, replicas.clone(), catalog.clone(), due, halt)?;
         let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog.clone(), halt)?;
         let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), catalog, halt)?;
-        let (epoch, registration) = self.register_broker(&image, &replicas)?;
+        let (epoch, registration) = self.register_broker(&image, &replicas).inspect_err(|_| {
+            // They are not in the node yet, where `Parts::abandon` would find them.
+            groups.stop();
+            transactions.stop();
+            share_states.stop();
+            replicas.abandon();
+        })?;
         replicas.set_broker_epoch(epoch);
         let followers = Followers::new(
             replicas.clone(),

@@ -54,8 +54,7 @@ impl Replicas {
     }
 
     /// Ends the threads and leaves everything as a killed process does.
-    #[cfg(test)]
-    pub(super) fn abandon(&self) {
+    pub(crate) fn abandon(&self) {
         self.join_threads();
         self.dirs.iter().for_each(|dir| dir.forget_members());
     }

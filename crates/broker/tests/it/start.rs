@@ -25,6 +25,28 @@ fn error_of(config: NodeConfig, expected: &str) -> StartError {
     error
 }
 
+#[test]
+fn a_start_that_fails_has_released_its_directory_when_it_returns() {
+    let controller = Node::start(&[]);
+    let dir = tempfile::tempdir().unwrap();
+    // Its id is taken, so it times out after it has opened its logs.
+    let _same_id = controller.another_broker("2", &[]);
+    let address = controller.address_of("CONTROLLER").to_string();
+    let settings = [
+        ("process.roles", "broker"),
+        ("node.id", "2"),
+        ("listeners", "PLAINTEXT://127.0.0.1:0"),
+        ("controller.quorum.bootstrap.servers", &address),
+        ("initial.broker.registration.timeout.ms", "200"),
+    ];
+    let config = config(dir.path(), &settings);
+    crate::support::format_for(&config, broker::format::InitialControllers::None);
+    for _ in 0..3 {
+        error_of(config.clone(), "could not register");
+        assert!(RealDisk.lock_dir(dir.path()).unwrap().is_some());
+    }
+}
+
 /// Every file below a folder with its content.
 fn content(dir: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut files = BTreeMap::new();

@@ -78,7 +78,7 @@ fn new_path() -> String {
     ensemble.map(path).unwrap_or_default()
 }
 
-fn format_for(config: &NodeConfig, initial_controllers: InitialControllers) {
+pub(crate) fn format_for(config: &NodeConfig, initial_controllers: InitialControllers) {
     let options = FormatOptions {
         initial_controllers: match config.quorum.zookeeper {
             Some(_) => InitialControllers::Configured,
@@ -177,6 +177,14 @@ impl Node {
             ![groups.error_code, transactions.error_code]
                 .contains(&ErrorCode::CoordinatorLoadInProgress.code())
         });
+    }
+
+    /// The same with changed settings.
+    pub(crate) fn restart_with(&mut self, changed: &[(&str, &str)]) {
+        let mut settings = self.config.properties.clone();
+        settings.extend(changed.iter().map(|&(key, value)| (key.into(), value.into())));
+        self.config = NodeConfig::from_properties(settings).unwrap();
+        self.restart();
     }
 
     /// The same, but its coordinators may still load.

@@ -1,4 +1,4 @@
-//! A small test write to a directory, synced on a thread of its own: whoever starts it never waits for the disk.
+//! A small test write to a directory, synced on a thread of its own: the caller never waits for the disk.
 //!
 //! It tells a hung disk from a busy one, on which a large sync may take long while a small one gets through.
 
@@ -36,7 +36,7 @@ impl Probe {
         self.thread = thread.spawn(move || write(&dir, file)).ok();
     }
 
-    /// An error is a response too. Whoever writes records will meet it, and knows what it means.
+    /// An error is a response too. The next append meets it, and handles it.
     fn join(&mut self) {
         if let Some(thread) = self.thread.take() {
             self.file = thread.join().ok().and_then(Result::ok);
