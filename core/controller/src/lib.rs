@@ -84,7 +84,9 @@ pub use scram_credentials::{
 };
 pub use sessions::BrokerSessions;
 pub use unregister_controller::{UnregisterControllerError, unregister_controller};
-pub use update_features::{FeatureUpdate, UpdateFeaturesError, UpgradeType, update_features};
+pub use update_features::{
+    FeatureUpdate, UpdateFeaturesError, UpgradeType, check_voters_registered, update_features,
+};
 
 /// What the node's configuration says about decisions.
 #[derive(Clone, Debug, PartialEq, Eq)]

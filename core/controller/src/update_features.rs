@@ -12,7 +12,7 @@ use wire::internal::metadata_log::PartitionChangeRecord;
 
 use crate::formats::features_of_node;
 use crate::min_insync_replicas::MIN_INSYNC_REPLICAS;
-use crate::{Context, Decision, Mode};
+use crate::{CONTROLLER_REGISTRATION, Context, Decision, Mode};
 
 /// The levels of `metadata.version` that brought records an older level has no place for: there is no way back across one.
 const NEW_RECORDS: &[i16] = &[8, 11, 13, 14, 15, 17, 23, 30, 32, 33];
@@ -119,6 +119,28 @@ pub fn update_features(
         Mode::Commit => context.new_levels(&wanted),
     };
     Decision::granted(records, ())
+}
+
+/// Refuses every update while one of the other `voters` has never registered: nothing says which levels it supports.
+pub fn check_voters_registered(
+    context: &Context<'_>,
+    updates: &[FeatureUpdate],
+    voters: &[BrokerId],
+) -> Result<(), UpdateFeaturesError> {
+    let (cluster, level) = (&context.image.cluster, context.image.features.metadata_version());
+    // A node with both roles runs one binary, and registers as a broker first.
+    let is_unknown = |id: &&BrokerId| cluster.controller(id.0).is_none() && cluster.broker(**id).is_none();
+    let can_register = level.is_some_and(|level| level >= CONTROLLER_REGISTRATION);
+    match (voters.iter().find(is_unknown), updates.first()) {
+        (Some(id), Some(update)) if can_register => Err(UpdateFeaturesError {
+            feature: update.feature.clone(),
+            level: update.level,
+            reason: format!(
+                "Controller {id} has not registered, so it may not support this feature. Start it, or remove it from the quorum."
+            ),
+        }),
+        _ => Ok(()),
+    }
 }
 
 /// Replicas can be eligible only where the records of partitions have a field for them.

@@ -144,6 +144,11 @@ impl Controller {
         self.standing.borrow().kraft_version
     }
 
+    /// The ids of the voters.
+    pub(crate) fn voters(&self) -> Vec<model::BrokerId> {
+        self.standing.borrow().voters.clone()
+    }
+
     /// Has a decision taken and carried out, if this node decides. `done` runs on the loader's thread once everybody here
     /// has acted on the new image, or with why not; it must not wait. A command whose deadline passed is not carried out.
     pub(crate) fn submit<R: Send + 'static>(

@@ -1,6 +1,6 @@
 //! Where this node stands in the quorum, for the rest of the node and for people.
 
-use model::{LeaderEpoch, Offset};
+use model::{BrokerId, LeaderEpoch, Offset};
 use quorum::raft::Node;
 use quorum_controller::QuorumController;
 
@@ -19,6 +19,8 @@ pub(crate) struct Standing {
     pub(crate) committed_end: Offset,
     /// The level of `kraft.version`.
     pub(crate) kraft_version: i16,
+    /// The newest set of voters, committed or not.
+    pub(crate) voters: Vec<BrokerId>,
 }
 
 impl Standing {
@@ -31,6 +33,7 @@ impl Standing {
             is_caught_up: raft.is_caught_up(),
             committed_end: node.committed_end(),
             kraft_version: node.kraft_version(),
+            voters: raft.voters().latest().0.iter().map(|it| it.key.id).collect(),
         }
     }
 }

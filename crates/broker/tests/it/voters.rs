@@ -202,3 +202,37 @@ fn a_voter_cannot_change_to_an_address_that_the_leader_does_not_reach() {
         Some(ErrorCode::RequestTimedOut)
     );
 }
+
+#[test]
+fn a_voter_that_has_never_registered_holds_back_a_feature_level() {
+    let addresses = [(); 3].map(|()| free_address());
+    let voters = format!("1@{},2@{},3@{}", addresses[0], addresses[1], addresses[2]);
+    let start = |place: usize| {
+        let listeners = format!("PLAINTEXT://127.0.0.1:0,CONTROLLER://{}", addresses[place]);
+        let settings = [
+            ("node.id", &*(place + 1).to_string()),
+            ("listeners", &listeners),
+            ("controller.quorum.voters", &voters),
+        ];
+        Node::formatted(&settings, InitialControllers::Configured)
+    };
+    let [first, _second] = std::thread::scope(|scope| {
+        [0, 1]
+            .map(|place| scope.spawn(move || start(place)))
+            .map(|it| it.join().unwrap())
+    });
+    let request = UpdateFeaturesRequest {
+        feature_updates: vec![FeatureUpdateKey {
+            feature: "transaction.version".into(),
+            max_version_level: 2,
+            ..FeatureUpdateKey::default()
+        }],
+        ..UpdateFeaturesRequest::default()
+    };
+    let update = || settled(|| Some(try_call(first.connect(), 2, &request)?.error_code));
+    assert_eq!(update(), ErrorCode::InvalidUpdateVersion);
+    let message = first.connect().call(2, &request).error_message.unwrap();
+    assert!(message.contains("Controller 3 has not registered"), "{message}");
+    let _third = start(2);
+    assert_eq!(update(), ErrorCode::None);
+}

@@ -38,7 +38,11 @@ pub(crate) fn begin_request(
 pub(crate) fn begin_asked(me: &Member, request: BeginQuorumEpochRequest) -> Result<Request, ErrorCode> {
     me.is_of_quorum(request.cluster_id.as_ref())?;
     let (voter_id, endpoints) = (request.voter_id, request.leader_endpoints);
-    let partition = only(request.topics, |topic| (topic.topic_name, topic.partitions))?;
+    let partition = only(
+        request.topics,
+        |topic| (topic.topic_name, topic.partitions),
+        |it| it.partition_index,
+    )?;
     me.is_meant(voter_id, partition.voter_directory_id)?;
     Ok(Request::Begin {
         epoch: LeaderEpoch(partition.leader_epoch),
@@ -75,7 +79,12 @@ pub(crate) fn begin_response(response: &Response, listener: &str) -> BeginQuorum
 }
 
 pub(crate) fn begin_answered(response: BeginQuorumEpochResponse) -> Option<Response> {
-    let partition = only(response.topics, |topic| (topic.topic_name, topic.partitions)).ok()?;
+    let partition = only(
+        response.topics,
+        |topic| (topic.topic_name, topic.partitions),
+        |it| it.partition_index,
+    )
+    .ok()?;
     let leader = (partition.leader_id, partition.leader_epoch);
     standing(partition.error_code, leader, response.node_endpoints).map(nothing)
 }
@@ -108,7 +117,11 @@ pub(crate) fn end_request(
 
 pub(crate) fn end_asked(me: &Member, request: EndQuorumEpochRequest) -> Result<Request, ErrorCode> {
     me.is_of_quorum(request.cluster_id.as_ref())?;
-    let partition = only(request.topics, |topic| (topic.topic_name, topic.partitions))?;
+    let partition = only(
+        request.topics,
+        |topic| (topic.topic_name, topic.partitions),
+        |it| it.partition_index,
+    )?;
     let by_id = partition.preferred_successors.into_iter();
     let by_key = partition
         .preferred_candidates
@@ -139,7 +152,12 @@ pub(crate) fn end_response(response: &Response, listener: &str) -> EndQuorumEpoc
 }
 
 pub(crate) fn end_answered(response: EndQuorumEpochResponse) -> Option<Response> {
-    let partition = only(response.topics, |topic| (topic.topic_name, topic.partitions)).ok()?;
+    let partition = only(
+        response.topics,
+        |topic| (topic.topic_name, topic.partitions),
+        |it| it.partition_index,
+    )
+    .ok()?;
     let leader = (partition.leader_id, partition.leader_epoch);
     standing(partition.error_code, leader, response.node_endpoints).map(nothing)
 }

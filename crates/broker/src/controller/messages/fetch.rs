@@ -50,7 +50,8 @@ pub(crate) fn asked(me: &Member, version: i16, request: FetchRequest) -> Result<
         _ => topic.topic_id == Uuid::METADATA_TOPIC,
     };
     let mut partitions = topic.partitions.into_iter();
-    let (Some(partition), None, true) = (partitions.next(), partitions.next(), is_known) else {
+    let first = partitions.next().filter(|it| is_known && it.partition == 0);
+    let (Some(partition), None) = (first, partitions.next()) else {
         return Err(ErrorCode::InvalidRequest);
     };
     let replica_id = if version < 15 {

@@ -41,7 +41,11 @@ pub(crate) fn request(
 /// What is asked for; also which snapshot, for the answer.
 pub(crate) fn asked(me: &Member, request: FetchSnapshotRequest) -> Result<(Request, LogPoint), ErrorCode> {
     me.is_of_quorum(request.cluster_id.as_ref())?;
-    let partition = only(request.topics, |topic| (topic.name, topic.partitions))?;
+    let partition = only(
+        request.topics,
+        |topic| (topic.name, topic.partitions),
+        |it| it.partition,
+    )?;
     let snapshot = LogPoint {
         epoch: LeaderEpoch(partition.snapshot_id.epoch),
         offset: Offset(partition.snapshot_id.end_offset),
@@ -103,7 +107,12 @@ pub(crate) fn response(response: Response, snapshot: LogPoint, listener: &str) -
 }
 
 pub(crate) fn answered(response: FetchSnapshotResponse) -> Option<Response> {
-    let partition = only(response.topics, |topic| (topic.name, topic.partitions)).ok()?;
+    let partition = only(
+        response.topics,
+        |topic| (topic.name, topic.partitions),
+        |it| it.index,
+    )
+    .ok()?;
     let leader = (
         partition.current_leader.leader_id,
         partition.current_leader.leader_epoch,

@@ -87,8 +87,12 @@ impl Member {
     }
 }
 
-/// The one partition that a request of the quorum is about, with the name of its topic.
-fn only<T, P>(topics: Vec<T>, parts: impl Fn(T) -> (Str, Vec<P>)) -> Result<P, ErrorCode> {
+/// The one partition that a message of the quorum is about: partition 0 of the metadata topic.
+fn only<T, P>(
+    topics: Vec<T>,
+    parts: impl Fn(T) -> (Str, Vec<P>),
+    index: impl Fn(&P) -> i32,
+) -> Result<P, ErrorCode> {
     let mut topics = topics.into_iter();
     let (Some(topic), None) = (topics.next(), topics.next()) else {
         return Err(ErrorCode::InvalidRequest);
@@ -96,7 +100,7 @@ fn only<T, P>(topics: Vec<T>, parts: impl Fn(T) -> (Str, Vec<P>)) -> Result<P, E
     let (name, partitions) = parts(topic);
     let mut partitions = partitions.into_iter();
     match (partitions.next(), partitions.next()) {
-        (Some(partition), None) if &*name == CLUSTER_METADATA => Ok(partition),
+        (Some(partition), None) if &*name == CLUSTER_METADATA && index(&partition) == 0 => Ok(partition),
         (Some(_), None) => Err(ErrorCode::UnknownTopicOrPartition),
         _ => Err(ErrorCode::InvalidRequest),
     }

@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use controller::{FeatureUpdate, Mode, UpdateFeaturesError, UpgradeType, update_features};
+use controller::{
+    Decision, FeatureUpdate, Mode, UpdateFeaturesError, UpgradeType, check_voters_registered, update_features,
+};
 use metadata::image::KRAFT_VERSION;
 use model::ErrorCode;
 use model::acl::Operation;
@@ -67,9 +69,20 @@ fn decide(
     mode: Mode,
 ) -> Decided<Result<(), UpdateFeaturesError>> {
     let kraft_version = node.controller.kraft_version();
-    submit(node, deadline_ms, move |context, _| {
-        update_features(context, &updates, kraft_version, mode)
-    })
+    let mut others = node.controller.voters();
+    // ZooKeeper's ensemble is a voter with a negative id.
+    others.retain(|id| id.0 >= 0 && *id != node.config.node_id);
+    submit(
+        node,
+        deadline_ms,
+        move |context, _| match check_voters_registered(context, &updates, &others) {
+            Ok(()) => update_features(context, &updates, kraft_version, mode),
+            Err(error) => Decision {
+                records: Vec::new(),
+                reply: Err(error),
+            },
+        },
+    )
 }
 
 /// The level of `kraft.version` stands in records of the quorum: they are written once everything else is known to be in
