@@ -14,6 +14,7 @@ mod groups;
 mod key_hash;
 mod latest;
 mod output;
+mod outputs;
 mod reading;
 #[cfg(test)]
 mod tests;
@@ -29,12 +30,13 @@ use model::{LeaderEpoch, Offset};
 use wire::records::BatchHeader;
 
 use crate::log::{Exchange, LogToClean, ReadError};
-use crate::segment::{Segment, SegmentFiles, remove_unfinished};
+use crate::segment::{Segment, remove_unfinished};
 pub use dirt::Dirt;
 use filter::{Fate, Filter, Position};
 use key_hash::KeyHasher;
 use latest::LatestOffsets;
 pub(crate) use output::Output;
+use outputs::Outputs;
 use reading::{Go, Reading, Stored};
 use transactions::Transactions;
 
@@ -134,7 +136,7 @@ struct Group {
     /// The one that is read.
     index: usize,
     reading: Option<Reading>,
-    output: Output,
+    output: Outputs,
     /// Whether something is left out, or changed.
     differs: bool,
 }
@@ -373,7 +375,7 @@ impl Cleaning {
             return Ok(CleanProgress::Moved(0));
         }
         let old = self.log.segments().get(written.range).unwrap_or_default();
-        written.output.exchange(&self.log, aborted, old, exchange)?;
+        Output::exchange(&mut written.output.all, &self.log, aborted, old, exchange)?;
         Ok(CleanProgress::Exchanged)
     }
 }
@@ -392,16 +394,12 @@ fn pass_marker(transactions: &mut Transactions, segment: &Segment, stored: &Stor
 
 impl Group {
     fn begin(log: &LogToClean, range: Range<usize>) -> io::Result<Group> {
-        let base_offset = log
-            .segments()
-            .get(range.start)
-            .map_or(Offset::ZERO, |first| first.base_offset());
-        let files = SegmentFiles::new(&log.dir, base_offset);
+        let output = Outputs::begin(log, log.segments().get(range.clone()).unwrap_or_default())?;
         Ok(Group {
             index: range.start,
             range,
             reading: None,
-            output: Output::create(&log.disk, files, log.config.index_interval_bytes)?,
+            output,
             differs: false,
         })
     }
@@ -438,22 +436,21 @@ impl Group {
             let unreadable = |error| ReadError::CorruptRecords(stored.batch.header().base_offset, error);
             let fate = fate.map_err(unreadable)?;
             *differs |= fate != Fate::Stays;
-            take(output, stored, fate);
+            take(output, log, stored, fate)?;
             Ok(Go::On)
         })
     }
 }
 
-fn take(output: &mut Output, stored: &Stored, fate: Fate) {
+fn take(output: &mut Outputs, log: &LogToClean, stored: &Stored, fate: Fate) -> io::Result<()> {
     let header = *stored.batch.header();
     let (bytes, header): (Bytes, BatchHeader) = match fate {
-        Fate::Goes => return,
+        Fate::Goes => return Ok(()),
         Fate::Stays => (stored.bytes.clone(), header),
         Fate::Becomes(bytes) => {
             let rewritten = BatchHeader::parse(&bytes).unwrap_or(header);
             (bytes, rewritten)
         }
     };
-    let offsets = (header.base_offset, header.last_offset());
-    output.add(bytes, offsets, header.max_timestamp);
+    output.add(log, bytes, &header)
 }

@@ -84,9 +84,15 @@ impl Output {
         self.size
     }
 
-    /// Has the new segment take the place of the old ones.
+    /// Whether so many more bytes would take it beyond `limit`. Its first batch always fits.
+    pub(super) fn would_exceed(&self, bytes: usize, limit: u64) -> bool {
+        let taken = self.size + self.waiting_bytes;
+        taken > 0 && taken + bytes as u64 > limit
+    }
+
+    /// Has new segments, given in order, take the place of the old ones.
     pub(crate) fn exchange(
-        &mut self,
+        new: &mut [Output],
         log: &LogToClean,
         aborted: Vec<AbortedTransaction>,
         old: &[Arc<Segment>],
@@ -96,7 +102,8 @@ impl Output {
             .iter()
             .try_for_each(|segment| segment.detach())
             .and_then(|()| {
-                let decided = exchange.decide((&log.disk, &log.dir), || self.decide(aborted, old));
+                let decided =
+                    exchange.decide((&log.disk, &log.dir), || Output::decide(new, log, aborted, old));
                 Ok(decided?)
             });
         if decided.is_err() {
@@ -108,29 +115,50 @@ impl Output {
         Ok(exchange.settle()?)
     }
 
-    /// Completes the segment, durably, and decides that it takes the place of others. From there on there is no way back.
+    /// Completes the segments, durably, and decides that they take the place of others. From there on there is no way back.
     fn decide(
-        &mut self,
-        aborted: Vec<AbortedTransaction>,
+        new: &mut [Output],
+        log: &LogToClean,
+        mut aborted: Vec<AbortedTransaction>,
         old: &[Arc<Segment>],
     ) -> io::Result<(Swap, Replaced)> {
+        let (mut files, mut segments) = (Vec::new(), Vec::new());
+        for output in new.iter_mut().rev() {
+            // A transaction is listed with the segment that has its marker.
+            let earlier = aborted.partition_point(|it| it.last_offset < output.files.base_offset);
+            let own = aborted.split_off(earlier);
+            let kinds = output.complete(&own)?;
+            files.extend(kinds.into_iter().map(|kind| (output.files.clone(), kind)));
+            let (names, largest) = (output.files.clone(), output.indexes.largest());
+            segments.push(Arc::new(Segment::written(
+                &log.disk,
+                names,
+                output.size,
+                largest,
+                own,
+            )));
+        }
+        segments.reverse();
+        let names: Vec<SegmentFiles> = old.iter().map(|segment| segment.files().clone()).collect();
+        let swap = Swap::decide((&log.disk, &log.dir), &files, &names)?;
+        let replaced = Replaced {
+            old: old.to_vec(),
+            new: segments,
+        };
+        Ok((swap, replaced))
+    }
+
+    /// Writes the indexes, and syncs all files. Yields which there are.
+    fn complete(&mut self, aborted: &[AbortedTransaction]) -> io::Result<Vec<FileKind>> {
         let cleaned = self.files.ending_in(CLEANED);
         let mut kinds = vec![FileKind::Log, FileKind::OffsetIndex, FileKind::TimeIndex];
         let indexes = self.indexes.finish(&*self.disk, &cleaned)?;
         let transactions =
-            replace_transactions(&*self.disk, &cleaned.path(FileKind::TransactionIndex), &aborted)?;
+            replace_transactions(&*self.disk, &cleaned.path(FileKind::TransactionIndex), aborted)?;
         kinds.extend(transactions.is_some().then_some(FileKind::TransactionIndex));
         for file in [&self.log].into_iter().chain(&indexes).chain(&transactions) {
             file.sync_data()?;
         }
-        let names: Vec<SegmentFiles> = old.iter().map(|segment| segment.files().clone()).collect();
-        let swap = Swap::decide(&self.disk, &self.files, &kinds, &names)?;
-        let (files, largest) = (self.files.clone(), self.indexes.largest());
-        let new = Segment::written(&self.disk, files, self.size, largest, aborted);
-        let replaced = Replaced {
-            old: old.to_vec(),
-            new: Arc::new(new),
-        };
-        Ok((swap, replaced))
+        Ok(kinds)
     }
 }

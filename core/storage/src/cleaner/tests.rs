@@ -1,5 +1,7 @@
 //! What goes in, and what is left of it (rules 113 to 121).
 
+mod growth;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -713,23 +715,12 @@ fn want_of_room_or_of_descriptors_costs_nothing_but_time() {
     }
 }
 
-#[test]
-fn rule_120_wherever_the_power_goes_the_state_of_each_key_is_the_same() {
+/// Cuts the power at each step of a cleaning of what `fill` appends: the state of each key has to stay.
+fn cut_power_everywhere(config: impl Fn() -> LogConfig, fill: impl Fn(&mut Topic)) {
     for seed in 0..6 {
         let is_everywhere_cut = (0..).any(|calls| {
-            let small = || LogConfig {
-                segment_bytes: 500,
-                ..config()
-            };
-            let mut topic = Topic::on(SimDisk::new(seed), small());
-            topic.add(&["a=1", "b=1"]).add_of((7, 0), true, &["a=9"]);
-            topic.end(7, ControlRecordType::Abort).roll();
-            topic.add(&["a=2"]).add(&["c=1"]).roll();
-            topic
-                .add(&["b=2", "=x"])
-                .add(&["c="])
-                .add_of((7, 1), false, &["e=1"]);
-            topic.roll().add(&["d=1"]);
+            let mut topic = Topic::on(SimDisk::new(seed), config());
+            fill(&mut topic);
             let mut cleaning = topic.begin(LIMITS);
             let (state, end) = (topic.state(), topic.log.log_end_offset());
             topic.disk.cut_power_after(calls);
@@ -746,10 +737,10 @@ fn rule_120_wherever_the_power_goes_the_state_of_each_key_is_the_same() {
             if seed % 3 == 0 {
                 // It goes once more while the log is opened.
                 topic.disk.cut_power_after(calls % 10);
-                let _ = try_reopen(&topic.disk, small(), Shutdown::Unclean, recovery_point);
+                let _ = try_reopen(&topic.disk, config(), Shutdown::Unclean, recovery_point);
                 topic.disk.crash();
             }
-            let (log, report) = reopen(&topic.disk, small(), Shutdown::Unclean, recovery_point);
+            let (log, report) = reopen(&topic.disk, config(), Shutdown::Unclean, recovery_point);
             assert_eq!(
                 (report.truncated_bytes, report.first_fault),
                 (0, None),
@@ -769,6 +760,24 @@ fn rule_120_wherever_the_power_goes_the_state_of_each_key_is_the_same() {
         });
         assert!(is_everywhere_cut);
     }
+}
+
+#[test]
+fn rule_120_wherever_the_power_goes_the_state_of_each_key_is_the_same() {
+    let small = || LogConfig {
+        segment_bytes: 500,
+        ..config()
+    };
+    cut_power_everywhere(small, |topic| {
+        topic.add(&["a=1", "b=1"]).add_of((7, 0), true, &["a=9"]);
+        topic.end(7, ControlRecordType::Abort).roll();
+        topic.add(&["a=2"]).add(&["c=1"]).roll();
+        topic
+            .add(&["b=2", "=x"])
+            .add(&["c="])
+            .add_of((7, 1), false, &["e=1"]);
+        topic.roll().add(&["d=1"]);
+    });
 }
 
 #[test]

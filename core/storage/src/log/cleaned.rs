@@ -52,11 +52,11 @@ pub(crate) struct Exchange {
     replaced: Vec<Replaced>,
 }
 
-/// Segments, and the one that has their place on the disk.
+/// Segments, and those that have their place on the disk.
 #[derive(Debug)]
 pub(crate) struct Replaced {
     pub(crate) old: Vec<Arc<Segment>>,
-    pub(crate) new: Arc<Segment>,
+    pub(crate) new: Vec<Arc<Segment>>,
 }
 
 impl Exchange {
@@ -211,7 +211,7 @@ impl Log {
                 .first()
                 .and_then(|old| segments.iter().position(|segment| Arc::ptr_eq(segment, old)));
             if let Some(first) = first {
-                segments.splice(first..first + old.len(), [new]);
+                segments.splice(first..first + old.len(), new);
             }
         }
     }

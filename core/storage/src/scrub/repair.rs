@@ -196,9 +196,8 @@ impl Repair {
         if old.largest_timestamp().is_err() {
             old.set_largest_timestamp(None);
         }
-        let exchanged = self
-            .output
-            .exchange(&self.log, aborted, std::slice::from_ref(old), exchange);
+        let (new, old) = (std::slice::from_mut(&mut self.output), std::slice::from_ref(old));
+        let exchanged = Output::exchange(new, &self.log, aborted, old, exchange);
         exchanged.map_err(ReadError::into_io)
     }
 }

@@ -39,31 +39,31 @@ enum Stage {
 }
 
 impl Swap {
-    /// Decides that a segment whose files end in `.cleaned`, and are durable, takes the place of others. `Err` leaves those
+    /// Decides that segments whose files end in `.cleaned`, and are durable, take the place of others. `Err` leaves those
     /// in place: what was begun is undone by [`remove_unfinished`], or by a start.
     pub(crate) fn decide(
-        disk: &Arc<dyn Disk>,
-        new: &SegmentFiles,
-        kinds: &[FileKind],
+        (disk, dir): (&Arc<dyn Disk>, &Arc<Path>),
+        new: &[(SegmentFiles, FileKind)],
         old: &[SegmentFiles],
     ) -> io::Result<Swap> {
-        let dir = new.dir();
-        let (cleaned, swap) = (new.ending_in(CLEANED), new.ending_in(SWAP));
         // Their names, or a crash could keep the new ones of some and none of the others.
         disk.sync_dir(dir)?;
-        // The log last: without it the others say nothing.
-        let is_log = |kind: &FileKind| *kind == FileKind::Log;
-        for kind in kinds.iter().filter(|kind| !is_log(kind)).chain([&FileKind::Log]) {
-            disk.rename(&cleaned.path(*kind), &swap.path(*kind))?;
+        // The logs last: without them the others say nothing.
+        let (logs, indexes): (Vec<_>, Vec<_>) =
+            new.iter().cloned().partition(|(_, kind)| *kind == FileKind::Log);
+        for (files, kind) in indexes.iter().chain(&logs) {
+            disk.rename(
+                &files.ending_in(CLEANED).path(*kind),
+                &files.ending_in(SWAP).path(*kind),
+            )?;
         }
         disk.sync_dir(dir)?;
-        let indexes = kinds.iter().filter(|kind| !is_log(kind));
         Ok(Swap {
             disk: Arc::clone(disk),
             dir: Arc::clone(dir),
             old: old.iter().flat_map(SegmentFiles::own).collect(),
-            logs: vec![new.clone()],
-            indexes: indexes.map(|kind| (new.clone(), *kind)).collect(),
+            logs: logs.into_iter().map(|(files, _)| files).collect(),
+            indexes,
             stage: Stage::RemovingOld,
         })
     }
@@ -78,15 +78,12 @@ impl Swap {
             .iter()
             .filter_map(|name| parse_name(name.strip_suffix(SWAP)?));
         let (mut replaced, mut logs, mut indexes) = (Vec::new(), Vec::new(), Vec::new());
+        let mut damaged = None;
         for (base_offset, kind) in swapped {
             let files = SegmentFiles::new(dir, base_offset);
             if kind == FileKind::Log {
                 let (end, damage) = end_of(&**disk, &files)?;
-                // The first of what it replaces goes last. Without that, it is a damaged segment like any other.
-                let is_first = |name: &String| parse_name(name) == Some((base_offset, FileKind::Log));
-                if let Some(damage) = damage.filter(|_| names.iter().any(is_first)) {
-                    return Err(damage);
-                }
+                damaged = damaged.or(damage);
                 replaced.push(base_offset..end);
                 logs.push(files);
             } else {
@@ -95,6 +92,14 @@ impl Swap {
         }
         if logs.is_empty() && indexes.is_empty() {
             return Ok(None);
+        }
+        // The first of what they replace goes last. Without that, it is a damaged segment like any other.
+        let first = replaced
+            .iter()
+            .map(|range| (range.start, FileKind::Log))
+            .min_by_key(|it| it.0);
+        if let Some(damage) = damaged.filter(|_| names.iter().any(|name| parse_name(name) == first)) {
+            return Err(damage);
         }
         let is_old = |name: &&String| {
             parse_name(name).is_some_and(|(base_offset, kind)| {
