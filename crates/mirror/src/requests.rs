@@ -1,4 +1,4 @@
-//! The three requests that go to leaders, each about many partitions of one broker. Nothing is tried again here.
+//! The three requests that go to leaders, each about many partitions of one broker. No failure is retried here.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,6 +18,8 @@ use crate::batches::bytes_of;
 pub(crate) const REQUEST_BYTES: usize = 8 << 20;
 /// The last version of Fetch that names topics by name.
 const FETCH_BY_NAME: i16 = 12;
+/// The last version of Fetch in which a leader cannot send a consumer to another replica (KIP-392).
+const FETCH_FROM_LEADER: i16 = 10;
 const READ_COMMITTED: i8 = 1;
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
@@ -185,9 +187,13 @@ async fn fetch(client: &Client, broker: i32, job: Job, asked: &[Asked]) -> Resul
     };
     let has_ids = asked.iter().all(|it| !it.topic_id.is_zero());
     let version_max = if has_ids { i16::MAX } else { FETCH_BY_NAME };
-    let response = client
-        .ask_broker(broker, job as u8, &request, version_max)
-        .await?;
+    let ask = |version_max| client.ask_broker(broker, job as u8, &request, version_max);
+    let mut response = ask(version_max).await?;
+    // A custom replica selector redirects even without a rack. Its empty responses would look like a gap left by compaction.
+    let mut all = response.responses.iter().flat_map(|topic| &topic.partitions);
+    if all.any(|data| data.preferred_read_replica >= 0) {
+        response = ask(FETCH_FROM_LEADER).await?;
+    }
     if let Some(error) = BrokerError::from_code(response.error_code, None) {
         let what = "fetching".into();
         return Err(ClientError::Broker { what, error });
@@ -256,4 +262,69 @@ async fn offsets(
         }
     }
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use testkit::Peer;
+    use wire::ApiKey;
+    use wire::messages::fetch::{FetchResponse, FetchableTopicResponse};
+    use wire::messages::metadata::{MetadataRequest, MetadataResponse, MetadataResponseBroker};
+
+    use super::*;
+
+    /// A broker whose replica selector sends every consumer to broker 2, in the versions that can say so.
+    fn redirecting_leader() -> Peer {
+        let port = Arc::new(std::sync::OnceLock::<u16>::new());
+        let own_port = port.clone();
+        let peer = Peer::start(move |asked| match asked.api {
+            ApiKey::ApiVersions => asked.answer_versions(&[]),
+            ApiKey::Metadata => asked.answer::<MetadataRequest>(&MetadataResponse {
+                brokers: vec![MetadataResponseBroker {
+                    node_id: 1,
+                    host: "127.0.0.1".into(),
+                    port: (*own_port.wait()).into(),
+                    rack: None,
+                }],
+                ..MetadataResponse::default()
+            }),
+            _ => {
+                let redirects = asked.header.request_api_version >= 11;
+                let partition = PartitionData {
+                    preferred_read_replica: if redirects { 2 } else { -1 },
+                    records: Some(Bytes::from(if redirects { "" } else { "batch" }).into()),
+                    ..PartitionData::default()
+                };
+                asked.answer::<FetchRequest>(&FetchResponse {
+                    responses: vec![FetchableTopicResponse {
+                        topic: "t".into(),
+                        partitions: vec![partition],
+                        ..FetchableTopicResponse::default()
+                    }],
+                    ..FetchResponse::default()
+                })
+            }
+        });
+        port.set(peer.address.port()).unwrap();
+        peer
+    }
+
+    #[tokio::test]
+    async fn a_leader_that_redirects_consumers_is_read_all_the_same() {
+        let leader = redirecting_leader();
+        let client = Client::of(&leader.address.to_string()).unwrap();
+        client.refresh_all().await.unwrap();
+        let asked = Asked {
+            partition: TopicPartition::new("t", 0),
+            topic_id: Uuid::default(),
+            leader_epoch: 0,
+            offset: 0,
+            records: Bytes::new(),
+        };
+        let answers = ask(&client, 1, Job::Follow, &[asked]).await.unwrap();
+        let Some(Ok(Answer::Fetched { data, .. })) = answers.values().next() else {
+            panic!("{answers:?}");
+        };
+        assert_eq!(bytes_of(data), "batch");
+    }
 }
