@@ -11,9 +11,9 @@ use std::sync::Arc;
 use metadata::image::{ConfigKind, Settings as Configs};
 use metadata::{ApplyError, Delta, MetadataRecord};
 use model::config::{
-    ClientMetricsError, ConfigError, ConfigKey, Kind, Reach, RunningError, Synonyms, check_running_broker,
-    check_together, client_metrics_key, group_key, named_broker_key, topic_key, validate_client_metrics,
-    validate_group_configs, validate_topic_configs,
+    ClientMetricsError, ConfigError, ConfigKey, Kind, Reach, RunningError, Synonyms, capped_group_config,
+    check_running_broker, check_together, client_metrics_key, group_key, named_broker_key, topic_key,
+    validate_client_metrics, validate_group_configs, validate_topic_configs,
 };
 use model::{BrokerId, ErrorCode, TopicNameError, validate_topic_name};
 use wire::internal::metadata_log::ConfigRecord;
@@ -391,7 +391,14 @@ impl Context<'_> {
             ConfigKind::GROUP => {
                 // A cluster that came from a later version may have settings that are not known here.
                 let known = all().filter(|(name, _)| names.contains(name) || group_key(name).is_some());
-                validate_group_configs(known, &|key| self.of_all_brokers(key))?;
+                let limit = |key: &str| self.of_all_brokers(key);
+                // A stored value that the bounds have left behind blocks no other change.
+                let applied = |(name, text)| {
+                    let capped = capped_group_config(name, text, &limit).filter(|_| !names.contains(name));
+                    (name, capped.map_or_else(|| text.to_owned(), |it| it.to_string()))
+                };
+                let applied: Vec<(&str, String)> = known.map(applied).collect();
+                validate_group_configs(applied.iter().map(|(name, text)| (*name, &**text)), &limit)?;
             }
             _ => validate_client_metrics(set())?,
         }

@@ -62,8 +62,8 @@ pub use share::{
     StateTopic, StateTopics,
 };
 pub use share_state::{
-    NOT_BEGUN, ShareAnswer, ShareConfig, ShareKey, ShareRecord, ShareShard, ShareState, ShareStateError,
-    Snapshot, StateBatch, StateChange, StateEntry, StateRequest, Update,
+    EpochStart, NOT_BEGUN, ShareAnswer, ShareConfig, ShareKey, ShareRecord, ShareShard, ShareState,
+    ShareStateError, Snapshot, StateBatch, StateChange, StateEntry, StateRequest, Update,
 };
 pub use streams::{
     Copartitioned, DescribeTopology, DescribedStreamsGroup, DescribedWorker, Endpoint, Endpoints, HeldTasks,

@@ -182,7 +182,10 @@ impl ConsumerGroup {
         self.drop_unused_patterns();
         self.next_epoch();
         match self.members() {
-            0 => context.tell(&self.id, self.facts.group_epoch(), Happening::Empty),
+            0 => {
+                self.set_target_epoch(self.facts.group_epoch(), 0);
+                context.tell(&self.id, self.facts.group_epoch(), Happening::Empty);
+            }
             // The heartbeats of classic members have nothing assigned.
             _ => self.watch.wake_by(context.now.after(10 * TICK_MS)),
         }

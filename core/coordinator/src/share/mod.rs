@@ -128,6 +128,7 @@ impl ShareGroup {
     fn go_on_without<T>(&mut self, context: &mut Context<'_, T>) {
         self.regroup(context);
         if self.members() == 0 {
+            self.set_target_epoch(self.epoch(), 0);
             context.tell(&self.id, self.epoch(), Happening::Empty);
         }
     }

@@ -17,6 +17,7 @@ use model::Uuid;
 pub use record::{ShareRecord, Snapshot, StateEntry, Update};
 pub use shard::ShareShard;
 pub use wire::internal::share_state::StateBatch;
+pub use wire::messages::read_share_group_state::EpochStart;
 
 use crate::catalog::{Catalog, NoTopics};
 use crate::error::WriteError;
@@ -76,6 +77,8 @@ pub struct ShareState {
     pub delivery_complete_count: i32,
     /// What is known of records from there on: in order, and none overlaps another.
     pub batches: Vec<StateBatch>,
+    /// That of its [`Snapshot`]. It tells apart the states of two groups of one name, whose epochs may be equal.
+    pub group_log_end: i64,
 }
 
 /// What is said of a share partition that has no state.
@@ -87,6 +90,7 @@ impl Default for ShareState {
             start_offset: NOT_BEGUN,
             delivery_complete_count: -1,
             batches: Vec::new(),
+            group_log_end: -1,
         }
     }
 }
@@ -120,6 +124,13 @@ pub enum StateRequest {
     Read {
         /// The leader's epoch.
         leader_epoch: i32,
+    },
+    /// The same, and what the state says of records that this leader's log has lost is dropped.
+    TakeOver {
+        /// The leader's epoch.
+        leader_epoch: i32,
+        /// Where the newest epochs begin in its log, oldest first.
+        epoch_starts: Vec<EpochStart>,
     },
     /// Somebody looks.
     Summary,

@@ -149,6 +149,7 @@ fn snapshot(value: ShareSnapshotValue) -> StateEntry {
             start_offset: value.start_offset,
             delivery_complete_count: value.delivery_complete_count,
             batches: value.state_batches,
+            group_log_end: value.group_log_end,
         }),
     })
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use super::batches::combine;
 use super::{
-    NOT_BEGUN, ShareConfig, ShareState, ShareStateError, Snapshot, StateBatch, StateChange, StateEntry,
-    StateRequest, Update,
+    EpochStart, NOT_BEGUN, ShareConfig, ShareState, ShareStateError, Snapshot, StateBatch, StateChange,
+    StateEntry, StateRequest, Update,
 };
 
 /// An epoch that is not to be looked at.
@@ -59,6 +59,7 @@ impl Kept {
             start_offset,
             delivery_complete_count: update.delivery_complete_count,
             batches: combine(state.batches.iter().chain(&update.batches), start_offset),
+            group_log_end: state.group_log_end,
         })
     }
 
@@ -94,6 +95,39 @@ impl Kept {
             delivery_complete_count: state.delivery_complete_count,
             batches: Vec::new(),
         }))
+    }
+
+    /// Whether a leader has read or written it since it was initialized.
+    fn is_in_use(&self) -> bool {
+        self.updates > 0 || !self.sum.state.batches.is_empty()
+    }
+
+    /// The state without the offsets that a new leader lacks after an unclean election, if it has any: the records that take
+    /// those offsets have not been delivered. A start offset that no leader has seen yet may be of a later epoch, and stays.
+    fn truncated(&self, leader_epoch: i32, epoch_starts: &[EpochStart]) -> Option<ShareState> {
+        let state = &self.sum.state;
+        if leader_epoch <= state.leader_epoch || !self.is_in_use() {
+            return None;
+        }
+        let next = epoch_starts
+            .iter()
+            .find(|it| it.leader_epoch > state.leader_epoch)?;
+        let end = next.start_offset.max(0);
+        if state.start_offset <= end && state.batches.last().is_none_or(|last| last.last_offset < end) {
+            return None;
+        }
+        let below_end = state.batches.iter().filter(|it| it.first_offset < end);
+        let batches = below_end.map(|it| StateBatch {
+            last_offset: it.last_offset.min(end - 1),
+            ..it.clone()
+        });
+        Some(ShareState {
+            leader_epoch,
+            start_offset: state.start_offset.min(end),
+            delivery_complete_count: -1,
+            batches: batches.collect(),
+            ..**state
+        })
     }
 
     fn write(&self, change: &StateChange) -> Result<Update, ShareStateError> {
@@ -148,7 +182,8 @@ fn decide_as_of(
     if kept.is_some_and(|kept| kept.has_overtaken(group_log_end, wall_ms)) {
         return Err(ShareStateError::FencedState);
     }
-    let snapshot = |state, group_log_end| {
+    let snapshot = |mut state: Arc<ShareState>, group_log_end| {
+        Arc::make_mut(&mut state).group_log_end = group_log_end;
         StateEntry::Snapshot(Snapshot {
             epoch: kept.map_or(0, |kept| kept.sum.epoch.wrapping_add(1)),
             created_ms: wall_ms,
@@ -179,6 +214,13 @@ fn decide_as_of(
             return Ok(state.map(|state| snapshot(state, group_log_end)));
         }
         StateRequest::Read { leader_epoch } => known?.read(leader_epoch)?,
+        StateRequest::TakeOver {
+            leader_epoch,
+            ref epoch_starts,
+        } => match known?.truncated(leader_epoch, epoch_starts) {
+            Some(state) => return Ok(Some(snapshot(Arc::new(state), known?.sum.group_log_end))),
+            None => known?.read(leader_epoch)?,
+        },
         StateRequest::Write(ref change) => Some(known?.write(change)?),
     };
     Ok(kept.zip(update).map(
@@ -203,7 +245,7 @@ fn initialize(
     }
     // The same request once more, perhaps long after the first: the group may have read on from there. Apache Kafka alters
     // offsets in the epoch that its group has, so state that no leader has touched may still be begun anew in the same one.
-    let is_in_use = kept.is_some_and(|it| it.updates > 0 || !it.sum.state.batches.is_empty());
+    let is_in_use = kept.is_some_and(Kept::is_in_use);
     let is_repeated = |it: &ShareState| {
         start_offset == NOT_BEGUN || state_epoch != ANY_EPOCH && is_in_use && start_offset <= it.start_offset
     };
@@ -215,6 +257,6 @@ fn initialize(
         leader_epoch: before.map_or(0, |it| it.leader_epoch),
         start_offset,
         delivery_complete_count: if start_offset == NOT_BEGUN { -1 } else { 0 },
-        batches: Vec::new(),
+        ..ShareState::default()
     }))
 }

@@ -296,6 +296,15 @@ fn a_partition_goes_to_its_new_owner_when_the_old_one_has_let_go() {
 }
 
 #[test]
+fn the_assignment_epoch_of_an_empty_group_is_its_group_epoch() {
+    let mut host = host();
+    host.expect(joins("a"), "2 [0, 1, 2, 3]");
+    host.expect(beat("a", -1), "-1");
+    let group = host.shard.describe_consumers("g").unwrap();
+    assert_eq!((group.epoch, group.assignment_epoch), (3, 3));
+}
+
+#[test]
 fn who_does_not_let_go_in_time_is_out_however_alive() {
     let mut host = revoking();
     host.pass(2_999);

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use coordinator::{
-    Answer, Catalog, CommitOffsets, ConsumerHeartbeat, Errand, GroupConfig, GroupError, GroupShard,
-    Happening, Machine, Membership, NOT_BEGUN, OffsetToCommit, Setback, ShareAnswer, ShareConfig,
+    Answer, Catalog, CommitOffsets, ConsumerHeartbeat, EpochStart, Errand, GroupConfig, GroupError,
+    GroupShard, Happening, Machine, Membership, NOT_BEGUN, OffsetToCommit, Setback, ShareAnswer, ShareConfig,
     ShareHeartbeat, ShareKey, ShareShard, ShareStateError, StateBatch, StateChange, StateRequest, TopicShape,
     WriteError,
 };
@@ -165,6 +165,14 @@ fn reading() -> (Groups, Arc<Topics>) {
 
 fn delete(groups: &mut Groups) -> Answer {
     groups.call(|shard, now| shard.delete(now, &"g".into(), 0))
+}
+
+#[test]
+fn the_assignment_epoch_of_an_empty_share_group_is_its_group_epoch() {
+    let (mut groups, _) = reading();
+    beat(&mut groups, "a", -1, "");
+    let group = groups.shard.describe_shares("g").unwrap();
+    assert_eq!((group.epoch, group.assignment_epoch), (4, 4));
 }
 
 #[test]
@@ -440,6 +448,42 @@ fn begin(state_epoch: i32, start_offset: i64) -> StateRequest {
         state_epoch,
         start_offset,
     }
+}
+
+#[test]
+fn a_new_leader_truncates_the_state_where_the_epoch_of_the_last_one_ends() {
+    let take_over = |leader_epoch, starts: &[(i32, i64)]| {
+        let start = |&(leader_epoch, start_offset)| EpochStart {
+            leader_epoch,
+            start_offset,
+        };
+        StateRequest::TakeOver {
+            leader_epoch,
+            epoch_starts: starts.iter().map(start).collect(),
+        }
+    };
+    let offsets = |answer: ShareAnswer| {
+        let state = answer.unwrap();
+        let firsts: Vec<i64> = state.batches.iter().map(|it| it.first_offset).collect();
+        (state.start_offset, firsts)
+    };
+    let (_, mut states, _) = stage();
+    // A reset is kept, though it is beyond the end of the last epoch that the state knows.
+    ask(&mut states, 0, &begin(2, 10)).unwrap();
+    assert_eq!(
+        offsets(ask(&mut states, 0, &take_over(1, &[(1, 3)]))),
+        (10, vec![])
+    );
+    for offset in [12, 15] {
+        ask(&mut states, 0, &acknowledge(2, 1, 10, offset)).unwrap();
+    }
+    let clean = take_over(2, &[(1, 3), (2, 16)]);
+    assert_eq!(offsets(ask(&mut states, 0, &clean)), (10, vec![12, 15]));
+    let unclean = take_over(4, &[(1, 3), (3, 14), (4, 30)]);
+    assert_eq!(offsets(ask(&mut states, 0, &unclean)), (10, vec![12]));
+    ask(&mut states, 0, &take_over(5, &[(1, 3), (5, 7)])).unwrap();
+    states.fail_over(0);
+    assert_eq!(offsets(ask(&mut states, 0, &StateRequest::Summary)), (7, vec![]));
 }
 
 #[test]

@@ -126,6 +126,17 @@ pub fn validate_group_configs<'a>(
     check_heartbeats(&times)
 }
 
+/// The value that applies in place of a stored one that lies outside the brokers' bounds, which may have narrowed since it was
+/// set (KIP-1240). `None` where the stored value applies.
+pub fn capped_group_config(name: &str, text: &str, limit: &dyn Fn(&str) -> Option<String>) -> Option<i64> {
+    let number: i64 = text.trim().parse().ok()?;
+    let (least, most) = bounds(name, limit);
+    let capped = number
+        .max(least.unwrap_or(i64::MIN))
+        .min(most.unwrap_or(i64::MAX));
+    (capped != number).then_some(capped)
+}
+
 /// What brokers let groups choose for a number, by their keys of like names.
 fn bounds(name: &str, limit: &dyn Fn(&str) -> Option<String>) -> (Option<i64>, Option<i64>) {
     let Some((protocol, rest)) = name.split_once('.') else {

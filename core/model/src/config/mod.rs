@@ -24,7 +24,7 @@ pub use client_metrics::{
 };
 pub use duration::iso_duration_ms;
 pub use effect::{Effect, NOT_ENFORCED};
-pub use group::{HIDDEN_GROUP_KEYS, group_key, group_keys, validate_group_configs};
+pub use group::{HIDDEN_GROUP_KEYS, capped_group_config, group_key, group_keys, validate_group_configs};
 pub use key::{ConfigKey, Kind, Scope, Synonyms, Update, Valid};
 pub use running::{
     Reach, RunningError, check_running_broker, is_secret, listener_setting, named_broker_key,

@@ -8,7 +8,7 @@ use wire::records::{Batch, DecompressionLimit, Entry, RecordError};
 use wire::{FileRange, FileSource, Records, Segment as WireSegment};
 
 use super::{AbortedTransaction, EpochEnd, ReadError};
-use crate::epochs::LeaderEpochs;
+use crate::epochs::{EpochStart, LeaderEpochs};
 use crate::segment::{Placed, Scanned, Segment, load};
 
 /// Whether the first batch of a read is returned whole though it is larger than asked for (KIP-74, rule 59).
@@ -68,6 +68,11 @@ impl LogReader {
     /// The newest leader epoch with records, or begun.
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.latest()
+    }
+
+    /// Where each leader epoch began, oldest first.
+    pub fn epoch_starts(&self) -> &[EpochStart] {
+        self.epochs.entries()
     }
 
     /// The epoch that holds an offset.

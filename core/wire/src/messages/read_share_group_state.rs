@@ -27,6 +27,16 @@ pub struct ReadStateData {
 pub struct PartitionData {
     pub partition: i32,
     pub leader_epoch: i32,
+    /// Ours alone: where the newest epochs begin in the leader's log, oldest first.
+    #[wire(tag = 1000)]
+    pub epoch_starts: Vec<EpochStart>,
+}
+
+/// An element of [`PartitionData::epoch_starts`].
+#[derive(Fields, Clone, Debug, PartialEq, Eq)]
+pub struct EpochStart {
+    pub leader_epoch: i32,
+    pub start_offset: i64,
 }
 
 /// Answers [`ReadShareGroupStateRequest`]: the state of each partition.
@@ -52,4 +62,7 @@ pub struct PartitionResult {
     pub state_epoch: i32,
     pub start_offset: i64,
     pub state_batches: Vec<StateBatch>,
+    /// Ours alone: where the log of the group's coordinator ended when it initialized this state.
+    #[wire(tag = 1000, default = -1)]
+    pub group_log_end: i64,
 }

@@ -32,6 +32,9 @@ pub struct PartitionData {
     #[wire(versions = "1+", default = -1)]
     pub delivery_complete_count: i32,
     pub state_batches: Vec<StateBatch>,
+    /// Ours alone: that of the state which the leader has read.
+    #[wire(tag = 1000, default = -1)]
+    pub group_log_end: i64,
 }
 
 /// Answers [`WriteShareGroupStateRequest`]: the outcome for each partition.

@@ -119,6 +119,7 @@ const OURS: &[&str] = &[
     "node_releases",
     "levels_in_force",
     "group_log_end",
+    "epoch_starts",
     "asks_for_origins",
     "origin_host",
     "open_since_ms",

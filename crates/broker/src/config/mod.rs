@@ -11,6 +11,7 @@ mod consumer_groups;
 mod disks;
 mod environment;
 mod given;
+mod group_overrides;
 mod layers;
 mod listeners;
 mod log_dir_moves;

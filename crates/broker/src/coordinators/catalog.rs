@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use coordinator::{Catalog, Matches, StreamsSettings, Timing, TopicShape, TransactionVersion};
-use metadata::image::ConfigKind;
 use model::Uuid;
 
 use crate::dispatch::Node;
@@ -34,7 +33,7 @@ impl NodeCatalog {
     /// The times that a group has set, else the usual ones.
     fn own_timing(&self, group: &str, [session, heartbeat, assignment]: [&str; 3], usual: Timing) -> Timing {
         let image = self.metadata.image();
-        let settings = image.configs.of(ConfigKind::GROUP, group);
+        let settings = self.running.config().overrides_of(&image, group);
         let own = |name: &str| settings.get(name)?.trim().parse().ok();
         Timing {
             session_timeout_ms: own(session).unwrap_or(usual.session_timeout_ms),
@@ -95,9 +94,7 @@ impl Catalog for NodeCatalog {
 
     fn streams(&self, group: &str) -> StreamsSettings {
         let (image, config) = (self.metadata.image(), self.running.config());
-        config
-            .streams_groups
-            .of(image.configs.of(ConfigKind::GROUP, group))
+        config.streams_groups.of(&config.overrides_of(&image, group))
     }
 
     fn timing(&self, group: &str) -> Timing {

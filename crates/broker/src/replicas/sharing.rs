@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset};
 use replication::{Fetch, FetchRefused, Isolation, Seen, Source, WatchId};
-use storage::{FirstBatch, LogOutline};
+use storage::{EpochStart, FirstBatch, LogOutline};
 use tokio::sync::Notify;
 
 use super::partition::HostedPartition;
@@ -36,6 +36,15 @@ impl HostedPartition {
     /// The epoch in which this broker leads it.
     pub(crate) fn led_in(&self) -> Option<LeaderEpoch> {
         self.with(|replica, _| replica.leader_epoch()).flatten()
+    }
+
+    /// Where the newest `most` leader epochs begin, oldest first; `None` unless it is led here in `leader_epoch`.
+    pub(crate) fn epoch_starts(&self, leader_epoch: LeaderEpoch, most: usize) -> Option<Vec<EpochStart>> {
+        let reader = self.with(|replica, _| {
+            (replica.leader_epoch() == Some(leader_epoch)).then(|| replica.log().reader())
+        })??;
+        let all = reader.epoch_starts();
+        Some(all.iter().skip(all.len().saturating_sub(most)).copied().collect())
     }
 
     /// The batches at some offsets, or at the nearest that the log has. May wait for the disk.

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{ShareKey, ShareState, StateChange};
+use coordinator::{EpochStart, ShareKey, ShareState, StateChange};
 use model::ErrorCode;
 use replication::{Isolation, OffsetQuery, OffsetsRefused};
 use share::{SharePartition, StateBatch, StoredState, Write};
@@ -23,6 +23,20 @@ use crate::network::LogLimit;
 
 /// After an attempt that failed, and may go well the next time.
 const PAUSE: Duration = Duration::from_millis(200);
+
+/// A share partition that writes nothing reads its state this often: a member that kept its session while it was out of the
+/// group would otherwise miss a reset of the offsets.
+const REREAD_MS: i64 = 10_000;
+
+/// The leader epochs that a read reports. A state that is older than all of them is truncated at the oldest.
+const EPOCHS_REPORTED: usize = 32;
+
+/// Which initialization of the coordinator's state was loaded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Origin {
+    state_epoch: i32,
+    group_log_end: i64,
+}
 
 /// When a coordinator is missing, all its share partitions say so.
 static FAILURES: LogLimit = LogLimit::new();
@@ -43,8 +57,8 @@ pub(super) async fn keep(node: Arc<Node>, share: Arc<LedShare>) {
     let _kept = Kept(node.clone(), share.clone());
     let why = match load(&node, &share).await {
         Err(why) => why,
-        Ok(state_epoch) => tokio::select! {
-            why = write_changes(&node, &share, state_epoch) => why,
+        Ok(origin) => tokio::select! {
+            why = write_changes(&node, &share, origin) => why,
             never = dead_letters::write_all(&node, &share) => match never {},
         },
     };
@@ -53,14 +67,14 @@ pub(super) async fn keep(node: Arc<Node>, share: Arc<LedShare>) {
     share.end(why);
 }
 
-/// Yields the epoch of the state. Fetches find nothing meanwhile: clients take a missing coordinator for fatal there.
-async fn load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<i32, Refusal> {
+/// Fetches find nothing meanwhile: clients take a missing coordinator for fatal there.
+async fn load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<Origin, Refusal> {
     loop {
         share.check()?;
         match try_load(node, share).await {
-            Ok((partition, state_epoch)) => {
+            Ok((partition, origin)) => {
                 share.serve(partition);
-                return Ok(state_epoch);
+                return Ok(origin);
             }
             Err(why) if may_pass(&why) && node.share_partitions().is_read_by(&share.group) => {
                 sleep(PAUSE).await
@@ -70,22 +84,34 @@ async fn load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<i32, Refusal> {
     }
 }
 
-async fn try_load(node: &Arc<Node>, share: &LedShare) -> Result<(SharePartition, i32), Refusal> {
-    let (stored, state_epoch) = read(node, share).await?;
+async fn try_load(node: &Arc<Node>, share: &LedShare) -> Result<(SharePartition, Origin), Refusal> {
+    let (stored, origin) = read(node, share).await?;
     let partition = match stored {
         Some(partition) => partition,
         None => SharePartition::beginning_at(find_beginning(share, beginning(node, &share.group)).await?),
     };
-    Ok((partition, state_epoch))
+    Ok((partition, origin))
 }
 
-/// What the coordinator has, unless the group has not begun yet; and the epoch of that.
-async fn read(node: &Arc<Node>, share: &LedShare) -> Result<(Option<SharePartition>, i32), Refusal> {
-    let receiver = ask_one::<ReadShareGroupState>(node, key(share), share.leader_epoch.0);
+/// What the coordinator has, unless the group has not begun yet.
+async fn read(node: &Arc<Node>, share: &LedShare) -> Result<(Option<SharePartition>, Origin), Refusal> {
+    let epochs = share.log.epoch_starts(share.leader_epoch, EPOCHS_REPORTED);
+    let epochs = epochs
+        .ok_or(Refusal::NOT_LEADER)?
+        .into_iter()
+        .map(|it| EpochStart {
+            leader_epoch: it.leader_epoch.0,
+            start_offset: it.start_offset.0,
+        });
+    let receiver = ask_one::<ReadShareGroupState>(node, key(share), (share.leader_epoch.0, epochs.collect()));
     let read = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
     let state: ShareState = read.map_err(|refused| told(share, "read", refused))?;
+    let origin = Origin {
+        state_epoch: state.state_epoch,
+        group_log_end: state.group_log_end,
+    };
     if state.start_offset < 0 {
-        return Ok((None, state.state_epoch));
+        return Ok((None, origin));
     }
     let batch = |batch: &coordinator::StateBatch| StateBatch {
         offsets: batch.first_offset..batch.last_offset.saturating_add(1),
@@ -96,7 +122,7 @@ async fn read(node: &Arc<Node>, share: &LedShare) -> Result<(Option<SharePartiti
     let rules = GroupSettings::of(node, &share.group).rules;
     Ok((
         Some(SharePartition::load(state.start_offset, &batches, &rules)),
-        state.state_epoch,
+        origin,
     ))
 }
 
@@ -122,14 +148,14 @@ async fn find_beginning(share: &LedShare, query: OffsetQuery) -> Result<i64, Ref
 }
 
 /// Yields why there is no more to write.
-async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, state_epoch: i32) -> Refusal {
-    let all = node.share_partitions();
+async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, origin: Origin) -> Refusal {
+    let (all, mut checked_ms) = (node.share_partitions(), steady_ms());
     loop {
         let mut unsure = None;
         // Between two writes, so that the coordinator has all that counts here.
         if share.take_doubt() {
-            match confirm(node, share, state_epoch).await {
-                Ok(()) => {}
+            match confirm(node, share, origin).await {
+                Ok(()) => checked_ms = steady_ms(),
                 Err(why) if may_pass(&why) && is_wanted(node, share) => {
                     unsure = Some(why);
                     sleep(PAUSE).await;
@@ -149,10 +175,13 @@ async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, state_epoch: i32
                 // Nothing is written into a state that may be another group's.
                 let outcome = match unsure {
                     Some(why) => Err(why),
-                    None => write(node, share, state_epoch, change).await,
+                    None => write(node, share, origin, change).await,
                 };
                 match outcome {
-                    Ok(()) => share.written(id, &Ok(()), &rules),
+                    Ok(()) => {
+                        checked_ms = steady_ms();
+                        share.written(id, &Ok(()), &rules);
+                    }
                     Err(why) if may_pass(&why) && is_wanted(node, share) => {
                         share.written(id, &Err(why), &rules);
                         if !all.is_read_by(&share.group) {
@@ -176,7 +205,8 @@ async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, state_epoch: i32
                 let rest_ms = u64::try_from(until_ms.saturating_sub(steady_ms())).unwrap_or(0);
                 let _ = timeout(Duration::from_millis(rest_ms), share.due.notified()).await;
                 // Only letters keep it, and the group may be deleted meanwhile.
-                if has_letters && !all.is_read_by(&share.group) {
+                let is_orphaned = has_letters && !all.is_read_by(&share.group);
+                if is_orphaned || steady_ms() - checked_ms >= REREAD_MS {
                     share.doubt();
                 }
             }
@@ -190,11 +220,11 @@ fn is_wanted(node: &Node, share: &LedShare) -> bool {
 
 /// Fails where the state is another than was loaded and written. Epochs alone do not tell: a later group of the same name
 /// counts them anew.
-async fn confirm(node: &Arc<Node>, share: &LedShare, state_epoch: i32) -> Result<(), Refusal> {
+async fn confirm(node: &Arc<Node>, share: &LedShare, origin: Origin) -> Result<(), Refusal> {
     let is_same = match node.config.share_groups.keeps_state {
         true => {
-            let (stored, epoch) = read(node, share).await?;
-            epoch == state_epoch && share.confirm(|it| it.agrees_with(stored.as_ref()))
+            let (stored, now) = read(node, share).await?;
+            now == origin && share.confirm(|it| it.agrees_with(stored.as_ref()))
         }
         false => share.confirm(|_| true),
     };
@@ -202,7 +232,7 @@ async fn confirm(node: &Arc<Node>, share: &LedShare, state_epoch: i32) -> Result
     is_same.then_some(()).ok_or(Refusal::NOT_LEADER)
 }
 
-async fn write(node: &Arc<Node>, share: &LedShare, state_epoch: i32, write: Write) -> Result<(), Refusal> {
+async fn write(node: &Arc<Node>, share: &LedShare, origin: Origin, write: Write) -> Result<(), Refusal> {
     let batch = |batch: &StateBatch| coordinator::StateBatch {
         first_offset: batch.offsets.start,
         last_offset: batch.offsets.end - 1,
@@ -210,13 +240,13 @@ async fn write(node: &Arc<Node>, share: &LedShare, state_epoch: i32, write: Writ
         delivery_count: batch.deliveries,
     };
     let change = StateChange {
-        state_epoch,
+        state_epoch: origin.state_epoch,
         leader_epoch: share.leader_epoch.0,
         start_offset: write.start_offset,
         delivery_complete_count: write.delivery_complete_count,
         batches: write.batches.iter().map(batch).collect(),
     };
-    let receiver = ask_one::<WriteShareGroupState>(node, key(share), change);
+    let receiver = ask_one::<WriteShareGroupState>(node, key(share), (change, origin.group_log_end));
     let written = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
     written.map_err(|refused| told(share, "written", refused))
 }

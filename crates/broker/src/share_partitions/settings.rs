@@ -27,7 +27,7 @@ pub(crate) struct GroupSettings {
 impl GroupSettings {
     pub(crate) fn of(node: &Node, group: &str) -> GroupSettings {
         let (image, usual) = (node.metadata.image(), &node.config.share_partitions);
-        let settings = image.configs.of(ConfigKind::GROUP, group);
+        let settings = node.config.overrides_of(&image, group);
         let text = |name: &str| settings.get(name).map(|text| text.trim());
         let is = |name: &str, value: &str| text(name).is_some_and(|text| text.eq_ignore_ascii_case(value));
         let number = |name: &str| text(name)?.parse::<i64>().ok();

@@ -25,6 +25,7 @@ use wire::messages::share_acknowledge::{
 };
 use wire::messages::share_fetch::{FetchPartition, FetchTopic, ShareFetchRequest, ShareFetchResponse};
 use wire::messages::share_group_heartbeat::ShareGroupHeartbeatRequest;
+use wire::messages::{read_share_group_state as read_state, write_share_group_state as write_state};
 use wire::records::{BatchBuilder, DecompressionLimit, Producer, Record, batches};
 
 use crate::support::{Client, Node, free_address};
@@ -241,6 +242,16 @@ impl Member {
     fn fetch(&mut self, max_records: i32) -> Got {
         let request = self.request(max_records, LONG_WAIT_MS);
         got(&self.client.call(2, &request))
+    }
+
+    /// The same across reloads of the share partition.
+    fn fetch_reloaded(&mut self) -> Got {
+        eventually(|| {
+            let request = self.request(100, LONG_WAIT_MS);
+            let answer = self.client.call(2, &request);
+            let code = answer.responses[0].partitions[0].error_code;
+            (code != ErrorCode::NotLeaderOrFollower.code()).then(|| got(&answer))
+        })
     }
 
     /// Fetches, and has `act` bring what the fetch waits for.
@@ -556,16 +567,105 @@ fn a_session_that_outlives_its_member_hides_no_reset_and_no_deletion_of_the_grou
         change.iter().for_each(|step| step(&stage));
         stage.join();
         stage.append(1);
-        let mut next = stage.member("b");
-        let answer = eventually(|| {
-            let request = next.request(100, LONG_WAIT_MS);
-            let answer = next.client.call(2, &request);
-            let code = answer.responses[0].partitions[0].error_code;
-            (code != ErrorCode::NotLeaderOrFollower.code()).then_some(answer)
-        });
-        let (first, _, deliveries) = got(&answer)[0];
+        let (first, _, deliveries) = stage.member("b").fetch_reloaded()[0];
         assert_eq!((first, deliveries), (0, 1));
     }
+}
+
+#[test]
+fn a_member_that_keeps_its_session_while_out_of_the_group_sees_a_reset() {
+    let stage = Stage::new(&[]);
+    stage.append(10);
+    let mut member = stage.member("a");
+    assert_eq!(member.fetch(100), [(0, 9, 1)]);
+    assert_eq!(member.acknowledge(0, 9, ACCEPT), 0);
+    stage.leave();
+    stage.reset_offsets();
+    stage.join();
+    assert_eq!(member.fetch_reloaded(), [(0, 9, 1)]);
+}
+
+#[test]
+fn a_delayed_write_does_not_move_the_start_offset_of_a_later_group_of_the_same_name() {
+    let stage = Stage::new(&[]);
+    let read = || {
+        let request = read_state::ReadShareGroupStateRequest {
+            group_id: "g".into(),
+            topics: vec![read_state::ReadStateData {
+                topic_id: stage.topic_id,
+                partitions: vec![read_state::PartitionData::default()],
+            }],
+        };
+        stage.node.connect().call(0, &request).results[0].partitions[0].clone()
+    };
+    let write = |loaded: &read_state::PartitionResult| {
+        let request = write_state::WriteShareGroupStateRequest {
+            group_id: "g".into(),
+            topics: vec![write_state::WriteStateData {
+                topic_id: stage.topic_id,
+                partitions: vec![write_state::PartitionData {
+                    state_epoch: loaded.state_epoch,
+                    group_log_end: loaded.group_log_end,
+                    start_offset: 100,
+                    ..write_state::PartitionData::default()
+                }],
+            }],
+        };
+        stage.node.connect().call(1, &request).results[0].partitions[0].error_code
+    };
+    let earlier = read();
+    stage.leave();
+    stage.delete_group();
+    stage.join();
+    let later = read();
+    assert_eq!(earlier.state_epoch, later.state_epoch);
+    assert_eq!(write(&earlier), ErrorCode::FencedStateEpoch.code());
+    assert_eq!((write(&later), read().start_offset), (0, 100));
+}
+
+#[test]
+fn records_that_replace_those_lost_in_an_unclean_election_are_delivered() {
+    let mut stage = Stage::new(&[]);
+    let data = stage.node.dir().join("data");
+    let segment = data.join("t-0/00000000000000000000.log");
+    stage.append(5);
+    let replicated = std::fs::metadata(&segment).unwrap().len();
+    let mut member = stage.member("a");
+    for first in [5, 10] {
+        stage.append(5);
+        let (from, ..) = member.fetch(100)[0];
+        assert_eq!(member.acknowledge(from, first + 4, ACCEPT), 0);
+    }
+
+    // The next leader has only the first five records.
+    stage.node.stop();
+    let file = std::fs::File::options().write(true).open(&segment).unwrap();
+    file.set_len(replicated).unwrap();
+    for name in [
+        ".kafka_cleanshutdown",
+        "recovery-point-offset-checkpoint",
+        "replication-offset-checkpoint",
+    ] {
+        std::fs::remove_file(data.join(name)).unwrap();
+    }
+    stage.node.restart();
+    eventually(|| (stage.produce(BatchBuilder::new(), 20, None) == 0).then_some(()));
+    assert_eq!(stage.member("b").fetch(100), [(5, 24, 1)]);
+}
+
+#[test]
+fn a_setting_of_a_group_is_capped_when_the_brokers_bounds_have_narrowed() {
+    let mut stage = Stage::new(&[("share.record.lock.duration.ms", "60000")]);
+    let narrowed = [("group.share.max.record.lock.duration.ms", "40000")];
+    stage.node.restart_with(&narrowed);
+    // KAFKA-20835: the stale value does not block other changes.
+    stage.set(&[("share.delivery.count.limit", "3")]);
+    let mut member = stage.member("a");
+    let request = member.request(1, 0);
+    assert_eq!(
+        member.client.call(2, &request).acquisition_lock_timeout_ms,
+        40_000
+    );
 }
 
 #[test]

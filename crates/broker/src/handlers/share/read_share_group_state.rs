@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use coordinator::{PartitionId, ShareState, StateRequest};
+use coordinator::{EpochStart, PartitionId, ShareState, StateRequest};
 use model::acl::Operation;
 use wire::Str;
 use wire::messages::read_share_group_state::{
@@ -37,8 +37,9 @@ fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)>
         partitions.map(|it| {
             (
                 (topic.topic_id, it.partition),
-                StateRequest::Read {
+                StateRequest::TakeOver {
                     leader_epoch: it.leader_epoch,
+                    epoch_starts: it.epoch_starts.clone(),
                 },
             )
         })
@@ -58,6 +59,7 @@ fn respond(told: Told<Arc<ShareState>>) -> Response {
             state_epoch: state.state_epoch,
             start_offset: state.start_offset,
             state_batches: state.batches.clone(),
+            group_log_end: state.group_log_end,
         }
     };
     let topic = |topic_id, partitions| ReadStateResult { topic_id, partitions };
@@ -67,14 +69,15 @@ fn respond(told: Told<Arc<ShareState>>) -> Response {
 }
 
 impl StateApi for ReadShareGroupState {
-    /// The leader's epoch.
-    type Asked = i32;
+    /// The leader's epoch, and where the newest epochs begin in its log.
+    type Asked = (i32, Vec<EpochStart>);
     type Answered = ShareState;
 
     fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition = |partition, &leader_epoch: &i32| PartitionData {
+        let partition = |partition, (leader_epoch, epoch_starts): &Self::Asked| PartitionData {
             partition,
-            leader_epoch,
+            leader_epoch: *leader_epoch,
+            epoch_starts: epoch_starts.clone(),
         };
         let topic = |topic_id, partitions| ReadStateData { topic_id, partitions };
         Request {
@@ -91,6 +94,7 @@ impl StateApi for ReadShareGroupState {
                     state_epoch: it.state_epoch,
                     start_offset: it.start_offset,
                     batches: it.state_batches,
+                    group_log_end: it.group_log_end,
                     ..ShareState::default()
                 };
                 let answer = from_fields(it.error_code, it.error_message, state);

@@ -66,7 +66,7 @@ impl StateApi for ReadShareGroupStateSummary {
     fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
         let partition = |partition, _| PartitionData {
             partition,
-            leader_epoch: 0,
+            ..PartitionData::default()
         };
         let topic = |topic_id, partitions| ReadStateSummaryData { topic_id, partitions };
         Request {
@@ -84,7 +84,7 @@ impl StateApi for ReadShareGroupStateSummary {
                     leader_epoch: it.leader_epoch,
                     start_offset: it.start_offset,
                     delivery_complete_count: it.delivery_complete_count,
-                    batches: Vec::new(),
+                    ..ShareState::default()
                 };
                 let answer = from_fields(it.error_code, it.error_message, state);
                 told.insert((topic.topic_id, it.partition), answer);

@@ -48,17 +48,19 @@ fn respond(told: Told<Arc<ShareState>>) -> Response {
 }
 
 impl StateApi for WriteShareGroupState {
-    type Asked = StateChange;
+    /// The change, and the `group_log_end` of the state that the leader has read.
+    type Asked = (StateChange, i64);
     type Answered = ();
 
     fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition = |partition, change: &StateChange| PartitionData {
+        let partition = |partition, (change, group_log_end): &Self::Asked| PartitionData {
             partition,
             state_epoch: change.state_epoch,
             leader_epoch: change.leader_epoch,
             start_offset: change.start_offset,
             delivery_complete_count: change.delivery_complete_count,
             state_batches: change.batches.clone(),
+            group_log_end: *group_log_end,
         };
         let topic = |topic_id, partitions| WriteStateData { topic_id, partitions };
         Request {
@@ -73,11 +75,12 @@ impl StateApi for WriteShareGroupState {
 }
 
 fn to_domain(asked: &PartitionData) -> StateRequest {
-    StateRequest::Write(StateChange {
+    let write = StateRequest::Write(StateChange {
         state_epoch: asked.state_epoch,
         leader_epoch: asked.leader_epoch,
         start_offset: asked.start_offset,
         delivery_complete_count: asked.delivery_complete_count,
         batches: asked.state_batches.clone(),
-    })
+    });
+    StateRequest::AsOf(asked.group_log_end, write.into())
 }
