@@ -119,7 +119,7 @@ impl Kept {
         let below_end = state.batches.iter().filter(|it| it.first_offset < end);
         let batches = below_end.map(|it| StateBatch {
             last_offset: it.last_offset.min(end - 1),
-            ..it.clone()
+            ..*it
         });
         Some(ShareState {
             leader_epoch,
