@@ -265,10 +265,15 @@ fn an_append_is_not_committed_before_it_is_synced() {
     let mut node = Node::start(Arc::new(disk.clone()), QuorumConfig::default()).unwrap();
     let syncs = disk.sync_count();
     let versions = metadata::RecordVersions::at(METADATA_VERSION_MAX);
+    let before = node.log.next_offset();
     node.log.propose(&[NoOpRecord.into()], versions, NOW).unwrap();
-    assert_eq!(disk.sync_count(), syncs);
+    assert_eq!(
+        (disk.sync_count(), node.log.raft().high_watermark()),
+        (syncs, before)
+    );
     node.log.sync(0).unwrap();
     assert!(disk.sync_count() > syncs);
+    assert_eq!(node.log.raft().high_watermark(), Offset(before.0 + 1));
     let synced = disk.sync_count();
     node.log.sync(0).unwrap();
     assert_eq!(disk.sync_count(), synced, "nothing to do");

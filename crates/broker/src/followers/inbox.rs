@@ -107,6 +107,11 @@ impl Inbox {
         self.state.lock().leader.clone()
     }
 
+    #[cfg(test)]
+    pub(super) fn has_changes(&self) -> bool {
+        !self.state.lock().changes.is_empty()
+    }
+
     pub(super) fn take_changes(&self) -> Vec<Change> {
         std::mem::take(&mut self.state.lock().changes)
     }

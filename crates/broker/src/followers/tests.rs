@@ -3,7 +3,6 @@
 mod cluster;
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
 
 use model::{ErrorCode, Offset};
 use replication::Acks;
@@ -158,10 +157,21 @@ fn a_fetcher_that_lets_go_late_does_not_silence_the_next() {
     for node in &mut cluster.nodes[1..] {
         node.apply(vec![change_leader(3, &[2, 3])]);
     }
-    let began = Instant::now();
-    while began.elapsed() < Duration::from_millis(300) {
+    let mut state = cluster.nodes[1].followers.state.lock();
+    let old = state
+        .fetchers
+        .extract_if(.., |id, _| id.leader.0 == 1)
+        .next()
+        .unwrap()
+        .1;
+    drop(state);
+    while old.inbox.has_changes() {
         commit(&cluster.partition(3), b"y");
     }
+    // Once it has ended, it has let go of the partition.
+    old.inbox.stop();
+    old.thread.join().unwrap();
+    commit(&cluster.partition(3), b"z");
 }
 
 #[test]

@@ -241,7 +241,9 @@ mod tests {
     #[tokio::test]
     async fn a_cold_range_is_read_by_a_request_handler_before_it_is_sent() {
         let Some(range) = cold_file(4 * WINDOW) else {
-            eprintln!("skipped: this file system does not drop pages on request");
+            let why = "this file system does not drop pages on request";
+            assert!(std::env::var_os("CI").is_none(), "{why}");
+            eprintln!("skipped: {why}");
             return;
         };
         let queue = RequestQueue::new(1);

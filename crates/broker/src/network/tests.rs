@@ -105,7 +105,7 @@ impl Handler for Append {
                 answer(&name)
             }),
             4 => Reply::blocking(move || {
-                std::thread::sleep(Duration::from_millis(100));
+                drop(HANDLER_GATE.lock());
                 STARTED.lock().push(format!("{name} done"));
                 answer(&name)
             }),
@@ -315,9 +315,13 @@ fn an_alone_request_waits_for_those_before_it_and_holds_up_those_behind() {
 fn nothing_starts_behind_work_that_a_request_handler_has_not_done_yet() {
     let fixture = Fixture::start(&[]);
     let mut client = fixture.connect();
+    let gate = HANDLER_GATE.lock();
     client.append("handed1", -1);
     client.append("handed2", 4);
     client.append("handed3", 1);
+    wait_for_starts("handed", 2);
+    client.assert_silent();
+    drop(gate);
     wait_for_starts("handed", 4);
     let order = ["handed1", "handed2", "handed2 done", "handed3"];
     assert_eq!(starts_of("handed"), order);

@@ -49,7 +49,7 @@ fn row_2_a_declared_length_takes_no_memory() {
         return;
     }
     let node = Node::start(&[]);
-    let before = resident_bytes();
+    let before = allocated_bytes();
     let mut clients: Vec<_> = (0..100).map(|_| node.connect()).collect();
     for client in &mut clients {
         client.send_bytes(&104_857_600i32.to_be_bytes());
@@ -57,7 +57,7 @@ fn row_2_a_declared_length_takes_no_memory() {
     }
     node.assert_alive();
     // 100 frames of 100 MiB were announced: 10 GiB.
-    assert!(resident_bytes() < before + (64 << 20));
+    assert!(allocated_bytes() < before + (64 << 20));
 }
 
 /// Runs a test in a process of its own, where all memory is its own; `false` in that process.
@@ -73,10 +73,11 @@ fn passed_alone(test: &str) -> bool {
     true
 }
 
-fn resident_bytes() -> usize {
+/// The writable memory that the process has mapped, touched or not.
+fn allocated_bytes() -> usize {
     let text = std::fs::read_to_string("/proc/self/statm").unwrap();
-    let pages: usize = text.split(' ').nth(1).unwrap().parse().unwrap();
-    pages * 4096
+    let pages: usize = text.split(' ').nth(5).unwrap().parse().unwrap();
+    pages * rustix::param::page_size()
 }
 
 #[test]
@@ -266,13 +267,13 @@ fn row_14_cve_2026_111108_a_length_beyond_the_frame_closes() {
             &[0xff, 0xff, 0, 1, 0, 0, 0, 9, 0x7f, 0xff, 0xff, 0xff],
         ),
     ];
-    let before = resident_bytes();
+    let before = allocated_bytes();
     for (key, version, flexible, body) in bodies {
         let mut request = header(key, version, flexible);
         request.extend_from_slice(body);
         assert_closes(&node, &framed(&request));
     }
-    assert!(resident_bytes() < before + (16 << 20));
+    assert!(allocated_bytes() < before + (16 << 20));
     node.assert_alive();
 }
 
@@ -364,7 +365,7 @@ fn row_48_a_client_that_never_reads_is_disconnected_and_takes_bounded_memory() {
         .socket
         .set_write_timeout(Some(Duration::from_millis(300)))
         .unwrap();
-    let before = resident_bytes();
+    let before = allocated_bytes();
     let many: Vec<u8> = (0..2000)
         .flat_map(|id| frame(ApiKey::ApiVersions, 4, id, &api_versions_request()))
         .collect();
@@ -377,7 +378,7 @@ fn row_48_a_client_that_never_reads_is_disconnected_and_takes_bounded_memory() {
         }
     }
     assert!(sent < 400 << 20, "the broker reads on and on");
-    assert!(resident_bytes() < before + (64 << 20));
+    assert!(allocated_bytes() < before + (64 << 20));
     std::thread::sleep(Duration::from_millis(1500));
     client
         .socket

@@ -77,10 +77,13 @@ async fn everything_is_read_once_although_sessions_and_connections_end() {
         Some(Fault::Error(ErrorCode::InvalidFetchSessionEpoch)),
         Some(Fault::CloseAfter),
     ];
-    broker.fail(ApiKey::Fetch, faults.into_iter().cycle().take(40));
+    // Each partition has at least three batches, so the last ones come after two rounds of faults.
+    broker.state().batches_per_fetch = Some(1);
+    broker.fail(ApiKey::Fetch, faults.into_iter().cycle().take(10));
     let mut consumer = Consumer::new(broker.client(), config(None)).unwrap();
     consumer.assign(&all(3));
     assert_eq!(read(&mut consumer, 300).await, numbers(0..300));
+    assert!(broker.state().faults[&ApiKey::Fetch].is_empty());
 }
 
 #[tokio::test]

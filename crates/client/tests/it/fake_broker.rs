@@ -92,6 +92,8 @@ pub(crate) struct State {
     /// What a fetch is told of every partition, in place of its records.
     pub(crate) fetch_answer: Option<PartitionData>,
     pub(crate) rack_of_last_fetch: String,
+    /// The most batches of a partition in one fetch response.
+    pub(crate) batches_per_fetch: Option<usize>,
     /// The highest versions of other APIs, where they are not the latest.
     pub(crate) versions_max: BTreeMap<ApiKey, i16>,
     /// Who leads all partitions and in which epoch, where that is not this broker in the first.
@@ -487,6 +489,7 @@ fn fetch(state: &mut State, request: FetchRequest, error: i16) -> FetchResponse 
                 let count = Batch::parse(bytes).unwrap().header().record_count;
                 base + i64::from(count) > wanted.fetch_offset
             });
+            let batches = batches.take(state.batches_per_fetch.unwrap_or(usize::MAX));
             let bytes: Vec<u8> = batches.flat_map(|(_, bytes)| bytes.to_vec()).collect();
             let is_out_of_range = wanted.fetch_offset < state.log_start;
             PartitionData {
