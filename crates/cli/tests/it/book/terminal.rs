@@ -39,8 +39,6 @@ pub(super) struct Terminal {
     /// Stands for 8080.
     http_port: u16,
     servers: Vec<Child>,
-    /// Of several nodes any may answer, also one that has not heard yet what the command before did.
-    has_several_nodes: bool,
 }
 
 impl Terminal {
@@ -50,7 +48,6 @@ impl Terminal {
             port: free_port(),
             http_port: free_port(),
             servers: Vec::new(),
-            has_several_nodes: false,
         };
         std::fs::create_dir_all(terminal.here().join("deploy")).unwrap();
         std::fs::write(terminal.folder.path().join("variables"), "").unwrap();
@@ -145,10 +142,7 @@ impl Terminal {
             if code == command.code && fits(&shown, &output) {
                 return Ok(());
             }
-            // A busy machine may take longer to connect than a tool waits.
-            let is_early = output.contains("error: no broker answers");
-            let is_repeated = is_early || self.has_several_nodes || *marker == Marker::Eventually;
-            if !is_repeated || Instant::now() > deadline {
+            if *marker != Marker::Eventually || Instant::now() > deadline {
                 let expected = command.code;
                 return Err(format!(
                     "ended with {code}, and printed:\n{output}\nthe page has {expected}, and:\n{shown}"
@@ -160,7 +154,6 @@ impl Terminal {
 
     /// Starts a server, as in a terminal of its own. One that is put in the background waits for others.
     fn serve(&mut self, line: &str, shown: &str) -> Result<(), String> {
-        self.has_several_nodes = !self.servers.is_empty() || line.contains("cluster up");
         let output = self.folder.path().join(format!("server-{}", self.servers.len()));
         let foreground = format!("exec {}", line.trim_end_matches(" &"));
         let child = self.spawn(Command::new("bash"), &foreground, &output);
@@ -189,7 +182,6 @@ impl Terminal {
             assert!(server.wait().unwrap().success());
         }
         self.servers.clear();
-        self.has_several_nodes = false;
     }
 }
 
