@@ -316,9 +316,9 @@ fn score(tests: &[&Test<'_>], setting: &str) -> Option<String> {
             Standing::Worse(_) => worse += 1,
         }
     }
-    let mut words = format!("{} of {}", passed + at_second_try, standings.len());
+    let mut words = format!("{passed} of {}", standings.len());
     let others = [
-        (at_second_try, "at the second try"),
+        (at_second_try, "only at a second try"),
         (left_out, "left out"),
         (not_run, "not run"),
         (worse, "**WORSE**"),

@@ -1,6 +1,8 @@
-//! `campaigns/NAME.tsv`: what each campaign found, at which commit. The files are committed, so that a reader sees them.
+//! `campaigns/NAME.tsv`: the latest result of each campaign in each setting, with its commit. The files are committed, so that a
+//! reader sees them. What a campaign needs to resume is in `target/campaigns`.
 
-use crate::run::{output, root};
+use crate::build::target_dir;
+use crate::run::{git, root};
 use anyhow::{Context, Result};
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -17,47 +19,63 @@ pub(crate) const RESULTS: &str = "campaigns/suites.tsv";
 /// One ledger.
 pub(crate) struct Ledger {
     path: PathBuf,
+    /// The clean slices of campaigns that can be resumed.
+    progress: PathBuf,
     commit: String,
 }
 
 impl Ledger {
     /// The ledger of a campaign, for rows about the tree as it is now.
     pub(crate) fn open(name: &str) -> Result<Ledger> {
-        let folder = root().join("campaigns");
-        fs::create_dir_all(&folder)?;
-        let path = folder.join(format!("{name}.tsv"));
+        let [path, progress] = [root(), target_dir()].map(|it| it.join(format!("campaigns/{name}.tsv")));
+        fs::create_dir_all(target_dir().join("campaigns"))?;
         Ok(Ledger {
             path,
+            progress,
             commit: commit()?,
         })
     }
 
     /// The clean executions of a fuzz target in this tree.
     pub(crate) fn executions(&self, target: &str) -> u64 {
-        let text = fs::read_to_string(&self.path).unwrap_or_default();
+        let text = fs::read_to_string(&self.progress).unwrap_or_default();
         executions(&text, &self.commit, target)
     }
 
     /// The seeds that a campaign has run clean in this tree.
     pub(crate) fn seeds(&self, campaign: &str) -> Vec<Range<u64>> {
-        let text = fs::read_to_string(&self.path).unwrap_or_default();
+        let text = fs::read_to_string(&self.progress).unwrap_or_default();
         seeds(&text, &self.commit, campaign)
     }
 
-    /// Appends a row.
-    pub(crate) fn note(&self, campaign: &str, is_clean: bool, figures: &str) -> Result<()> {
-        self.note_result(campaign, if is_clean { "clean" } else { "found" }, figures)
+    /// Notes a clean slice, which a later run need not repeat.
+    pub(crate) fn note_progress(&self, campaign: &str, figures: &str) -> Result<()> {
+        let mut file = fs::File::options()
+            .append(true)
+            .create(true)
+            .open(&self.progress)?;
+        Ok(writeln!(file, "{}\t{campaign}\tclean\t{figures}", self.commit)?)
     }
 
-    /// Appends a row with a result in words.
-    pub(crate) fn note_result(&self, campaign: &str, result: &str, figures: &str) -> Result<()> {
-        let head = match self.path.exists() {
-            true => String::new(),
-            false => format!("{HEAD}\n"),
+    /// Replaces the result of one setting.
+    pub(crate) fn note(&self, campaign: &str, is_clean: bool, figures: &str) -> Result<()> {
+        self.note_result(campaign, result(is_clean), &[figures])
+    }
+
+    /// The same with a result in words, and a row for each of `figures`.
+    pub(crate) fn note_result(&self, campaign: &str, result: &str, figures: &[&str]) -> Result<()> {
+        let row = |figures: &&str| {
+            format!(
+                "{}\t{campaign}\t{result}\t{}",
+                self.commit,
+                figures.replace('\t', " ")
+            )
         };
-        let mut file = fs::File::options().append(true).create(true).open(&self.path)?;
-        let row = format!("{head}{}\t{campaign}\t{result}\t{figures}\n", self.commit);
-        Ok(file.write_all(row.as_bytes())?)
+        let old = fs::read_to_string(&self.path).unwrap_or_default();
+        Ok(fs::write(
+            &self.path,
+            replaced(&old, campaign, figures.iter().map(row)),
+        )?)
     }
 
     /// Runs a campaign, and notes what its last line says; or each that begins with a tab, where there are any.
@@ -73,17 +91,29 @@ impl Ledger {
             rows.push(last);
         }
         let is_clean = child.wait()?.success();
-        for row in rows {
-            self.note(&arguments.join(" "), is_clean, &row.replace('\t', " "))?;
-        }
+        let rows: Vec<&str> = rows.iter().map(String::as_str).collect();
+        self.note_result(&arguments.join(" "), result(is_clean), &rows)?;
         anyhow::ensure!(is_clean, "the campaign found something");
         Ok(())
     }
 }
 
+fn result(is_clean: bool) -> &'static str {
+    if is_clean { "clean" } else { "found" }
+}
+
+/// A ledger with `rows` in place of those that it has of one setting.
+fn replaced(ledger: &str, campaign: &str, rows: impl Iterator<Item = String>) -> String {
+    let others = ledger
+        .lines()
+        .skip(1)
+        .filter(|line| line.split('\t').nth(1) != Some(campaign));
+    let lines = [HEAD].into_iter().chain(others).map(str::to_owned).chain(rows);
+    lines.map(|line| line + "\n").collect()
+}
+
 /// The commit of the tree, with `+` where the tree differs from it in more than ledgers and the page made of them.
 pub(crate) fn commit() -> Result<String> {
-    let git = |words: &[&str]| output(Command::new("git").current_dir(root()).args(words));
     let commit = git(&["rev-parse", "--short=10", "HEAD"])?;
     let page = ":!docs/generated/features.md";
     let changed = git(&["status", "--porcelain", "--", ".", ":!campaigns", page])?;
@@ -122,7 +152,16 @@ fn seeds(ledger: &str, commit: &str, campaign: &str) -> Vec<Range<u64>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{HEAD, executions, seeds};
+    use super::{HEAD, executions, replaced, seeds};
+
+    #[test]
+    fn a_result_replaces_the_rows_of_its_setting_alone() {
+        let old = format!("{HEAD}\nabc\t-x\tfound\t1\nabc\t-y\tclean\t2\nabc\t-x\tfound\t3\n");
+        let row = || ["def\t-x\tclean\t4".to_owned()].into_iter();
+        let new = format!("{HEAD}\nabc\t-y\tclean\t2\ndef\t-x\tclean\t4\n");
+        assert_eq!(replaced(&old, "-x", row()), new);
+        assert_eq!(replaced("", "-x", row()), format!("{HEAD}\ndef\t-x\tclean\t4\n"));
+    }
 
     #[test]
     fn a_ledger_adds_up_what_was_clean_in_one_tree() {

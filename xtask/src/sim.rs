@@ -1,4 +1,4 @@
-//! The campaign of the simulator: seeds in slices, each with a row in the ledger, so that it goes on where it was stopped.
+//! The campaign of the simulator: seeds in slices, each noted as progress, so that it goes on where it was stopped.
 
 use std::ops::Range;
 use std::process::{Command, Stdio};
@@ -6,13 +6,13 @@ use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::campaign::target_dir;
+use crate::build::target_dir;
 use crate::ledger::Ledger;
 use crate::run::{cargo, root, run};
 
 /// Seeds when nothing else is asked for.
 const SEEDS: u64 = 1_000;
-/// Seeds between two rows of the ledger: what an interruption can cost.
+/// Seeds between two notes of progress: what an interruption can cost.
 const SLICE: u64 = 2_000;
 
 /// What is asked for.
@@ -104,11 +104,12 @@ pub(crate) fn sim(arguments: &[String]) -> Result<()> {
             let (is_clean, figures) = simulate(&asked.rest, &slice)?;
             let _one_at_a_time = noting.lock();
             println!("{figures}");
-            ledger.note(&campaign, is_clean, &figures)?;
             if !is_clean {
+                ledger.note(&campaign, false, &figures)?;
                 *waiting.lock().unwrap_or_else(PoisonError::into_inner) = Vec::new().into_iter();
                 bail!("the campaign found something");
             }
+            ledger.note_progress(&campaign, &figures)?;
         }
     };
     let done: Vec<Result<()>> = std::thread::scope(|scope| {
@@ -119,8 +120,9 @@ pub(crate) fn sim(arguments: &[String]) -> Result<()> {
             .collect()
     });
     done.into_iter().collect::<Result<()>>()?;
-    println!("{} seeds from {}, clean", asked.seeds, asked.from);
-    Ok(())
+    let figures = format!("{} seeds from {}", asked.seeds, asked.from);
+    println!("{figures}, clean");
+    ledger.note(&campaign, true, &figures)
 }
 
 fn simulator() -> Command {
@@ -158,7 +160,7 @@ fn plants(arguments: &[String]) -> Result<()> {
                 .split_once('\t')
                 .and_then(|(name, rest)| Some((name, rest.split_once('\t')?)))
         {
-            ledger.note_result(&format!("--plant {name}"), result, &figures.replace('\t', " "))?;
+            ledger.note_result(&format!("--plant {name}"), result, &[figures])?;
         }
     }
     ensure!(child.wait()?.success(), "a planted fault was not found");

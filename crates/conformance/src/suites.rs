@@ -291,7 +291,7 @@ const SUITES: &[Suite] = &[
 #[derive(Default)]
 struct Score {
     as_kafka: usize,
-    /// Of those as on Kafka.
+    /// Of those that are worse.
     at_second_try: usize,
     worse: usize,
     skipped: usize,
@@ -302,7 +302,7 @@ impl fmt::Display for Score {
         write!(f, "{}/{}/{}", self.as_kafka, self.worse, self.skipped)?;
         match self.at_second_try {
             0 => Ok(()),
-            count => write!(f, " ({count} at the second try)"),
+            count => write!(f, " ({count} of the worse passed on a fresh broker)"),
         }
     }
 }
@@ -400,12 +400,12 @@ impl Trial<'_> {
         };
         for (test, want) in &wanted {
             let outcome = outcomes.get(test).map_or(MISSING, String::as_str);
-            if [want.outcome.as_str(), "pass", UNSTEADY].contains(&outcome) {
+            if [want.outcome.as_str(), "pass"].contains(&outcome) {
                 score.as_kafka += 1;
-                score.at_second_try += usize::from(outcome == UNSTEADY);
                 continue;
             }
             score.worse += 1;
+            score.at_second_try += usize::from(outcome == UNSTEADY);
             if !left.contains_key(test) {
                 println!("{}\t{test}\tWORSE\t{outcome} in an earlier run", self.name);
             }
@@ -433,8 +433,7 @@ impl Trial<'_> {
         Ok((tests, skipped))
     }
 
-    /// Some checks time each other out on a busy machine, so they get a second try on a broker of their own. A race in
-    /// the broker may pass that one too: the first failure is shown and counted.
+    /// A test that fails is run again on a fresh broker, for the diagnosis alone: it has failed either way.
     fn try_twice(&self, home: &Path, wanted: &Tests) -> Result<Outcomes> {
         let got = self.play(&home.join("first"), wanted.keys().map(String::as_str).collect())?;
         let worse: Vec<&str> = wanted
@@ -453,10 +452,7 @@ impl Trial<'_> {
                 outcome_of(first)
             } else if is_as_wanted(&again, test, want) {
                 println!("{}\t{test}\tUNSTEADY\t{}", self.name, difference(first, want));
-                match outcome_of(second) {
-                    "pass" => UNSTEADY,
-                    skipped => skipped,
-                }
+                UNSTEADY
             } else {
                 println!("{}\t{test}\tWORSE\t{}", self.name, difference(second, want));
                 outcome_of(second)
