@@ -1,10 +1,12 @@
 //! Campaigns: long runs that find what tests do not, each resumable, each with a row in its ledger.
 
+use crate::build::{self, JUDGED, target_dir};
 use crate::ledger::{Ledger, RESULTS, commit};
 use crate::run::{cargo, output, root, run};
 use anyhow::{Context, Result, bail};
 use std::fs;
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
+use std::process::Command;
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
 pub(crate) const JUDGES: [&str; 21] = [
@@ -31,9 +33,9 @@ pub(crate) const JUDGES: [&str; 21] = [
     "import",
 ];
 
-/// One of [`JUDGES`], for the build that the gate judges.
+/// One of [`JUDGES`], for an optimised build.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
-    let mut command = judge()?;
+    let mut command = judge(&build::judged()?);
     if matches!(campaign, "rolling" | "operations") {
         // Ours is one of the clients.
         run(cargo(JUDGED).args(["--package", "gracchus-client", "--example", "rolling"]))?;
@@ -98,66 +100,34 @@ pub(crate) fn bench(arguments: &[String]) -> Result<()> {
 
 /// The curves of the dashboard, drawn by a Prometheus from a broker at work.
 pub(crate) fn dashboard() -> Result<()> {
-    run(judge()?.arg("dashboard"))
+    run(judge(&build::as_tested()?).arg("dashboard"))
 }
 
-/// The binary as gate and campaigns judge it: built soon, and fast enough.
-const JUDGED: &str = "build --profile counts --locked --package gracchus-cli --package gracchus-conformance";
-
-/// Builds it; where it is.
-pub(crate) fn build_judged() -> Result<std::path::PathBuf> {
-    run(&mut cargo(JUDGED))?;
-    Ok(target_dir().join("counts"))
-}
-
-/// That build, in the time that others leave unused: a compiler works on one core for long stretches, and tests mostly wait.
-/// Who needs it waits for its lock, and is told what went wrong by building again.
-pub(crate) struct BuildAhead(Option<Child>);
-
-impl BuildAhead {
-    pub(crate) fn start() -> BuildAhead {
-        let build = cargo(JUDGED);
-        let mut idle = Command::new("nice");
-        idle.args(["-n", "19"])
-            .arg(build.get_program())
-            .args(build.get_args());
-        BuildAhead(idle.current_dir(root()).stderr(Stdio::null()).spawn().ok())
-    }
-}
-
-impl Drop for BuildAhead {
-    fn drop(&mut self) {
-        if let Some(child) = &mut self.0 {
-            // It may have ended long ago.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
-fn judge() -> Result<Command> {
+/// The judge in a directory of built programs, for the binary beside it.
+fn judge(built: &Path) -> Command {
     // Run as built: `cargo run` for one package would build its dependencies once more, with other features.
-    let built = build_judged()?;
     let mut judge = Command::new(built.join("conformance"));
     judge
         .arg("--binary")
         .arg(built.join("gracchus"))
         .arg("--work")
         .arg(target_dir().join("conformance"));
-    Ok(judge)
+    judge
 }
 
 /// What requests cost, counted under callgrind, beside the committed counts.
 pub(crate) fn counts(arguments: &[String]) -> Result<()> {
-    run(judge()?
+    run(judge(&build::as_tested()?)
         .args(["counts", "--baseline"])
         .arg(root().join("crates/conformance/counts.tsv"))
+        .arg("--counted")
+        .arg(build::counted()?)
         .args(arguments))
 }
 
 /// Executions of a target when nothing else is asked for.
 const RUNS: u64 = 1_000_000;
-/// Executions between two rows of the ledger: what an interruption can cost.
+/// Executions between two notes of progress: what an interruption can cost.
 const SLICE: u64 = 250_000;
 
 /// Every fuzz target, or those named, each up to its number of executions in this tree.
@@ -191,10 +161,14 @@ pub(crate) fn fuzz(arguments: &[String]) -> Result<()> {
         while done < runs {
             let slice = SLICE.min(runs - done);
             let result = fuzz_slice(target, slice, done);
-            ledger.note(target, result.is_ok(), &slice.to_string())?;
+            if result.is_err() {
+                ledger.note(target, false, &done.to_string())?;
+            }
             result.with_context(|| format!("{target} found something: see fuzz/artifacts/{target}"))?;
+            ledger.note_progress(target, &slice.to_string())?;
             done += slice;
         }
+        ledger.note(target, true, &done.to_string())?;
         println!("{target}: {done} executions, clean");
     }
     Ok(())
@@ -267,9 +241,4 @@ fn nightly(arguments: &str) -> Command {
         .arg("+nightly")
         .args(arguments.split_whitespace());
     command
-}
-
-/// Where cargo builds.
-pub(crate) fn target_dir() -> std::path::PathBuf {
-    std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| crate::run::root().join("target"), Into::into)
 }

@@ -1,6 +1,6 @@
 //! What is handed out: one static binary, with its pages, completions and settings to begin with.
 
-use crate::campaign::target_dir;
+use crate::build::target_dir;
 use crate::run::{cargo, output, root, run};
 use anyhow::{Context, Result, ensure};
 use std::fs;

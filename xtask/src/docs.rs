@@ -1,9 +1,8 @@
 //! `docs/generated`: pages the binary writes about itself from its own tables, so that they cannot drift; and the
 //! page of features.
 
-use crate::campaign::{build_judged, target_dir};
-use crate::features;
-use crate::run::{cargo, output, root, run};
+use crate::run::{output, root};
+use crate::{build, features};
 use anyhow::{Context, Result, bail};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -28,17 +27,15 @@ pub(crate) fn write_features() -> Result<()> {
 /// Writes the pages.
 pub(crate) fn write() -> Result<()> {
     fs::create_dir_all(folder())?;
-    run(&mut cargo("build --quiet --locked --package gracchus-cli"))?;
-    for (file, text) in pages(&target_dir().join("debug/gracchus"))? {
+    for (file, text) in pages(&build::as_tested()?.join("gracchus"))? {
         fs::write(folder().join(file), text)?;
     }
     Ok(())
 }
 
-/// Whether the pages in the tree are what the binary would write. The one that the gate builds anyway is asked: that of the
-/// tests has other features, and a build of its own takes minutes.
+/// Whether the pages in the tree are what the binary would write.
 pub(crate) fn check() -> Result<()> {
-    for (file, text) in pages(&build_judged()?.join("gracchus"))? {
+    for (file, text) in pages(&build::as_tested()?.join("gracchus"))? {
         let path = folder().join(file);
         let present = fs::read_to_string(&path).unwrap_or_default();
         if present != text {

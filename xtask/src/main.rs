@@ -3,8 +3,8 @@
 //! `verify` is the one that says whether a change is fit to land; it writes nothing into the tree. Whatever it finds,
 //! `fix` repairs where a machine can.
 
+mod build;
 mod campaign;
-mod changed;
 mod dist;
 mod docs;
 mod features;
@@ -21,9 +21,9 @@ use std::process::ExitCode;
 
 const HELP: &str = "cargo xtask CHORE
 
-  verify                  tidy, fmt, clippy, tests, doc, deny, generated docs, released, counts, dashboard, console;
-                          writes nothing
-  verify --quick          tidy and fmt, then clippy and tests of what the change concerns: for the inner loop
+  verify                  every check, but those that have passed on the same inputs; writes nothing outside target/
+  verify --step NAME..    only these checks, such as clippy, tests or counts
+  verify --quick          the linters, then the tests of the packages and pages that differ from the merge base with main
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs
   tidy                    layers, sizes, the index of ARCHITECTURE.md, the opening of files; prints the lines of each room
   docs [--check]          writes docs/generated from the binary's own tables, or says whether it is current
@@ -126,6 +126,7 @@ fn chore() -> Result<()> {
         }
         ("verify", []) => verify::verify(),
         ("verify", [quick]) if quick == "--quick" => verify::quick(),
+        ("verify", [flag, names @ ..]) if flag == "--step" && !names.is_empty() => verify::only(names),
         ("fix", []) => verify::fix(),
         ("tidy", []) => tidy::tidy(&run::root()),
         ("docs", []) => docs::write(),

@@ -16,7 +16,30 @@ pub(crate) fn cargo(arguments: &str) -> Command {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(program);
     command.current_dir(root()).args(arguments.split_whitespace());
+    forget_own_package(&mut command);
     command
+}
+
+/// `cargo run` describes this package in variables that some build scripts watch. Passed on, they would have those crates
+/// rebuilt after each plain `cargo`, with all that depends on them.
+pub(crate) fn forget_own_package(command: &mut Command) {
+    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in names.filter(|it| it.starts_with("CARGO_PKG_") || it.starts_with("CARGO_MANIFEST_")) {
+        command.env_remove(name);
+    }
+}
+
+/// Runs git in the workspace, and returns what it printed.
+pub(crate) fn git(arguments: &[&str]) -> Result<String> {
+    let output = Command::new("git").current_dir(root()).args(arguments).output()?;
+    if !output.status.success() {
+        bail!(
+            "git {}: {}",
+            arguments.join(" "),
+            String::from_utf8_lossy(&output.stderr).trim()
+        );
+    }
+    String::from_utf8(output.stdout).context("its output is not UTF-8")
 }
 
 /// Runs a command to its end, its output going where ours goes.
@@ -54,19 +77,4 @@ pub(crate) fn step(name: &str, body: impl FnOnce() -> Result<()>) -> Result<()> 
     body().with_context(|| format!("{name} failed"))?;
     eprintln!("== {name}: fine after {:.1} s", start.elapsed().as_secs_f64());
     Ok(())
-}
-
-/// Whether a program is there to be run.
-pub(crate) fn is_installed(program: &str) -> bool {
-    tells_its_version(Command::new(program))
-}
-
-/// Whether cargo has a subcommand of that name.
-pub(crate) fn has_subcommand(name: &str) -> bool {
-    tells_its_version(cargo(name))
-}
-
-fn tells_its_version(mut command: Command) -> bool {
-    let output = command.arg("--version").output();
-    output.is_ok_and(|output| output.status.success())
 }

@@ -1,7 +1,7 @@
 //! What is served over HTTP, judged from outside: the console in a browser, the registry and the REST proxy by other
 //! people's clients, and the engine for SQL.
 
-use crate::campaign::{build_judged, target_dir};
+use crate::build::{self, target_dir};
 use crate::ledger::Ledger;
 use crate::run::{cargo, root, run};
 use anyhow::{Context, Result, bail, ensure};
@@ -10,11 +10,11 @@ use std::io::{self, BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
-/// The binary that `GRACCHUS` names, or else the one that the gate judges.
+/// The binary that `GRACCHUS` names, or else an optimised build.
 fn binary() -> Result<PathBuf> {
     match std::env::var_os("GRACCHUS") {
         Some(named) => fs::canonicalize(named).context("GRACCHUS names no file"),
-        None => Ok(build_judged()?.join("gracchus")),
+        None => Ok(build::judged()?.join("gracchus")),
     }
 }
 
@@ -35,12 +35,19 @@ fn install() -> Result<()> {
     run(&mut in_console("npm", "ci --no-audit --no-fund"))
 }
 
-/// For the gate: types, form, whether the embedded pages are those of the sources, and the browser on one node.
-pub(crate) fn check_console() -> Result<()> {
+/// For the gate: types, lints, form, and whether the embedded pages are those of the sources.
+pub(crate) fn check_sources() -> Result<()> {
     install()?;
-    run(&mut in_console("npm", "run check"))?;
+    run(&mut in_console("npm", "run check"))
+}
+
+/// For the gate: the browser on one node.
+pub(crate) fn check_console() -> Result<()> {
+    if !root().join("console/node_modules").exists() {
+        install()?;
+    }
     run(in_console("npm", "test")
-        .env("GRACCHUS", build_judged()?.join("gracchus"))
+        .env("GRACCHUS", build::as_tested()?.join("gracchus"))
         .env("NODES", "1"))
 }
 

@@ -7,9 +7,10 @@ mod library;
 mod literals;
 mod routes;
 
-use crate::run::{is_installed, output, root};
+use crate::build;
+use crate::run::{output, root};
 use crate::tidy::Source;
-use crate::verify::{build_as_tested, is_ci, skipped_without};
+use crate::verify::tools::{self, PYTHON};
 use anyhow::{Context, Result, ensure};
 use std::collections::BTreeSet;
 use std::fs;
@@ -50,7 +51,7 @@ pub(crate) fn extend() -> Result<()> {
 fn current() -> Result<Vec<(&'static str, Names)>> {
     let built = match std::env::var_os("GRACCHUS_BUILT") {
         Some(directory) => PathBuf::from(directory),
-        None => build_as_tested()?,
+        None => build::as_tested()?,
     };
     let binary = built.join("gracchus");
     let reference = |page| printed(Command::new(&binary).args(["reference", page]));
@@ -63,14 +64,12 @@ fn current() -> Result<Vec<(&'static str, Names)>> {
         ("routes.txt", routes::served(&binary, &sources, &released_routes)?),
         ("rust.txt", library::items(&built)?),
     ];
-    if is_installed("python3") {
+    if tools::has(PYTHON)? {
         let script = root().join("crates/python/tests/public_names.py");
         lists.push((
             "python.txt",
             printed(Command::new("python3").arg(script).arg(&built))?,
         ));
-    } else {
-        skipped_without("python3", is_ci())?;
     }
     Ok(lists)
 }

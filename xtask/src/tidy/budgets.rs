@@ -38,7 +38,10 @@ const ROOMS: &[(&str, &[&str])] = &[
             "sql/",
         ],
     ),
-    ("proof", &["core/sim/", "crates/conformance/", "xtask/"]),
+    (
+        "proof",
+        &["core/sim/", "crates/conformance/", "crates/counted/", "xtask/"],
+    ),
     ("bench", &["bench/"]),
     ("the whole house", &[""]),
 ];

@@ -100,6 +100,24 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     ("testkit", &["wire"]),
     ("conformance", &[]),
+    ("counted", &["broker"]),
+    (
+        "features",
+        &[
+            "broker",
+            "client",
+            "console",
+            "import",
+            "mirror",
+            "registry",
+            "rest",
+            "schemas",
+            "sim",
+            "streams",
+            "test-cluster",
+            "testkit",
+        ],
+    ),
     ("xtask", &[]),
 ];
 

@@ -16,6 +16,13 @@ const HEADING: &str = "# What a request costs the broker, counted by callgrind: 
      # much: room for another compiler or machine, not for one more allocation a record.\n\
      row\tinstructions\t+-%\tsystem calls\t+-\tallocations\t+-\n";
 
+/// How far a row may move: its instructions in percent, the others a request.
+const TOLERANCE: Cost = Cost {
+    instructions: 10.0,
+    system_calls: 0.5,
+    allocations: 0.5,
+};
+
 /// Rows with their counts and tolerances.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Table {
@@ -34,7 +41,7 @@ impl Table {
         self.rows.push(Line {
             name: row.name.to_owned(),
             cost,
-            tolerance: row.tolerance,
+            tolerance: TOLERANCE,
         });
     }
 

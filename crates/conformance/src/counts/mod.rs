@@ -3,16 +3,12 @@
 //!
 //! Each row is warmed up, then counted in blocks, and the least block is divided by its requests: start-up and stray
 //! timers do not show. Counts are the same on a busy machine as on a quiet one, to about a hundredth; seconds are not.
-//! The tolerances are the noise of five runs on two cores with two to ten runnable threads beside, and a little more.
-//! Between the runs most rows differed by up to 2 % of the instructions, 0.4 system calls and 0.3 allocations a request.
-//! Wider were: 16 KiB with fsync, 8.9 to 10 system calls; 1 MiB, 5.4 to 9.4 system calls and 13 to 16.5 allocations, with
-//! fsync 10.6 to 14.4 and 25 to 28; ten partitions with fsync, 399,000 to 612,000 instructions, 29 to 35 system calls and
-//! 109 to 119 allocations, more where more of it goes through the journal; ten without, 14.3 to 15.5 system calls, by how many
-//! reads the request takes. No count may double.
+//! The trace fixes what the scheduler would otherwise decide: how a request is split into reads, and when the syncer begins.
 
 mod baseline;
 mod callgrind;
 pub(crate) mod messages;
+mod threads;
 mod trace;
 
 use std::path::{Path, PathBuf};
@@ -43,6 +39,9 @@ pub(crate) struct Options {
     /// The committed counts.
     #[arg(long, value_name = "FILE")]
     baseline: PathBuf,
+    /// The optimised program that serves; `--binary` only formats its directory and creates topics.
+    #[arg(long, value_name = "FILE")]
+    counted: PathBuf,
     /// Write the counts there instead of comparing.
     #[arg(long, conflicts_with = "only")]
     write: bool,
@@ -74,9 +73,10 @@ impl Cost {
 pub(crate) fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     let home = fresh_dir(&work.join("counts"))?;
     let callgrind = Callgrind::in_folder(&home)?;
-    let mut node = Node::new(binary, &home, &home.join("data"), &SETTINGS)?
-        .under(callgrind.command())
-        .serving()?;
+    let mut node = Node::new(binary, &home, &home.join("data"), &SETTINGS)?.under(callgrind.command());
+    node.format()?;
+    node.hand_to(&options.counted);
+    node.start()?;
     let pid = node.pid().context("the broker runs")?;
     let mut trace = Trace::begin(&node, pid, binary)?;
     let mut counted = Table::default();

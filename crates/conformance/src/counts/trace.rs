@@ -7,9 +7,10 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, bail};
+use nix::unistd::Pid;
 
-use super::Cost;
 use super::messages::{self, Fetch};
+use super::threads::{self, holding, wait_until_idle};
 use crate::node::Node;
 use crate::program::Printed as _;
 use crate::raw::{Answer, receive};
@@ -17,8 +18,8 @@ use crate::requests;
 
 /// The longest that an answer takes, under callgrind on a busy machine.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
-/// The time between two looks whether the broker sleeps.
-const LOOK: Duration = Duration::from_micros(100);
+/// A request is sent in pieces that the loopback delivers whole, so that it always takes the same reads.
+const PIECE: usize = 24 * KIB;
 const GROUP: &str = "counted";
 const KIB: usize = 1024;
 
@@ -30,8 +31,6 @@ pub(super) struct Row {
     pub(super) warm_up: usize,
     /// Requests of a block.
     pub(super) requests: usize,
-    /// How far the row may move: the instructions by so many hundredths, the others by so much.
-    pub(super) tolerance: Cost,
 }
 
 #[derive(Clone, Copy)]
@@ -60,18 +59,12 @@ enum Kind {
     },
 }
 
-const fn row(name: &'static str, kind: Kind, requests: usize, tolerance: [f64; 3]) -> Row {
-    let [instructions, system_calls, allocations] = tolerance;
+const fn row(name: &'static str, kind: Kind, requests: usize) -> Row {
     Row {
         name,
         kind,
         warm_up: requests,
         requests,
-        tolerance: Cost {
-            instructions,
-            system_calls,
-            allocations,
-        },
     }
 }
 
@@ -85,44 +78,37 @@ const fn produce(topic: &'static str, acks: i16, partitions: i32, bytes: usize) 
 }
 
 impl Row {
-    /// All of them. The module's page has the noise behind the tolerances: where much comes in at once, the socket
-    /// decides by how many reads; and the syncer begins with as many of ten partitions as are written by then.
+    /// All of them.
     pub(super) const ALL: [Row; 12] = [
         row(
             "produce 16 KiB, acks=1, pagecache",
             produce("plain", 1, 1, 16 * KIB),
             100,
-            [10.0, 0.5, 1.0],
         ),
         row(
             "produce 1 MiB, acks=1, pagecache",
             produce("plain", 1, 1, 1000 * KIB),
             8,
-            [10.0, 4.0, 4.0],
         ),
         row(
             "produce 16 KiB to each of 10 partitions, acks=1, pagecache",
             produce("plain", 1, 10, 16 * KIB),
             30,
-            [10.0, 2.5, 2.0],
         ),
         row(
             "produce 16 KiB, acks=all, fsync",
             produce("durable", -1, 1, 16 * KIB),
             100,
-            [10.0, 1.5, 1.0],
         ),
         row(
             "produce 1 MiB, acks=all, fsync",
             produce("durable", -1, 1, 1000 * KIB),
             8,
-            [10.0, 4.5, 4.0],
         ),
         row(
             "produce 16 KiB to each of 10 partitions, acks=all, fsync",
             produce("durable", -1, 10, 16 * KIB),
             30,
-            [40.0, 6.0, 12.0],
         ),
         row(
             "fetch of 64 KiB",
@@ -130,7 +116,6 @@ impl Row {
                 bytes: 64 * KIB as i32,
             },
             100,
-            [10.0, 1.0, 1.0],
         ),
         row(
             "produce 200 B, acks=1, pagecache, and the fetch it wakes",
@@ -139,7 +124,6 @@ impl Row {
                 acks: 1,
             },
             100,
-            [10.0, 0.5, 1.0],
         ),
         row(
             "produce 200 B, acks=all, fsync, and the fetch it wakes",
@@ -148,21 +132,18 @@ impl Row {
                 acks: -1,
             },
             100,
-            [10.0, 1.0, 1.0],
         ),
-        row("heartbeat", Kind::Heartbeat, 200, [10.0, 0.5, 0.5]),
+        row("heartbeat", Kind::Heartbeat, 200),
         row(
             "metadata of a topic of 10 partitions",
             Kind::Metadata { topic: "plain" },
             200,
-            [10.0, 0.5, 1.0],
         ),
         // Last: the upkeep of its partitions would show in the others.
         row(
             "idle round of a fetch session of 1,000 partitions",
             Kind::IdleSession,
             8,
-            [10.0, 1.0, 1.0],
         ),
     ];
 }
@@ -170,6 +151,7 @@ impl Row {
 /// Two connections to the broker, and what a trace has to remember.
 pub(super) struct Trace {
     pid: u32,
+    syncer: Pid,
     binary: PathBuf,
     bootstrap: String,
     connection: TcpStream,
@@ -198,6 +180,7 @@ impl Trace {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?;
         Ok(Trace {
             pid,
+            syncer: threads::named(pid, "syncer")?,
             binary: binary.to_owned(),
             bootstrap: node.bootstrap().to_owned(),
             connection: connect(node.bootstrap())?,
@@ -242,10 +225,7 @@ impl Trace {
     pub(super) fn replay(&mut self, row: &Row, times: usize) -> Result<()> {
         for _ in 0..times {
             match row.kind {
-                Kind::Produce { partitions, .. } => {
-                    self.ask()?;
-                    check_produced(&self.answer, partitions)?;
-                }
+                Kind::Produce { partitions, .. } => self.produce(partitions)?,
                 Kind::Fetch { bytes } => {
                     self.ask()?;
                     if self.answer.len() < bytes as usize / 2 {
@@ -272,19 +252,28 @@ impl Trace {
     }
 
     fn ask(&mut self) -> Result<()> {
-        self.wait_until_idle()?;
-        self.connection.write_all(&self.request)?;
+        self.send()?;
         self.answer = receive(&mut self.connection)?;
         Ok(())
     }
 
-    /// Waits until every thread of the broker sleeps. A request that is there before the broker has looked for it costs
-    /// less than one it has to wait for, and which of the two it is would be up to the machine.
-    fn wait_until_idle(&self) -> Result<()> {
-        let mut idle = 0;
-        while idle < 2 {
-            std::thread::sleep(LOOK);
-            idle = if sleeps(self.pid)? { idle + 1 } else { 0 };
+    /// The syncer is held until all partitions are appended to. Otherwise the disk's speed decides how many rounds it makes.
+    fn produce(&mut self, partitions: i32) -> Result<()> {
+        wait_until_idle(self.pid)?;
+        holding(self.syncer, || {
+            self.send()?;
+            wait_until_idle(self.pid)
+        })?;
+        self.answer = receive(&mut self.connection)?;
+        check_produced(&self.answer, partitions)
+    }
+
+    /// Each piece arrives while the broker sleeps. A piece that is there before the broker has looked for it costs less than one
+    /// that it has to wait for, and which of the two it is would be up to the machine.
+    fn send(&mut self) -> Result<()> {
+        for piece in self.request.chunks(PIECE) {
+            wait_until_idle(self.pid)?;
+            self.connection.write_all(piece)?;
         }
         Ok(())
     }
@@ -298,10 +287,9 @@ impl Trace {
             max_wait_ms: 30_000,
             session: (0, -1),
         });
-        self.wait_until_idle()?;
+        wait_until_idle(self.pid)?;
         self.other.write_all(&fetch)?;
-        self.ask()?;
-        check_produced(&self.answer, 1)?;
+        self.produce(1)?;
         if receive(&mut self.other)?.len() < 200 {
             bail!("the fetch was not woken by the record");
         }
@@ -395,19 +383,6 @@ fn make_topic(binary: &Path, bootstrap: &str, topic: &str, partitions: u32, dura
         .args(["--bootstrap-server", bootstrap])
         .printed()
         .map(drop)
-}
-
-/// Whether no thread of a process runs, could run, or waits for a disk.
-fn sleeps(pid: u32) -> Result<bool> {
-    for task in std::fs::read_dir(format!("/proc/{pid}/task"))? {
-        // A thread may end between the two.
-        let stat = std::fs::read_to_string(task?.path().join("stat")).unwrap_or_default();
-        let state = stat.rsplit(')').next().unwrap_or_default().trim_start();
-        if state.starts_with(['R', 'D']) {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }
 
 fn connect(bootstrap: &str) -> Result<TcpStream> {

@@ -1,0 +1,58 @@
+//! The broker's threads, seen from outside: the trace waits for them and holds them, so that the scheduler decides nothing.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use nix::sys::ptrace::{self, Options};
+use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::unistd::Pid;
+
+/// The time between two checks whether the broker sleeps.
+const POLL: Duration = Duration::from_micros(100);
+
+fn tasks(pid: u32) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(format!("/proc/{pid}/task"))?;
+    Ok(entries.flatten().map(|entry| entry.path()).collect())
+}
+
+/// Waits until no thread runs, is runnable, or waits for a disk.
+pub(super) fn wait_until_idle(pid: u32) -> Result<()> {
+    let is_busy = |task: &PathBuf| {
+        // A thread may have ended since it was listed.
+        let stat = fs::read_to_string(task.join("stat")).unwrap_or_default();
+        let state = stat.rsplit(')').next().unwrap_or_default().trim_start();
+        state.starts_with(['R', 'D'])
+    };
+    let mut idle = 0;
+    while idle < 2 {
+        std::thread::sleep(POLL);
+        idle = if tasks(pid)?.iter().any(is_busy) {
+            0
+        } else {
+            idle + 1
+        };
+    }
+    Ok(())
+}
+
+/// The id of the thread with this name.
+pub(super) fn named(pid: u32, name: &str) -> Result<Pid> {
+    let is_named = |task: &PathBuf| fs::read_to_string(task.join("comm")).is_ok_and(|it| it.trim() == name);
+    let task = tasks(pid)?.into_iter().find(is_named);
+    let id = task.and_then(|task| task.file_name()?.to_str()?.parse().ok());
+    Ok(Pid::from_raw(
+        id.with_context(|| format!("the broker has no thread `{name}`"))?,
+    ))
+}
+
+/// Runs `work` while one thread is stopped. It has to be asleep, or it would keep valgrind's lock from the others.
+pub(super) fn holding<T>(thread: Pid, work: impl FnOnce() -> Result<T>) -> Result<T> {
+    ptrace::seize(thread, Options::empty()).context("cannot trace the broker's thread")?;
+    ptrace::interrupt(thread)?;
+    waitpid(thread, Some(WaitPidFlag::__WALL))?;
+    let done = work();
+    ptrace::detach(thread, None)?;
+    done
+}

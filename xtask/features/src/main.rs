@@ -1,0 +1,3 @@
+//! Only the manifest of this package matters.
+
+fn main() {}

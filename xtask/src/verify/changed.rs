@@ -1,0 +1,99 @@
+//! What a branch has changed, and which tests that concerns.
+
+use crate::run::{git, root};
+use crate::tidy::{PREFIX, Package};
+use anyhow::Result;
+
+/// The table of the pages that are followed, with the test of each.
+const BOOK: &str = "crates/cli/tests/it/book/mod.rs";
+/// The tests that read every page.
+const OF_ALL_PAGES: [&str; 3] = ["book::links::", "book::each_block", "book::commands_that"];
+
+/// The files that differ from the merge base with main, committed or not. Where there are none, those of the last commit.
+pub(super) fn paths() -> Result<Vec<String>> {
+    let merge_base = |branch: &&str| git(&["merge-base", "HEAD", branch]).ok();
+    let base = ["origin/main", "main"].iter().find_map(merge_base);
+    let mut paths = git(&[
+        "diff",
+        "--name-only",
+        "--no-renames",
+        base.as_deref().map_or("HEAD", str::trim),
+    ])?;
+    paths += &git(&["ls-files", "--others", "--exclude-standard"])?;
+    if paths.is_empty() {
+        paths = git(&["show", "--name-only", "--no-renames", "--format="])?;
+    }
+    Ok(paths.lines().map(str::to_owned).collect())
+}
+
+/// The packages that these files belong to, and those whose tests use one of them as a fixture.
+pub(super) fn packages<'a>(packages: &'a [Package], changed: &[String]) -> Vec<&'a str> {
+    let concerns_all = |path: &String| path.starts_with("Cargo.") || path.starts_with("rust-toolchain");
+    let is_changed = |package: &Package| {
+        let folder = format!("{}/", package.folder);
+        changed
+            .iter()
+            .any(|path| concerns_all(path) || path.starts_with(&folder))
+    };
+    let direct: Vec<String> = packages
+        .iter()
+        .filter(|it| is_changed(it))
+        .map(|it| format!("{PREFIX}{}", it.name))
+        .collect();
+    let is_concerned =
+        |it: &&Package| is_changed(it) || it.test_dependencies.iter().any(|name| direct.contains(name));
+    packages
+        .iter()
+        .filter(is_concerned)
+        .map(|it| it.name.as_str())
+        .collect()
+}
+
+/// The names of the tests that read these pages, or their starts.
+pub(super) fn book_tests(pages: &[&str]) -> Result<Vec<String>> {
+    let book = std::fs::read_to_string(root().join(BOOK))?;
+    let own = book.lines().filter_map(|line| {
+        let (test, page) = line.trim().strip_suffix("\",")?.split_once(": \"")?;
+        pages.contains(&page).then(|| format!("book::{test}"))
+    });
+    Ok(own.chain(OF_ALL_PAGES.map(str::to_owned)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn package(folder: &str, dependencies: &[&str], test_dependencies: &[&str]) -> Package {
+        let owned = |names: &[&str]| names.iter().map(|name| format!("{PREFIX}{name}")).collect();
+        Package {
+            name: folder.rsplit('/').next().unwrap().to_owned(),
+            folder: folder.to_owned(),
+            is_core: false,
+            dependencies: owned(dependencies),
+            test_dependencies: owned(test_dependencies),
+        }
+    }
+
+    #[test]
+    fn a_change_concerns_its_package_and_the_tests_that_use_it() {
+        let all = [
+            package("core/wire", &[], &[]),
+            package("crates/broker", &["wire"], &["testkit"]),
+            package("crates/testkit", &[], &[]),
+            package("crates/cli", &["broker"], &[]),
+        ];
+        let by = |path: &str| packages(&all, &[path.to_owned()]);
+        assert_eq!(by("core/wire/src/lib.rs"), ["wire"]);
+        assert_eq!(by("crates/testkit/src/lib.rs"), ["broker", "testkit"]);
+        assert!(by("core/wiretap/src/lib.rs").is_empty());
+        assert!(by("README.md").is_empty());
+        assert_eq!(by("Cargo.lock").len(), 4);
+    }
+
+    #[test]
+    fn a_changed_page_is_followed_by_its_own_test() {
+        let tests = book_tests(&["README.md", "docs/rules.md"]).unwrap();
+        assert_eq!(tests[0], "book::the_readme_can_be_followed");
+        assert_eq!(tests[1..], OF_ALL_PAGES);
+    }
+}
