@@ -716,8 +716,8 @@ fn want_of_room_or_of_descriptors_costs_nothing_but_time() {
 }
 
 /// Cuts the power at each step of a cleaning of what `fill` appends: the state of each key has to stay.
-fn cut_power_everywhere(config: impl Fn() -> LogConfig, fill: impl Fn(&mut Topic)) {
-    for seed in 0..6 {
+fn cut_power_everywhere(seeds: u64, config: impl Fn() -> LogConfig, fill: impl Fn(&mut Topic)) {
+    for seed in 0..seeds {
         let is_everywhere_cut = (0..).any(|calls| {
             let mut topic = Topic::on(SimDisk::new(seed), config());
             fill(&mut topic);
@@ -768,7 +768,7 @@ fn rule_120_wherever_the_power_goes_the_state_of_each_key_is_the_same() {
         segment_bytes: 500,
         ..config()
     };
-    cut_power_everywhere(small, |topic| {
+    cut_power_everywhere(6, small, |topic| {
         topic.add(&["a=1", "b=1"]).add_of((7, 0), true, &["a=9"]);
         topic.end(7, ControlRecordType::Abort).roll();
         topic.add(&["a=2"]).add(&["c=1"]).roll();

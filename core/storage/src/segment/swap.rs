@@ -6,6 +6,7 @@
 //! others. The `.log` files get their names before the indexes, so that one that is there under its own name while its log
 //! still ends in `.swap` can only be an old one.
 
+use std::cmp::Reverse;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -49,9 +50,14 @@ impl Swap {
         // Their names, or a crash could keep the new ones of some and none of the others.
         disk.sync_dir(dir)?;
         // The logs last: without them the others say nothing.
-        let (logs, indexes): (Vec<_>, Vec<_>) =
+        let (mut logs, indexes): (Vec<_>, Vec<_>) =
             new.iter().cloned().partition(|(_, kind)| *kind == FileKind::Log);
-        for (files, kind) in indexes.iter().chain(&logs) {
+        logs.sort_by_key(|(files, _)| Reverse(files.base_offset));
+        for (index, (files, kind)) in indexes.iter().chain(&logs).enumerate() {
+            // The first part decides for all: a start keeps the parts below the lowest one that still ends in `.cleaned`.
+            if logs.len() > 1 && index == new.len() - 1 {
+                disk.sync_dir(dir)?;
+            }
             disk.rename(
                 &files.ending_in(CLEANED).path(*kind),
                 &files.ending_in(SWAP).path(*kind),
@@ -62,7 +68,7 @@ impl Swap {
             disk: Arc::clone(disk),
             dir: Arc::clone(dir),
             old: old.iter().flat_map(SegmentFiles::own).collect(),
-            logs: logs.into_iter().map(|(files, _)| files).collect(),
+            logs: logs.into_iter().rev().map(|(files, _)| files).collect(),
             indexes,
             stage: Stage::RemovingOld,
         })
@@ -180,6 +186,7 @@ fn end_of(disk: &dyn Disk, files: &SegmentFiles) -> io::Result<(Offset, Option<R
 /// Removes what was written and not decided on. What was on its way to count goes first, durably: without the rest it would
 /// look decided.
 pub(crate) fn remove_unfinished(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    undecide(disk, dir)?;
     let names = disk.list(dir)?;
     for ending in [SWAP, CLEANED] {
         let mut unfinished = names
@@ -193,4 +200,58 @@ pub(crate) fn remove_unfinished(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         disk.sync_dir(dir)?;
     }
     Ok(())
+}
+
+/// Renames the first of several swapped logs back, so that a crash during their removal leaves none that looks decided.
+fn undecide(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    let names = disk.list(dir)?;
+    let swapped = names
+        .iter()
+        .filter_map(|it| parse_name(it.name.strip_suffix(SWAP)?));
+    let logs = swapped.filter(|(_, kind)| *kind == FileKind::Log);
+    let mut bases: Vec<Offset> = logs.map(|(base_offset, _)| base_offset).collect();
+    bases.sort();
+    if let [first, _, ..] = bases[..] {
+        let files = SegmentFiles::new(&Arc::from(dir), first);
+        disk.rename(&files.ending_in(SWAP).log(), &files.ending_in(CLEANED).log())?;
+        disk.sync_dir(dir)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::SimDisk;
+
+    #[test]
+    fn a_part_of_an_abandoned_swap_never_looks_decided() {
+        let dir = Path::new("/log");
+        let part = |base, ending| {
+            SegmentFiles::new(&Arc::from(dir), Offset(base))
+                .ending_in(ending)
+                .log()
+        };
+        for (seed, calls) in (0..20).flat_map(|seed| (0..10).map(move |calls| (seed, calls))) {
+            let disk = SimDisk::new(seed);
+            disk.create_dir_all(dir).unwrap();
+            disk.sync_dir(Path::new("/")).unwrap();
+            for base in [0, 122] {
+                disk.open_or_create(&part(base, SWAP)).unwrap();
+            }
+            disk.sync_dir(dir).unwrap();
+
+            disk.cut_power_after(calls);
+            let _ = remove_unfinished(&disk, dir);
+            disk.crash();
+
+            let names = disk.list(dir).unwrap();
+            let has = |path: PathBuf| names.iter().any(|it| dir.join(&it.name) == path);
+            let is_whole_or_gone = has(part(0, SWAP)) == has(part(122, SWAP));
+            assert!(
+                is_whole_or_gone || has(part(0, CLEANED)),
+                "seed {seed}, {calls} calls"
+            );
+        }
+    }
 }

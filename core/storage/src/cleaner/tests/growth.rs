@@ -47,5 +47,6 @@ fn output_that_outgrows_its_segment_is_split() {
 
 #[test]
 fn a_split_is_atomic_wherever_the_power_is_cut() {
-    cut_power_everywhere(far_horizon, fill);
+    // Few seeds keep all renames of the first part and lose one of the second.
+    cut_power_everywhere(20, far_horizon, fill);
 }
