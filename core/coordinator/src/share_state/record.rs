@@ -22,6 +22,8 @@ pub struct Snapshot {
     pub written_ms: i64,
     /// Where the log of the group's coordinator ended when it had the state begun; -1 where that is not known.
     pub group_log_end: i64,
+    /// Whether a leader has read or written the state since it was initialized; false where that is not known.
+    pub in_use: bool,
     /// The state.
     pub state: Arc<ShareState>,
 }
@@ -133,6 +135,7 @@ fn snapshot_value(snapshot: &Snapshot) -> ShareSnapshotValue {
         create_timestamp: snapshot.created_ms,
         write_timestamp: snapshot.written_ms,
         group_log_end: snapshot.group_log_end,
+        in_use: snapshot.in_use,
         state_batches: state.batches.clone(),
     }
 }
@@ -143,6 +146,7 @@ fn snapshot(value: ShareSnapshotValue) -> StateEntry {
         created_ms: value.create_timestamp,
         written_ms: value.write_timestamp,
         group_log_end: value.group_log_end,
+        in_use: value.in_use,
         state: Arc::new(ShareState {
             state_epoch: value.state_epoch,
             leader_epoch: value.leader_epoch,

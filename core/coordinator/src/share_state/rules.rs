@@ -40,6 +40,7 @@ impl Kept {
             StateEntry::Update(update) => before.map(|before| Kept {
                 sum: Snapshot {
                     state: before.updated(update),
+                    in_use: true,
                     ..before.sum
                 },
                 updates: before.updates.saturating_add(1),
@@ -99,7 +100,7 @@ impl Kept {
 
     /// Whether a leader has read or written it since it was initialized.
     fn is_in_use(&self) -> bool {
-        self.updates > 0 || !self.sum.state.batches.is_empty()
+        self.sum.in_use || !self.sum.state.batches.is_empty()
     }
 
     /// The state without the offsets that a new leader lacks after an unclean election, if it has any: the records that take
@@ -182,13 +183,14 @@ fn decide_as_of(
     if kept.is_some_and(|kept| kept.has_overtaken(group_log_end, wall_ms)) {
         return Err(ShareStateError::FencedState);
     }
-    let snapshot = |mut state: Arc<ShareState>, group_log_end| {
+    let snapshot = |mut state: Arc<ShareState>, group_log_end, in_use| {
         Arc::make_mut(&mut state).group_log_end = group_log_end;
         StateEntry::Snapshot(Snapshot {
             epoch: kept.map_or(0, |kept| kept.sum.epoch.wrapping_add(1)),
             created_ms: wall_ms,
             written_ms: wall_ms,
             group_log_end,
+            in_use,
             state,
         })
     };
@@ -209,23 +211,24 @@ fn decide_as_of(
             }
             // State that stays as it is belongs to the later request from now on.
             let claimed = kept.filter(|kept| kept.sum.group_log_end < group_log_end);
-            let begun = initialize(kept, state_epoch, start_offset)?.map(Arc::new);
-            let state = begun.or(claimed.map(|kept| kept.sum.state.clone()));
-            return Ok(state.map(|state| snapshot(state, group_log_end)));
+            return Ok(match initialize(kept, state_epoch, start_offset)? {
+                Some(state) => Some(snapshot(Arc::new(state), group_log_end, false)),
+                None => claimed.map(|kept| snapshot(kept.sum.state.clone(), group_log_end, kept.sum.in_use)),
+            });
         }
         StateRequest::Read { leader_epoch } => known?.read(leader_epoch)?,
         StateRequest::TakeOver {
             leader_epoch,
             ref epoch_starts,
         } => match known?.truncated(leader_epoch, epoch_starts) {
-            Some(state) => return Ok(Some(snapshot(Arc::new(state), known?.sum.group_log_end))),
+            Some(state) => return Ok(Some(snapshot(Arc::new(state), known?.sum.group_log_end, true))),
             None => known?.read(leader_epoch)?,
         },
         StateRequest::Write(ref change) => Some(known?.write(change)?),
     };
     Ok(kept.zip(update).map(
         |(kept, update)| match kept.updates >= config.updates_per_snapshot {
-            true => snapshot(kept.updated(&update), kept.sum.group_log_end),
+            true => snapshot(kept.updated(&update), kept.sum.group_log_end, true),
             false => StateEntry::Update(update),
         },
     ))

@@ -484,6 +484,11 @@ fn a_new_leader_truncates_the_state_where_the_epoch_of_the_last_one_ends() {
     ask(&mut states, 0, &take_over(5, &[(1, 3), (5, 7)])).unwrap();
     states.fail_over(0);
     assert_eq!(offsets(ask(&mut states, 0, &StateRequest::Summary)), (7, vec![]));
+    // The snapshot of that truncation does not pass for a reset.
+    assert_eq!(
+        offsets(ask(&mut states, 0, &take_over(6, &[(1, 3), (6, 4)]))),
+        (4, vec![])
+    );
 }
 
 #[test]

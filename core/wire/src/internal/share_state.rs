@@ -30,6 +30,9 @@ pub struct ShareSnapshotValue {
     /// Ours alone: where the log of the group's coordinator ended when it had this state begun.
     #[wire(tag = 1000, default = -1)]
     pub group_log_end: i64,
+    /// Ours alone: whether a leader has read or written the state since it was initialized.
+    #[wire(tag = 1001)]
+    pub in_use: bool,
 }
 
 /// Records in a row with which the same has happened.

@@ -120,6 +120,7 @@ const OURS: &[&str] = &[
     "levels_in_force",
     "group_log_end",
     "epoch_starts",
+    "in_use",
     "asks_for_origins",
     "origin_host",
     "open_since_ms",

@@ -32,10 +32,18 @@ const REREAD_MS: i64 = 10_000;
 const EPOCHS_REPORTED: usize = 32;
 
 /// Which initialization of the coordinator's state was loaded.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 struct Origin {
     state_epoch: i32,
+    /// -1 from a coordinator that is Apache Kafka.
     group_log_end: i64,
+}
+
+impl Origin {
+    fn may_be(self, other: Origin) -> bool {
+        let ends = [self.group_log_end, other.group_log_end];
+        self.state_epoch == other.state_epoch && (ends[0] == ends[1] || ends.contains(&-1))
+    }
 }
 
 /// When a coordinator is missing, all its share partitions say so.
@@ -224,7 +232,7 @@ async fn confirm(node: &Arc<Node>, share: &LedShare, origin: Origin) -> Result<(
     let is_same = match node.config.share_groups.keeps_state {
         true => {
             let (stored, now) = read(node, share).await?;
-            now == origin && share.confirm(|it| it.agrees_with(stored.as_ref()))
+            now.may_be(origin) && share.confirm(|it| it.agrees_with(stored.as_ref()))
         }
         false => share.confirm(|_| true),
     };
