@@ -164,6 +164,31 @@ async fn append(client: &Client, broker: i32, asked: &[Asked]) -> Result<Answers
 }
 
 async fn fetch(client: &Client, broker: i32, job: Job, asked: &[Asked]) -> Result<Answers, ClientError> {
+    let has_ids = asked.iter().all(|it| !it.topic_id.is_zero());
+    let version_max = if has_ids { i16::MAX } else { FETCH_BY_NAME };
+    let mut answers = fetch_at(client, broker, job, asked, version_max).await?;
+    // A custom replica selector redirects even without a rack. Its empty responses would look like a gap left by compaction.
+    let is_redirected = |it: &&Asked| {
+        let answer = answers.get(&it.partition);
+        matches!(answer, Some(Ok(Answer::Fetched { data, .. })) if data.preferred_read_replica >= 0)
+    };
+    let redirected: Vec<Asked> = asked.iter().filter(is_redirected).cloned().collect();
+    if !redirected.is_empty() {
+        for it in &redirected {
+            answers.remove(&it.partition);
+        }
+        answers.extend(fetch_at(client, broker, job, &redirected, FETCH_FROM_LEADER).await?);
+    }
+    Ok(answers)
+}
+
+async fn fetch_at(
+    client: &Client,
+    broker: i32,
+    job: Job,
+    asked: &[Asked],
+    version_max: i16,
+) -> Result<Answers, ClientError> {
     let share = (REQUEST_BYTES / asked.len().max(2)).max(1 << 20);
     let topics = runs(asked, |it| FetchPartition {
         partition: it.partition.partition,
@@ -185,15 +210,9 @@ async fn fetch(client: &Client, broker: i32, job: Job, asked: &[Asked]) -> Resul
         topics: topics.into_iter().map(topic).collect(),
         ..FetchRequest::default()
     };
-    let has_ids = asked.iter().all(|it| !it.topic_id.is_zero());
-    let version_max = if has_ids { i16::MAX } else { FETCH_BY_NAME };
-    let ask = |version_max| client.ask_broker(broker, job as u8, &request, version_max);
-    let mut response = ask(version_max).await?;
-    // A custom replica selector redirects even without a rack. Its empty responses would look like a gap left by compaction.
-    let mut all = response.responses.iter().flat_map(|topic| &topic.partitions);
-    if all.any(|data| data.preferred_read_replica >= 0) {
-        response = ask(FETCH_FROM_LEADER).await?;
-    }
+    let response = client
+        .ask_broker(broker, job as u8, &request, version_max)
+        .await?;
     if let Some(error) = BrokerError::from_code(response.error_code, None) {
         let what = "fetching".into();
         return Err(ClientError::Broker { what, error });
@@ -273,7 +292,11 @@ mod tests {
 
     use super::*;
 
-    /// A broker whose replica selector sends every consumer to broker 2, in the versions that can say so.
+    const TOPIC: Uuid = Uuid([1; 16]);
+    const RECREATED: Uuid = Uuid([2; 16]);
+
+    /// A broker whose replica selector sends every consumer to broker 2, in the versions that can say so. It no longer has the
+    /// topic with the id [`RECREATED`], but has one of its name.
     fn redirecting_leader() -> Peer {
         let port = Arc::new(std::sync::OnceLock::<u16>::new());
         let own_port = port.clone();
@@ -290,17 +313,31 @@ mod tests {
             }),
             _ => {
                 let redirects = asked.header.request_api_version >= 11;
-                let partition = PartitionData {
-                    preferred_read_replica: if redirects { 2 } else { -1 },
-                    records: Some(Bytes::from(if redirects { "" } else { "batch" }).into()),
-                    ..PartitionData::default()
+                let respond = |topic: &FetchTopic| {
+                    let partition = match topic.topic_id == RECREATED {
+                        true => PartitionData {
+                            error_code: ErrorCode::UnknownTopicId.code(),
+                            ..PartitionData::default()
+                        },
+                        false => PartitionData {
+                            preferred_read_replica: if redirects { 2 } else { -1 },
+                            records: Some(Bytes::from(if redirects { "" } else { "batch" }).into()),
+                            ..PartitionData::default()
+                        },
+                    };
+                    FetchableTopicResponse {
+                        topic: topic.topic.clone(),
+                        topic_id: topic.topic_id,
+                        partitions: vec![partition],
+                    }
                 };
                 asked.answer::<FetchRequest>(&FetchResponse {
-                    responses: vec![FetchableTopicResponse {
-                        topic: "t".into(),
-                        partitions: vec![partition],
-                        ..FetchableTopicResponse::default()
-                    }],
+                    responses: asked
+                        .request::<FetchRequest>()
+                        .topics
+                        .iter()
+                        .map(respond)
+                        .collect(),
                     ..FetchResponse::default()
                 })
             }
@@ -314,17 +351,20 @@ mod tests {
         let leader = redirecting_leader();
         let client = Client::of(&leader.address.to_string()).unwrap();
         client.refresh_all().await.unwrap();
-        let asked = Asked {
-            partition: TopicPartition::new("t", 0),
-            topic_id: Uuid::default(),
+        let asked = [("t", TOPIC), ("recreated", RECREATED)].map(|(name, topic_id)| Asked {
+            partition: TopicPartition::new(name, 0),
+            topic_id,
             leader_epoch: 0,
             offset: 0,
             records: Bytes::new(),
-        };
-        let answers = ask(&client, 1, Job::Follow, &[asked]).await.unwrap();
-        let Some(Ok(Answer::Fetched { data, .. })) = answers.values().next() else {
+        });
+        let answers = ask(&client, 1, Job::Follow, &asked).await.unwrap();
+        let Ok(Answer::Fetched { data, .. }) = &answers[&asked[0].partition] else {
             panic!("{answers:?}");
         };
         assert_eq!(bytes_of(data), "batch");
+        // Version 10 has no topic ids, and would read the new topic.
+        let error = answers[&asked[1].partition].as_ref().unwrap_err();
+        assert_eq!(error.code, ErrorCode::UnknownTopicId);
     }
 }
