@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use metadata::{Delta, Image};
 use model::{BrokerEpoch, Uuid};
 use rustix::io::Errno;
+use scopeguard::{ScopeGuard, guard};
 use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 use wire::messages::broker_registration::BrokerRegistrationRequest;
@@ -494,18 +495,17 @@ impl Opened {
         })?;
         replicas.log_start(&self.dirs.log_dirs, begun.elapsed());
         let (config, catalog, halt) = (&node.config, NodeCatalog::of(&node), &node.halt);
+        // Until these are in the node, `Parts::abandon` does not find them.
+        let replicas = guard(replicas, |it| it.abandon());
         let (share_errands, errands_thread) = ShareErrands::new()?;
         let due = share_errands.due.clone();
         let groups = Groups::of_replicas(config, replicas.clone(), catalog.clone(), due, halt)?;
+        let groups = guard(groups, |it| it.stop());
         let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog.clone(), halt)?;
+        let share_states = guard(share_states, |it| it.stop());
         let (transactions, endings) = Transactions::of_replicas(config, replicas.clone(), catalog, halt)?;
-        let (epoch, registration) = self.register_broker(&image, &replicas).inspect_err(|_| {
-            // They are not in the node yet, where `Parts::abandon` would find them.
-            groups.stop();
-            transactions.stop();
-            share_states.stop();
-            replicas.abandon();
-        })?;
+        let transactions = guard(transactions, |it| it.stop());
+        let (epoch, registration) = self.register_broker(&image, &replicas)?;
         replicas.set_broker_epoch(epoch);
         let followers = Followers::new(
             replicas.clone(),
@@ -518,11 +518,11 @@ impl Opened {
         let parts = BrokerParts {
             share_partitions,
             producer_ids: producer_ids(&node, epoch),
-            replicas,
+            replicas: ScopeGuard::into_inner(replicas),
             followers,
-            groups,
-            transactions,
-            share_states,
+            groups: ScopeGuard::into_inner(groups),
+            transactions: ScopeGuard::into_inner(transactions),
+            share_states: ScopeGuard::into_inner(share_states),
             share_errands,
         };
         let listeners = listeners(&node.running, &parts);
