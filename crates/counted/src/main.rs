@@ -17,6 +17,9 @@ fn main() -> Result<()> {
         _ => bail!("usage: counted server FILE"),
     };
     tracing_subscriber::fmt().with_ansi(false).init();
-    broker::serve(NodeConfig::from_properties(Given::in_file(file)?.properties())?)?;
+    let mut config = NodeConfig::from_properties(Given::in_file(file)?.properties())?;
+    // Under callgrind the load of the machine would otherwise decide which thread writes.
+    config.network.slow_write_ms = u64::MAX;
+    broker::serve(config)?;
     Ok(())
 }

@@ -173,6 +173,9 @@ pub struct NetworkConfig {
     pub(crate) write_timeout_ms: i64,
     /// A connection that produces without idempotence is not read while its oldest request is this old.
     pub(crate) pipelining_window_ms: u64,
+    /// A write on a network thread that takes longer moves writes to the request handlers for a while. It has no key: only a
+    /// profiler, under which every write is slow, has a reason to change it.
+    pub slow_write_ms: u64,
 }
 
 /// Answers to fetches.
@@ -596,6 +599,8 @@ fn network(reader: &Reader<'_>) -> NetworkConfig {
         first_request_timeout_ms: reader.number("connections.first.request.timeout.ms"),
         write_timeout_ms: reader.number("connections.write.timeout.ms"),
         pipelining_window_ms: reader.number("produce.pipelining.window.ms"),
+        // A write to the page cache alone never takes this long.
+        slow_write_ms: 50,
         of_listeners: ListenerConfig::read_all(reader),
         http_listener: http_listener(reader),
         versions: match reader.flag("unstable.api.versions.enable") {

@@ -27,9 +27,7 @@ use crate::dispatch::Node;
 /// another one may not be.
 const HANDOVER_MAX: usize = 16;
 
-/// A write inline that takes longer was not a write to the page cache only.
-const SLOW_WRITE: Duration = Duration::from_millis(50);
-/// For how long request handlers have the writes then.
+/// For how long request handlers have the writes after a slow one.
 const SLOW_FOR: Duration = Duration::from_secs(1);
 
 /// How often the allocator is asked to give back what was freed a while ago. By itself it does so only when it frees
@@ -66,6 +64,7 @@ pub(super) struct Settings {
     pub(super) timeouts: Timeouts,
     /// `produce.pipelining.window.ms`.
     pub(super) pipelining_window: Duration,
+    pub(super) slow_write: Duration,
 }
 
 /// What the connections of one processor share.
@@ -96,7 +95,7 @@ impl Shared {
     /// Notes how long a write inline took: past its measure the kernel throttles writers, and every connection of this
     /// thread waited with that one.
     pub(super) fn write_took(&self, start: Instant, duration: Duration) {
-        if duration > SLOW_WRITE {
+        if duration > self.settings.slow_write {
             self.slow_until.set(Some(start + duration + SLOW_FOR));
         }
     }

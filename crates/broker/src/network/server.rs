@@ -242,6 +242,7 @@ impl NetworkServer {
                 frame_max: config.socket_request_max_bytes,
                 timeouts: Timeouts::new(config),
                 pipelining_window: Duration::from_millis(config.pipelining_window_ms),
+                slow_write: Duration::from_millis(config.slow_write_ms),
             },
             budget: Arc::new(ByteBudget::new(config.queued_max_request_bytes)),
             queue,

@@ -11,7 +11,7 @@ use super::trace::Row;
 pub(super) const ADVICE: &str = "A cost moved. Where that is meant, run `cargo xtask counts --write` and give the reason in the \
      message of the commit that brings the new counts.";
 
-const HEADING: &str = "# What a request costs the broker, counted by callgrind: `cargo xtask counts` compares, `--write` writes anew.\n\
+const HEADING: &str = "# What a request costs the broker, counted by callgrind: `cargo xtask counts` compares, `--write` replaces this table.\n\
      # The commit that moves a row gives the reason. Instructions may move by so many hundredths, the other two by so\n\
      # much: room for another compiler or machine, not for one more allocation a record.\n\
      row\tinstructions\t+-%\tsystem calls\t+-\tallocations\t+-\n";

@@ -6,6 +6,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
+use nix::unistd::Pid;
 
 use super::Cost;
 use crate::program::Printed as _;
@@ -15,6 +16,8 @@ const DUMP_MAX: Duration = Duration::from_secs(30);
 
 pub(super) struct Callgrind {
     folder: PathBuf,
+    /// How many dumps it has written.
+    dumps: u32,
 }
 
 impl Callgrind {
@@ -23,6 +26,7 @@ impl Callgrind {
         version.context("valgrind is needed, and is not installed")?;
         Ok(Callgrind {
             folder: folder.to_owned(),
+            dumps: 0,
         })
     }
 
@@ -35,6 +39,7 @@ impl Callgrind {
             "--quiet",
             "--tool=callgrind",
             "--collect-systime=yes",
+            "--separate-threads=yes",
             "--compress-strings=no",
             "--compress-pos=no",
             // Threads take turns; without this the one that waits longest does not get the next.
@@ -43,35 +48,54 @@ impl Callgrind {
         words.into_iter().map(OsString::from).chain([out]).collect()
     }
 
-    /// What was counted since the last dump. The process must be idle.
-    pub(super) fn dump(&self, pid: u32) -> Result<Cost> {
-        let before = self.dumps()?;
-        let pid = format!("--pid={pid}");
-        Command::new("vgdb").args([pid.as_str(), "dump"]).printed()?;
-        let deadline = Instant::now() + DUMP_MAX;
-        while Instant::now() < deadline {
-            let new = self.dumps()?.into_iter().find(|path| !before.contains(path));
-            if let Some(path) = new
-                && let Some(cost) = parse(&std::fs::read_to_string(&path)?)?
-            {
-                return Ok(cost);
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        bail!("callgrind wrote no dump within {DUMP_MAX:?}");
+    /// Valgrind's numbers for these threads.
+    pub(super) fn numbers_of(pid: u32, threads: &[Pid]) -> Result<Vec<u32>> {
+        let scheduler = monitor(pid, &["v.info", "scheduler"])?;
+        let number = |thread: &Pid| {
+            number_of(&scheduler, *thread).with_context(|| format!("valgrind does not list thread {thread}"))
+        };
+        threads.iter().map(number).collect()
     }
 
-    fn dumps(&self) -> Result<Vec<PathBuf>> {
-        let mut dumps = Vec::new();
-        for entry in std::fs::read_dir(&self.folder)? {
-            let path = entry?.path();
-            let is_dump = path
-                .file_name()
-                .is_some_and(|name| name.to_string_lossy().starts_with("callgrind.out."));
-            dumps.extend(is_dump.then_some(path));
-        }
-        Ok(dumps)
+    /// What the threads with these numbers have cost since the last dump. The process must be idle.
+    pub(super) fn dump(&mut self, pid: u32, threads: &[u32]) -> Result<Cost> {
+        monitor(pid, &["dump"])?;
+        self.dumps += 1;
+        let file = |thread| {
+            self.folder
+                .join(format!("callgrind.out.{}-{thread:02}", self.dumps))
+        };
+        threads.iter().try_fold(Cost::default(), |sum, thread| {
+            Ok(sum.plus(read_dump(&file(thread))?))
+        })
     }
+}
+
+fn monitor(pid: u32, command: &[&str]) -> Result<String> {
+    Command::new("vgdb")
+        .arg(format!("--pid={pid}"))
+        .args(command)
+        .printed()
+}
+
+/// From lines such as `Thread 3: status = VgTs_WaitSys syscall 232 (lwpid 13005)`.
+fn number_of(scheduler: &str, thread: Pid) -> Option<u32> {
+    let end = format!("(lwpid {thread})");
+    let line = scheduler.lines().find(|line| line.ends_with(&end))?;
+    line.strip_prefix("Thread ")?.split(':').next()?.parse().ok()
+}
+
+fn read_dump(path: &Path) -> Result<Cost> {
+    let deadline = Instant::now() + DUMP_MAX;
+    while Instant::now() < deadline {
+        if path.exists()
+            && let Some(cost) = parse(&std::fs::read_to_string(path)?)?
+        {
+            return Ok(cost);
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+    bail!("callgrind did not write {} within {DUMP_MAX:?}", path.display());
 }
 
 /// The sums of a dump; `None` while it is being written.
@@ -146,5 +170,13 @@ mod tests {
             (cost.instructions, cost.system_calls, cost.allocations),
             (100.0, 3.0, 5.0)
         );
+    }
+
+    #[test]
+    fn a_thread_is_found_by_its_whole_id() {
+        let scheduler = "Thread 2: status = VgTs_Empty (lwpid 0)\nThread 3: status = VgTs_WaitSys syscall 232 (lwpid 1300)\n\
+                         Thread 14: status = VgTs_WaitSys syscall 202 (lwpid 130)\n";
+        assert_eq!(number_of(scheduler, Pid::from_raw(130)), Some(14));
+        assert_eq!(number_of(scheduler, Pid::from_raw(13)), None);
     }
 }

@@ -1,16 +1,17 @@
 //! The broker's threads, seen from outside: the trace waits for them and holds them, so that the scheduler decides nothing.
 
-use std::fs;
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use std::{fs, io};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 
 /// The time between two checks whether the broker sleeps.
 const POLL: Duration = Duration::from_micros(100);
+const WAKE_MAX: Duration = Duration::from_secs(60);
 
 fn tasks(pid: u32) -> Result<Vec<PathBuf>> {
     let entries = fs::read_dir(format!("/proc/{pid}/task"))?;
@@ -37,10 +38,34 @@ pub(super) fn wait_until_idle(pid: u32) -> Result<()> {
     Ok(())
 }
 
-/// The id of the thread with this name.
+/// Runs `wake`, then waits until `thread` has run and the broker is idle again. On a busy machine the kernel may deliver bytes
+/// well after the write has returned, and the broker looks idle meanwhile.
+pub(super) fn waking(pid: u32, thread: Pid, wake: impl FnOnce() -> io::Result<()>) -> Result<()> {
+    let sleeps = || -> Result<String> {
+        let status = fs::read_to_string(format!("/proc/{pid}/task/{thread}/status"))?;
+        let line = status
+            .lines()
+            .find(|line| line.starts_with("voluntary_ctxt_switches"));
+        Ok(line.context("no count of context switches")?.to_owned())
+    };
+    wait_until_idle(pid)?;
+    let (before, deadline) = (sleeps()?, Instant::now() + WAKE_MAX);
+    wake()?;
+    while sleeps()? == before {
+        ensure!(
+            Instant::now() < deadline,
+            "the broker did not wake within {WAKE_MAX:?}"
+        );
+        std::thread::sleep(POLL);
+    }
+    wait_until_idle(pid)
+}
+
+/// The thread with this name that started last: the controller's listener starts first, and its threads have the same names.
 pub(super) fn named(pid: u32, name: &str) -> Result<Pid> {
     let is_named = |task: &PathBuf| fs::read_to_string(task.join("comm")).is_ok_and(|it| it.trim() == name);
-    let task = tasks(pid)?.into_iter().find(is_named);
+    // The kernel lists threads in the order of their start.
+    let task = tasks(pid)?.into_iter().rfind(is_named);
     let id = task.and_then(|task| task.file_name()?.to_str()?.parse().ok());
     Ok(Pid::from_raw(
         id.with_context(|| format!("the broker has no thread `{name}`"))?,

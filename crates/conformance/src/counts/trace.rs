@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 use nix::unistd::Pid;
 
 use super::messages::{self, Fetch};
-use super::threads::{self, holding, wait_until_idle};
+use super::threads::{self, holding, wait_until_idle, waking};
 use crate::node::Node;
 use crate::program::Printed as _;
 use crate::raw::{Answer, receive};
@@ -151,6 +151,7 @@ impl Row {
 /// Two connections to the broker, and what a trace has to remember.
 pub(super) struct Trace {
     pid: u32,
+    network: Pid,
     syncer: Pid,
     binary: PathBuf,
     bootstrap: String,
@@ -180,6 +181,7 @@ impl Trace {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH)?;
         Ok(Trace {
             pid,
+            network: threads::named(pid, "network-0")?,
             syncer: threads::named(pid, "syncer")?,
             binary: binary.to_owned(),
             bootstrap: node.bootstrap().to_owned(),
@@ -248,7 +250,7 @@ impl Trace {
                 Kind::Metadata { .. } => self.ask()?,
             }
         }
-        Ok(())
+        wait_until_idle(self.pid)
     }
 
     fn ask(&mut self) -> Result<()> {
@@ -260,10 +262,7 @@ impl Trace {
     /// The syncer is held until all partitions are appended to. Otherwise the disk's speed decides how many rounds it makes.
     fn produce(&mut self, partitions: i32) -> Result<()> {
         wait_until_idle(self.pid)?;
-        holding(self.syncer, || {
-            self.send()?;
-            wait_until_idle(self.pid)
-        })?;
+        holding(self.syncer, || self.send())?;
         self.answer = receive(&mut self.connection)?;
         check_produced(&self.answer, partitions)
     }
@@ -272,8 +271,7 @@ impl Trace {
     /// that it has to wait for, and which of the two it is would be up to the machine.
     fn send(&mut self) -> Result<()> {
         for piece in self.request.chunks(PIECE) {
-            wait_until_idle(self.pid)?;
-            self.connection.write_all(piece)?;
+            waking(self.pid, self.network, || self.connection.write_all(piece))?;
         }
         Ok(())
     }
@@ -287,8 +285,7 @@ impl Trace {
             max_wait_ms: 30_000,
             session: (0, -1),
         });
-        wait_until_idle(self.pid)?;
-        self.other.write_all(&fetch)?;
+        waking(self.pid, self.network, || self.other.write_all(&fetch))?;
         self.produce(1)?;
         if receive(&mut self.other)?.len() < 200 {
             bail!("the fetch was not woken by the record");
