@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """The same requests to two brokers, and where their answers differ.
 
-    differ.py REFERENCE TESTED [--requests N] [--seed N] [--api NAME ..] [--known FILE]     HOST:PORT each
+    differ.py REFERENCE TESTED [--requests N] [--seed N] [--api NAME ..] [--known FILE]
+
+Each broker is HOST:PORT:SASL_PORT, with the settings of src/differ.rs.
 
 Requests are made up by the schema, at any version, mostly sensible and sometimes not, in episodes with topics and groups of
-their own. What each broker chooses for itself (ids, times, addresses, sizes) is left aside. Prints a line for each kind of
+their own. Every other episode follows one of `scenarios`. What each broker chooses for itself (ids, times, addresses, sizes) is left aside. Prints a line for each kind of
 difference: how often, in how many episodes it came first, API, field, what the reference said and what the other one, and the
 request that showed it first. FILE has a line for each kind that is explained: API, field and both answers, divided by tabs;
 `*` is anything. Ends with 1 if others were seen. SIGTERM ends a run early, with what it has seen.
@@ -13,14 +15,19 @@ import argparse, collections, fnmatch, gzip, hashlib, itertools, json, os, rando
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), ".."))
 import raw
+from scenarios import SCENARIOS, Scenario
 
 EPISODE = 250
 NOW = 1_700_000_000_000
 # What the broker chooses, or what only the reference has.
 MASKED = {"throttle_time_ms", "cluster_id", "host", "port", "session_id", "error_message", "producer_id", "total_bytes", "usable_bytes",
-          "log_dir", "log_append_time_ms", "last_timestamp", "rack", "batch_index_error_message", "documentation", "incarnation_id"}
+          "log_dir", "log_append_time_ms", "last_timestamp", "rack", "batch_index_error_message", "documentation", "incarnation_id",
+          "finalized_features_epoch", "acknowledge_error_message", "status_detail"}
 IDS = {"member_id", "leader"}
-KEYS = ("name", "topic", "topic_id", "group_id", "resource_name", "config_name", "key", "partition_index", "partition", "index", "node_id", "broker_id", "member_id", "entity_type")
+KEYS = ("name", "topic", "topic_id", "group_id", "resource_name", "config_name", "key", "partition_index", "partition", "index", "node_id", "broker_id", "member_id", "entity_type",
+        "topic_name", "transactional_id", "user", "feature", "mechanism", "subtopology_id", "api_key", "first_offset")
+# Lists whose differences are reported by the name of the item.
+TABLES = ("configs", "api_keys", "supported_features", "finalized_features")
 SUBSCRIPTION = bytes.fromhex("000100000001") + b"\x00\x01a" + bytes.fromhex("ffffffff00000000")
 TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP = 2, 4, 8, 16, 32
 # By the type of resource: keys with their values, a good one first. None makes an answer depend on a clock or on a compressor.
@@ -38,14 +45,23 @@ CONFIGS = {
             "share.isolation.level": ["read_committed", "x"], "streams.num.standby.replicas": ["1", "9", "-1"], "no.such.key": ["1"]},
 }
 # What the active controller decides, and a broker acts on a moment later.
-CHANGES = {"CreateTopics", "DeleteTopics", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs", "AlterClientQuotas"}
+CHANGES = {"CreateTopics", "DeleteTopics", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs", "AlterClientQuotas",
+           "CreateAcls", "DeleteAcls", "AlterUserScramCredentials", "CreateDelegationToken", "RenewDelegationToken", "ExpireDelegationToken"}
+# The newest stable version, where the schema has a later one.
+STABLE = {"InitProducerId": 5}
 # An entity whose quota shows how far a broker has followed the controller.
 BEACON = [{"entity_type": "client-id", "entity_name": "beacon"}]
-# Left out: transactions, whose markers come in their own time, and what belongs to the nodes among themselves.
+# Generated from the schema alone. The scenarios have the other APIs that clients send.
 APIS = """Produce Fetch ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator JoinGroup Heartbeat LeaveGroup SyncGroup DescribeGroups ListGroups ApiVersions
 CreateTopics DeleteTopics InitProducerId OffsetForLeaderEpoch DescribeConfigs CreatePartitions DeleteGroups OffsetDelete DescribeProducers DescribeClientQuotas AlterClientQuotas
 DescribeCluster DescribeTopicPartitions ElectLeaders DescribeLogDirs AlterConfigs IncrementalAlterConfigs DeleteRecords DescribeQuorum ListConfigResources""".split()
 OFTEN = {"Produce": 10, "Fetch": 8, "CreateTopics": 2, "DeleteTopics": .5, "DescribeConfigs": 3, "IncrementalAlterConfigs": 3, "DeleteRecords": 2, "ListOffsets": 5, "OffsetCommit": 5, "OffsetFetch": 4, "JoinGroup": 5, "SyncGroup": 4, "Metadata": 3}
+# The fields that name the groups of requests that Apache Kafka answers differently for a hollow group.
+GROUP_FIELDS = {"DeleteGroups": "groups_names", "DescribeGroups": "groups", "OffsetDelete": "group_id", "OffsetCommit": "group_id"}
+
+
+class Generated(Scenario):
+    WEIGHTS = {api: OFTEN.get(api, 1) for api in APIS}
 
 
 class Mark:
@@ -56,8 +72,8 @@ class Mark:
 
 class Side:
     def __init__(self, address):
-        self.host, port = address.rsplit(":", 1)
-        self.port, self.link = int(port), None
+        self.host, port, sasl_port = address.rsplit(":", 2)
+        self.port, self.sasl_port, self.link = int(port), int(sasl_port), None
         self.ids, self.members, self.beacon = {}, {}, 1e9
 
     def call(self, api, version, body):
@@ -72,6 +88,12 @@ class Side:
         except OSError:
             self.link = None
             return "closed"
+
+    def bind(self, x):
+        """A body with this side's values in place of a scenario's functions."""
+        if isinstance(x, dict):
+            return {k: self.bind(v) for k, v in x.items()}
+        return [self.bind(v) for v in x] if isinstance(x, list) else x(self) if callable(x) else x
 
     def resolve(self, x):
         if isinstance(x, Mark):
@@ -115,23 +137,33 @@ class Side:
 
 class Maker:
     """Bodies of requests."""
+    NOW = NOW
+
     def __init__(self, seed):
         self.r, self.seed = random.Random(seed), seed
 
     def requests(self, apis):
         """API, version and body, without end."""
-        weights = [OFTEN.get(a, 1) for a in apis]
-        for episode in itertools.count():
+        kinds = [k for s in SCENARIOS for k in (Generated, s) if any(a in apis and (k is Generated or a not in APIS) for a in k.WEIGHTS)]
+        for episode, kind in enumerate(itertools.cycle(kinds)):
             self.begin(f"{self.seed}-{episode}")
+            self.scenario = kind(self)
+            weights = {a: w for a, w in kind.WEIGHTS.items() if a in apis or kind is not Generated}
             yield "CreateTopics", 7, {"topics": [{"name": t, "num_partitions": 2, "replication_factor": 1} for t in self.topics[:2]], "timeout_ms": 30000}
-            for api in self.r.choices(apis, weights, k=EPISODE):
+            yield from self.scenario.setup()
+            for api in self.r.choices(list(weights), weights.values(), k=EPISODE):
                 m = raw.MESSAGES[api + "Request"]
                 version = self.r.randint(m.lo, m.hi)
-                yield api, version, self.body(api, version)
+                if kind is not Generated and self.r.random() < .4:
+                    # Only the newest versions have the newer protocols.
+                    version = min(m.hi, STABLE.get(api, m.hi))
+                yield api, version, self.scenario.body(api, version)
             # What is left behind would make every later list longer.
+            yield from self.scenario.cleanup()
             for group in self.groups:
                 yield "LeaveGroup", 2, {"group_id": group, "member_id": Mark("member", group)}
-            yield "DeleteGroups", 2, {"groups_names": self.groups + [""]}
+            for group in self.groups + [""]:
+                yield "DeleteGroups", 2, {"groups_names": [group]}
             yield "AlterConfigs", 2, {"resources": [{"resource_type": kind, "resource_name": g} for kind in (GROUP, CLIENT_METRICS) for g in self.groups]}
             yield "AlterConfigs", 2, {"resources": [{"resource_type": BROKER, "resource_name": "1"}, {"resource_type": BROKER, "resource_name": "", "configs": [{"name": "min.insync.replicas", "value": "1"}]}]}
             yield "DeleteTopics", 5, {"topic_names": self.topics + ["e-missing"], "timeout_ms": 30000}
@@ -147,6 +179,9 @@ class Maker:
             return self.r.choice(self.topics)
         # What other episodes committed is for this one's Fetch and ListOffsets as good as random.
         return self.r.choice(["", "no such", "e-missing", ".."] + ["__consumer_offsets"] * (self.api not in ("Fetch", "ListOffsets", "OffsetForLeaderEpoch", "Produce", "DeleteTopics", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs")))
+
+    def topic_id(self, name):
+        return Mark("topic", name)
 
     def group(self):
         return self.r.choice(self.groups) if self.r.random() < .97 else ""
@@ -315,18 +350,18 @@ def plain(x, side, name=""):
     if name == "topic_id":
         return side.name_of(x)
     if name in IDS and isinstance(x, str):
-        return bool(x)
+        return x if x.startswith("member-") else bool(x)
     if name == "records" and x is not None:
         found, heads = raw.records(x)
-        return [[o, t, k and k.hex(), v and v.hex(), len(h)] for o, t, k, v, h in found] + [[h["base_offset"], h["attributes"], h["crc_ok"]] for h in heads]
+        return [[o, t if t < NOW + 1000 else "the broker's time", k and k.hex(), v and v.hex(), len(h)] for o, t, k, v, h in found] + [[h["base_offset"], h["attributes"], h["crc_ok"]] for h in heads]
     return x.hex() if isinstance(x, bytes) else x
 
 
 def named(items):
-    """The items of a list by their names; one topic may be divided over several."""
+    """The items of a list by their names, or else by position; one topic may be divided over several."""
     found = {}
-    for x in items:
-        name = json.dumps(x["entity"]) if "entity" in x else next((str(x[k]) for k in KEYS if k in x), "")
+    for position, x in enumerate(items):
+        name = json.dumps(x["entity"]) if "entity" in x else next((str(x[k]) for k in KEYS if k in x), str(position))
         name += "".join(f"/{x[k]}" for k in ("resource_type", "source") if k in x)
         for k, v in found.get(name, {}).items():
             if isinstance(v, list) and any(isinstance(i, dict) for i in v + x[k]):
@@ -343,10 +378,10 @@ def differences(a, b, path=""):
         a, b = named(a), named(b)
         for name in {**a, **b}:
             if name in a and name in b:
-                yield from differences(a[name], b[name], f"{path}[{name}]" if path.endswith("configs") else path)
+                yield from differences(a[name], b[name], f"{path}[{name}]" if path.endswith(TABLES) else path)
             else:
                 there = lambda side: "not there" if name not in side else "never joined" if side[name].get("protocol_type") == "" else "there"
-                yield f"{path}[{'' if path.startswith('api') or 'configs' not in path else name}]", there(a), there(b)
+                yield f"{path}[{name if any(t in path for t in TABLES) else ''}]", there(a), there(b)
     elif isinstance(a, list) and isinstance(b, list) and len(a) == len(b):
         for x, y in zip(a, b):
             yield from differences(x, y, path)
@@ -357,7 +392,7 @@ def differences(a, b, path=""):
 
 def error_codes(x):
     if isinstance(x, dict):
-        return [code for k, v in x.items() for code in ([v] if k == "error_code" else error_codes(v))]
+        return [code for k, v in x.items() for code in ([v] if k.endswith("error_code") else error_codes(v))]
     return [code for v in x for code in error_codes(v)] if isinstance(x, list) else []
 
 
@@ -392,13 +427,15 @@ def main():
     sides = [Side(o.reference), Side(o.tested)]
     served = [{k["api_key"]: (k["min_version"], k["max_version"]) for k in s.call("ApiVersions", 2, {})["api_keys"]} for s in sides]
     for side in sides:
-        # Groups and producer ids take a moment at first.
-        for api, version, body in (("FindCoordinator", 3, {"key": "g"}), ("OffsetFetch", 7, {"group_id": "g", "topics": None}), ("InitProducerId", 4, {"transactional_id": None, "transaction_timeout_ms": 1000})):
-            while side.call(api, version, body)["error_code"]:
+        # The coordinators take a moment at first.
+        for api, version, body in (("FindCoordinator", 3, {"key": "g"}), ("OffsetFetch", 7, {"group_id": "g", "topics": None}), ("InitProducerId", 4, {"transactional_id": None, "transaction_timeout_ms": 1000}),
+                                   ("FindCoordinator", 3, {"key": "t", "key_type": 1}), ("ListTransactions", 0, {}), ("FindCoordinator", 6, {"key_type": 2, "coordinator_keys": ["g:AAAAAAAAAAAAAAAAAAAAAg:0"]})):
+            while any(error_codes(side.call(api, version, body))):
                 time.sleep(.2)
-    apis = [a for a in APIS if not o.api or a in o.api]
-    left_out = [a for a in apis if raw.MESSAGES[a + "Request"].key not in served[1]]
-    apis = [a for a in apis if a not in left_out and raw.MESSAGES[a + "Request"].key in served[0]]
+    apis = [a for a in dict.fromkeys(APIS + [a for s in SCENARIOS for a in s.WEIGHTS]) if not o.api or a in o.api]
+    if unknown := set(o.api or []) - set(apis):
+        p.error(f"no requests are generated for {', '.join(sorted(unknown))}")
+    left_out = [a for a in apis if raw.MESSAGES[a + "Request"].key in served[0].keys() - served[1].keys()]
     maker, seen, first, slow = Maker(o.seed), {}, collections.Counter(), collections.Counter()
     sent, succeeded, explained, episode = collections.Counter(), collections.Counter(), collections.Counter(), None
     stopped = []
@@ -408,12 +445,16 @@ def main():
             break
         if episode != maker.topics:
             episode, fresh = maker.topics, True
-        removed = {"DeleteGroups": body.get("groups_names"), "OffsetDelete": [body.get("group_id")]}.get(api, [])
-        called = api + " of a hollow group" * any(map(sides[0].is_hollow, removed))
-        answers = []
-        for side in sides:
+        called, groups = api, body.get(GROUP_FIELDS.get(api), [])
+        if hollow := [g for g in ([groups] if isinstance(groups, str) else groups) if sides[0].is_hollow(g)]:
+            called += " of a hollow group"
+            if not isinstance(groups, str):
+                # What is known of hollow groups must not excuse the others.
+                body[GROUP_FIELDS[api]] = hollow
+        answers, bodies = [], [side.bind(body) for side in sides]
+        for side, body in zip(sides, bodies):
             begun = time.monotonic()
-            answer = side.call(api, version, body)
+            answer = maker.scenario.exchange(side, api, version, body)
             side.learn(api, body, answer)
             if api in CHANGES and not body.get("validate_only") and 0 in error_codes(answer):
                 # The tested broker gets no such grace: it has to act before it answers.
@@ -455,7 +496,7 @@ def main():
     for kind, (count, example) in sorted(seen.items(), key=lambda x: (-first[x[0]], -x[1][0])):
         print(count, first[kind], *kind, example[:600], sep="\t")
     print(f"{sum(sent.values())} requests of {len(sent)} APIs, {sum(succeeded.values())} without an error, seed {o.seed}: {len(seen)} kinds of differences unexplained, {len(explained)} explained; not served: {' '.join(left_out) or 'none'}")
-    return 1 if seen else 0
+    return 1 if seen or left_out else 0
 
 
 if __name__ == "__main__":
