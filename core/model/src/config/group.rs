@@ -94,11 +94,8 @@ pub fn validate_group_configs<'a>(
         let refused = |expected: String| invalid(name, text, &expected);
         match value {
             Value::Integer(number) => {
-                let (least, most) = bounds(name, limit);
-                if least.is_some_and(|least| number < least) || most.is_some_and(|most| number > most) {
-                    let from = least.map(|least| format!("from {least} ")).unwrap_or_default();
-                    let most = most.unwrap_or(i64::MAX);
-                    return Err(refused(format!("brokers here let groups choose {from}to {most}")));
+                if let Some(range) = violated_range(number, bounds(name, limit)) {
+                    return Err(refused(format!("{name} must be {range}")));
                 }
                 times.insert(name, number);
             }
@@ -123,7 +120,19 @@ pub fn validate_group_configs<'a>(
             _ => {}
         }
     }
-    check_heartbeats(&times)
+    check_heartbeats(&times, limit)
+}
+
+/// The range that a number lies outside of, worded as Apache Kafka's tools print it.
+fn violated_range(number: i64, bounds: (Option<i64>, Option<i64>)) -> Option<String> {
+    match bounds {
+        (Some(min), Some(max)) if !(min..=max).contains(&number) => {
+            Some(format!("in the range {min} to {max} inclusive."))
+        }
+        (Some(min), None) if number < min => Some(format!("greater than or equal to {min}")),
+        (None, Some(max)) if number > max => Some(format!("less than or equal to {max}")),
+        _ => None,
+    }
 }
 
 /// The value that applies in place of a stored one that lies outside the brokers' bounds, which may have narrowed since it was
@@ -152,18 +161,27 @@ fn bounds(name: &str, limit: &dyn Fn(&str) -> Option<String>) -> (Option<i64>, O
     (bound("min"), bound("max"))
 }
 
-/// Who is silent between two heartbeats must not lose its place by that.
-fn check_heartbeats(times: &BTreeMap<&str, i64>) -> Result<(), ConfigError> {
+/// A session must outlast the heartbeat interval. The brokers' value stands in for the one that a group does not set.
+fn check_heartbeats(
+    times: &BTreeMap<&str, i64>,
+    limit: &dyn Fn(&str) -> Option<String>,
+) -> Result<(), ConfigError> {
+    let effective = |name: &str| {
+        let default = || limit(&format!("group.{name}"))?.trim().parse().ok();
+        times.get(name).copied().or_else(default)
+    };
     for protocol in ["consumer", "share", "streams"] {
         let (interval, timeout) = (
             format!("{protocol}.heartbeat.interval.ms"),
             format!("{protocol}.session.timeout.ms"),
         );
-        if let (Some(each), Some(all)) = (times.get(&*interval), times.get(&*timeout))
-            && each >= all
+        if (times.contains_key(&*interval) || times.contains_key(&*timeout))
+            && let (Some(interval_ms), Some(timeout_ms)) = (effective(&interval), effective(&timeout))
+            && interval_ms >= timeout_ms
         {
-            let expected = format!("it must be less than {timeout}={all}");
-            return Err(invalid(&interval, &each.to_string(), &expected));
+            let expected =
+                format!("{timeout} must be greater than {interval} ({timeout_ms} <= {interval_ms})");
+            return Err(invalid(&timeout, &timeout_ms.to_string(), &expected));
         }
     }
     Ok(())
@@ -183,10 +201,8 @@ mod tests {
     #[test]
     fn a_group_chooses_within_what_brokers_allow() {
         let taken = "taken";
-        let between = |key: &str, value: &str, least: i64, most: i64| {
-            format!(
-                "Invalid value {value} for configuration {key}: brokers here let groups choose from {least} to {most}"
-            )
+        let between = |key: &str, least: i64, most: i64| {
+            format!("{key} must be in the range {least} to {most} inclusive.")
         };
         for (key, value, expected) in [
             ("consumer.session.timeout.ms", "50000", None),
@@ -199,13 +215,14 @@ mod tests {
             ("streams.initial.rebalance.delay.ms", "99999", None),
             ("streams.num.standby.replicas", "2", None),
         ] {
-            let expected = expected.map_or_else(
-                || taken.to_owned(),
-                |(least, most)| between(key, value, least, most),
-            );
+            let expected =
+                expected.map_or_else(|| taken.to_owned(), |(least, most)| between(key, least, most));
             assert_eq!(check(&[(key, value)]), expected);
         }
-        assert!(check(&[("streams.num.standby.replicas", "3")]).ends_with(" to 2"));
+        assert!(check(&[("streams.num.standby.replicas", "3")]).ends_with("less than or equal to 2"));
+        assert!(
+            check(&[("streams.task.offset.interval.ms", "1")]).ends_with("greater than or equal to 15000")
+        );
     }
 
     #[test]
@@ -228,14 +245,28 @@ mod tests {
                 check(&[(key, value)])
             );
         }
-        let contradict = [
-            ("consumer.heartbeat.interval.ms", "9"),
-            ("consumer.session.timeout.ms", "9"),
-        ];
-        let free = validate_group_configs(contradict, &|_| None).unwrap_err().told();
-        assert!(
-            free.ends_with("it must be less than consumer.session.timeout.ms=9"),
-            "{free}"
+    }
+
+    #[test]
+    fn a_session_outlasts_the_heartbeat_interval_whether_the_group_or_the_brokers_set_them() {
+        let limit = |name: &str| match name {
+            "group.share.heartbeat.interval.ms" => Some("5".to_owned()),
+            "group.share.session.timeout.ms" => Some("9".to_owned()),
+            _ => None,
+        };
+        let (interval, timeout) = ("share.heartbeat.interval.ms", "share.session.timeout.ms");
+        for settings in [
+            &[(interval, "9")][..],
+            &[(timeout, "5")],
+            &[(interval, "7"), (timeout, "7")],
+        ] {
+            let error = validate_group_configs(settings.iter().copied(), &limit).unwrap_err();
+            let expected = format!("{timeout} must be greater than {interval}");
+            assert!(error.told().starts_with(&expected), "{error}");
+        }
+        assert_eq!(
+            validate_group_configs([(interval, "9"), (timeout, "10")], &limit),
+            Ok(())
         );
     }
 }

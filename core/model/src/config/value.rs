@@ -56,6 +56,10 @@ impl ConfigError {
     /// The same for who asked a broker: it begins as Apache Kafka's answers do, which people's scripts look for.
     pub fn told(&self) -> String {
         match self {
+            // A reason that begins with its key is a sentence of its own.
+            ConfigError::Invalid { key, expected, .. } if expected.starts_with(&format!("{key} must ")) => {
+                expected.clone()
+            }
             ConfigError::Invalid { key, value, expected } => {
                 format!("Invalid value {value} for configuration {key}: {expected}")
             }

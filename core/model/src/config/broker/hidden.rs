@@ -54,5 +54,5 @@ broker_keys! {
     "unstable.api.versions.enable" Boolean "false", ANY, ReadOnly,
         "Whether versions of APIs that may still change are advertised and served, for tests: InitProducerId 6. Two-phase commit, which that can ask for, stays refused.";
     "unstable.feature.versions.enable" Boolean "false", ANY, ReadOnly,
-        "Whether metadata.version 4.5-IV0, which changes no record, is supported, for tests. It takes unstable.api.versions.enable too.";
+        "Whether metadata.version 4.5-IV0, which changes no record, is supported, for tests.";
 }
