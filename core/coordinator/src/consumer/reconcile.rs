@@ -23,8 +23,11 @@ impl ConsumerGroup {
                 .any(|partition| owned.is_none_or(|owned| owned.contains(partition)))
         };
         let is_there = held.state == MemberState::Stable && held.epoch == self.facts.group_epoch();
-        if is_there || may_read(&held.revoking) {
+        if is_there {
             return;
+        }
+        if may_read(&held.revoking) {
+            return self.revoke_unsubscribed(context, id);
         }
         let wanted = self.wanted(&*context.config.catalog, id);
         let mut assigned = held.assigned.clone();
@@ -45,17 +48,40 @@ impl ConsumerGroup {
         self.advance(context, id, known_epoch, state, assigned);
     }
 
+    /// A member that is still revoking partitions also loses those of topics that it no longer subscribes to.
+    fn revoke_unsubscribed<T>(&mut self, context: &mut Context<'_, T>, id: &Arc<str>) {
+        let held = self.facts.holding(id);
+        let kept = self.subscribed(
+            &*context.config.catalog,
+            id,
+            &held.assigned.keys().copied().collect(),
+        );
+        if kept.len() < held.assigned.len() {
+            let (mut assigned, mut revoking) = (held.assigned.clone(), held.revoking.clone());
+            revoking.extend(assigned.extract_if(.., |it, _| !kept.contains(it)));
+            self.revoke(context, id, assigned, revoking);
+        }
+    }
+
     /// A member's target, without what it has stopped subscribing to since that was computed.
     fn wanted(&self, catalog: &dyn Catalog, id: &str) -> Partitions {
         let target = self.facts.target(id);
-        let Some(member) = self.facts.members.get(id).filter(|_| self.is_assigning()) else {
-            return Partitions::clone(&target);
+        match self.is_assigning() {
+            true => self.subscribed(catalog, id, &target),
+            false => Partitions::clone(&target),
+        }
+    }
+
+    /// Those of `partitions` whose topics a member subscribes to.
+    fn subscribed(&self, catalog: &dyn Catalog, id: &str, partitions: &Partitions) -> Partitions {
+        let Some(member) = self.facts.members.get(id) else {
+            return partitions.clone();
         };
         let matched = self.facts.own.patterns.get(&member.pattern);
         let subscribes = |name: Arc<str>| {
             member.topics.contains(&name) || matched.is_some_and(|it| it.topics.contains(&name))
         };
-        by_topic(&*target)
+        by_topic(partitions)
             .into_iter()
             .filter(|(topic, _)| catalog.name(*topic).is_some_and(subscribes))
             .flat_map(|(topic, indexes)| indexes.into_iter().map(move |index| (topic, index)))

@@ -206,8 +206,6 @@ impl<T> GroupShard<T> {
                 group.judge_fetch(member, *epoch)?;
             } else if let Some(group) = self.streams.get(&request.group) {
                 group.judge_fetch(member, *epoch)?;
-            } else if self.recorded(&request.group).is_some() {
-                return Err(GroupError::UnknownMember);
             }
         }
         Ok(match &request.topics {

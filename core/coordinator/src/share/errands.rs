@@ -214,6 +214,7 @@ impl ShareGroup {
         }
         // Leaders that remember the old state are fenced by this.
         self.next_epoch();
+        self.set_target_epoch(self.epoch(), 0);
         self.set_partitions(next);
         Ok(self.send(offsets, Partitions::new()))
     }

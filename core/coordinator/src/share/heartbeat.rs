@@ -80,13 +80,15 @@ impl ShareGroup {
         let timing = context.config.catalog.share_timing(&self.id);
         self.watch
             .expect(id, context.now.after(timing.session_timeout_ms));
+        let group_epoch = self.epoch();
         match resubscribes {
             true => self.regroup(context),
             false => self.follow_topics(context),
         }
         self.assign(context);
         self.call_for_errand(context);
-        if resubscribes || held.epoch != self.facts.assignment_epoch() {
+        // A deleted topic is revoked at once, even if the next assignment is not due yet.
+        if resubscribes || self.epoch() != group_epoch || held.epoch != self.facts.assignment_epoch() {
             self.hand_over(context.config, request);
         }
         let holding = self.facts.holding(id);

@@ -296,6 +296,20 @@ fn a_partition_goes_to_its_new_owner_when_the_old_one_has_let_go() {
 }
 
 #[test]
+fn a_member_that_is_revoking_loses_a_topic_as_soon_as_it_unsubscribes() {
+    let mut host = revoking();
+    let unsubscribes = ConsumerHeartbeat {
+        topics: Some(Arc::default()),
+        ..beat("a", 2)
+    };
+    host.expect(unsubscribes, "2 []");
+    host.expect(owns("a", 2, &[0]), "2");
+    host.expect(beat("b", 3), "4");
+    host.expect(owns("a", 2, &[]), "4");
+    host.expect(beat("b", 4), "4 [0, 1, 2, 3]");
+}
+
+#[test]
 fn the_assignment_epoch_of_an_empty_group_is_its_group_epoch() {
     let mut host = host();
     host.expect(joins("a"), "2 [0, 1, 2, 3]");

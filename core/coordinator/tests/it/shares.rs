@@ -173,6 +173,23 @@ fn the_assignment_epoch_of_an_empty_share_group_is_its_group_epoch() {
     beat(&mut groups, "a", -1, "");
     let group = groups.shard.describe_shares("g").unwrap();
     assert_eq!((group.epoch, group.assignment_epoch), (4, 4));
+    let offsets = [((T, 0), 7)].into();
+    groups.call(|shard, now| shard.alter_share_offsets(now, &"g".into(), offsets, 0));
+    let group = groups.shard.describe_shares("g").unwrap();
+    assert_eq!((group.epoch, group.assignment_epoch), (5, 5));
+}
+
+#[test]
+fn a_share_group_has_no_committed_offsets_whichever_member_asks() {
+    let (mut groups, _) = reading();
+    let fetch = coordinator::FetchOffsets {
+        group: "g".into(),
+        member: Some(("other".into(), 1)),
+        topics: None,
+        stability: coordinator::Stability::Any,
+    };
+    let answer = groups.call(|shard, now| shard.fetch(now, fetch, 0));
+    assert_eq!(answer, Answer::Fetch(Ok(Vec::new())));
 }
 
 #[test]
@@ -263,8 +280,9 @@ fn a_deleted_topic_is_taken_away_and_forgotten() {
         groups.shard.describe_shares("g").unwrap().partitions,
         Arc::default()
     );
+    assert_eq!(beat(&mut groups, "a", 3, ""), "3 [] in 100");
     groups.pass(1_000);
-    assert_eq!(beat(&mut groups, "a", 3, ""), "4 [] in 5000");
+    assert_eq!(beat(&mut groups, "a", 3, ""), "4 in 5000");
 }
 
 #[test]

@@ -55,10 +55,11 @@ async fn delete(node: Arc<Node>, rights: Rights, request: Request) -> Result<Res
             code: ErrorCode::UnknownTopicOrPartition,
             message: id.map(|_| "There is no offset information to delete.".into()),
         };
-        let outcome = id.and_then(|id| outcomes.remove(&id)).unwrap_or(Err(unknown));
+        let found = id.and_then(|id| outcomes.remove_entry(&id));
+        let (topic_id, outcome) = found.unwrap_or((Uuid::ZERO, Err(unknown)));
         Topic {
             topic_name,
-            topic_id: id.unwrap_or_default(),
+            topic_id,
             ..Topic::telling(outcome)
         }
     };

@@ -111,7 +111,11 @@ struct Filter {
 
 impl Filter {
     fn of(request: &Request) -> Filter {
-        let state = |name: &str| State::ALL.into_iter().find(|state| state.name() == name);
+        // Kafka has two more states, which no transaction is ever listed in.
+        let is_known = |name: &str| {
+            State::ALL.iter().any(|state| state.name() == name)
+                || ["Dead", "PrepareEpochFence"].contains(&name)
+        };
         let names = request.state_filters.iter();
         Filter {
             states: State::ALL
@@ -119,7 +123,7 @@ impl Filter {
                 .filter(|state| names.clone().any(|name| &**name == state.name()))
                 .collect(),
             has_states: !request.state_filters.is_empty(),
-            unknown_states: names.filter(|name| state(name).is_none()).cloned().collect(),
+            unknown_states: names.filter(|name| !is_known(name)).cloned().collect(),
             producers: request.producer_id_filters.iter().copied().collect(),
             before_ms: (request.duration_filter >= 0)
                 .then(|| now_ms().saturating_sub(request.duration_filter)),
