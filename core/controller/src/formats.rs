@@ -18,8 +18,7 @@ pub fn features_of_node(given: &BTreeMap<String, String>) -> SupportedFeatures {
             .get(key)
             .is_some_and(|text| text.trim().eq_ignore_ascii_case("true"))
     };
-    // Apache Kafka's brokers go by the first, and its controllers by the second.
-    let is_tested = is_on("unstable.feature.versions.enable") && is_on("unstable.api.versions.enable");
+    let is_tested = is_on("unstable.feature.versions.enable");
     let mut features = known_features();
     if let Some(levels) = features.get_mut(METADATA_VERSION).filter(|_| is_tested) {
         levels.max = METADATA_VERSION_UNSTABLE;

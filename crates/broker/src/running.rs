@@ -146,10 +146,12 @@ impl Running {
             }
         }
         self.check_threads(&settings)?;
-        self.at_start.with_running(&settings).map_err(|mistakes| {
+        let config = self.at_start.with_running(&settings).map_err(|mistakes| {
             let told: Vec<String> = mistakes.iter().map(|mistake| mistake.told()).collect();
             told.join("; ")
-        })
+        })?;
+        config.cleaner.check_change(&self.now.load().cleaner)?;
+        Ok(config)
     }
 
     /// Numbers of threads change to a half or the double at one time at most: a slip of the finger stops no node.
@@ -383,6 +385,8 @@ mod tests {
             ),
             ("log.cleaner.threads", "0", "at least half"),
             ("log.cleaner.dedupe.buffer.size", "9", "1 MiB for each"),
+            ("log.cleaner.dedupe.buffer.size", "1048576", "more than 1 MiB"),
+            ("log.cleaner.dedupe.buffer.size", "1048577", "taken"),
             ("cordoned.log.dirs", "/b", "taken"),
             ("cordoned.log.dirs", "*", "taken"),
             ("cordoned.log.dirs", "/c", "each must be one of log.dirs"),

@@ -56,6 +56,16 @@ impl CleanerConfig {
             bytes_per_second,
         }
     }
+
+    /// Apache Kafka refuses exactly the minimum. A dynamic change to it is refused here too, but a node that has it still starts.
+    pub(crate) fn check_change(&self, before: &CleanerConfig) -> Result<(), String> {
+        if self.threads > 0 && self.map_bytes == MAP_BYTES_MIN && self.map_bytes != before.map_bytes {
+            return Err(
+                "log.cleaner.dedupe.buffer.size must be more than 1 MiB per cleaner thread".to_owned(),
+            );
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]

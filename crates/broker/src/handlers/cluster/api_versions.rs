@@ -58,7 +58,7 @@ impl Handler for ApiVersions {
             api_keys: served
                 .map(|api| advertised(&api.spec, node.config.network.versions))
                 .collect(),
-            supported_features: features::supported(context.api_version, &node.config),
+            supported_features: features::supported(context.api_version, &node.config, used_by),
             finalized_features_epoch: image.position.offset.0,
             finalized_features: features::finalized(levels),
             ..Response::default()

@@ -10,7 +10,8 @@ use metadata::image::{
 use wire::api::ApiKey;
 use wire::messages::api_versions::{FinalizedFeatureKey, SupportedFeatureKey};
 
-use crate::config::NodeConfig;
+use crate::config::{ListenerUse, NodeConfig};
+use crate::dispatch::Versions;
 use crate::handlers::APIS;
 
 /// The levels that are more than a form of records: a feature, its level, and the APIs without which it is a promise.
@@ -72,9 +73,16 @@ fn levels() -> SupportedFeatures {
 }
 
 /// What this node supports. Readers before version 4 break on a lowest level of 0, so they are not told of those.
-pub(super) fn supported(version: i16, config: &NodeConfig) -> Vec<SupportedFeatureKey> {
+pub(super) fn supported(
+    version: i16,
+    config: &NodeConfig,
+    listener: ListenerUse,
+) -> Vec<SupportedFeatureKey> {
     let mut levels = levels();
-    levels.extend(controller::features_of_node(&config.properties).remove_entry(METADATA_VERSION));
+    // As in Apache Kafka, a controller listener advertises the unstable level only with the unstable APIs.
+    if listener == ListenerUse::Broker || config.network.versions == Versions::Unstable {
+        levels.extend(controller::features_of_node(&config.properties).remove_entry(METADATA_VERSION));
+    }
     let told = levels
         .into_iter()
         .filter(|(_, levels)| version >= 4 || levels.min > 0);
