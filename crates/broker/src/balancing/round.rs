@@ -66,6 +66,8 @@ pub(super) struct Rounds {
     /// Those of the slow brokers that no longer are.
     recovered: BTreeSet<BrokerId>,
     measured: Instant,
+    /// It was stopped since it last measured. It measures at once when it is enabled, to notice manual reassignments from then on.
+    was_stopped: bool,
     /// Since when the cluster has been calm and uneven, with these brokers, and how it is uneven.
     uneven: Option<(Instant, Arc<Cluster>, String)>,
     /// What others have placed since the cluster last was even enough.
@@ -97,6 +99,7 @@ impl Rounds {
             syncs_asked: now,
             recovered: BTreeSet::new(),
             measured: now,
+            was_stopped: false,
             uneven: None,
             by_hand: ByHand::default(),
             of_kafka: None,
@@ -134,7 +137,9 @@ impl Rounds {
         let every = MEASURE_EVERY
             .min(Duration::from_millis(settings.delay_ms))
             .max(SIZES_LAST);
-        let measures = !is_alone && self.measured.elapsed() >= every;
+        self.was_stopped |= !settings.is_enabled;
+        let is_resumed = self.was_stopped && settings.is_enabled;
+        let measures = !is_alone && (is_resumed || self.measured.elapsed() >= every);
         let has_duty = self.is_working
             || looking::is_requested(image)
             || !looking::slow_brokers(image).is_empty()
@@ -249,6 +254,7 @@ impl Rounds {
     /// Notes for how long the cluster has been uneven, and begins when that is long enough.
     fn measure(&mut self, image: &Image, facts: &Facts, plan: &Plan, settings: &Settings) {
         self.measured = Instant::now();
+        self.was_stopped = !settings.is_enabled;
         let before = self.uneven.take();
         let is_calm = plan.wait.is_none() && plan.steps.is_empty() && self.own.is_empty();
         if settings.is_enabled {

@@ -116,12 +116,10 @@ fn a_broker_that_is_emptied_by_hand_stays_empty_until_the_balancer_is_resumed() 
     };
     until("three brokers", || column(&on, "state") == ["up"; 3]);
     on("topic create t --partitions 6 --replication-factor 2").ok();
-    // The balancer has to have seen how it was before. It measures in a round that comes five seconds or
-    // more after the last measuring, and what it says tells when the first with the new settings is over.
+    // The balancer has to have seen the first assignment. It measures as soon as it is enabled.
     let says = |words: &str| on("broker list").out.contains(words);
     on("cluster balance --stop").ok();
     until("it stops", || says("is stopped"));
-    std::thread::sleep(Duration::from_secs(5));
     let eager = "balancer.enable=true balancer.delay.ms=0 balancer.tolerance.replicas=1";
     on(&format!("config set --all-brokers {eager}")).ok();
     until("it has measured", || says("has nothing to do"));
