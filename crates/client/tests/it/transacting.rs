@@ -1,7 +1,7 @@
 //! Transactions in both protocols against real brokers, and against one that fails on demand.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use gracchus_client::{
     Client, CommittedOffset, Consumer, ConsumerConfig, CreateMode, ErrorCode, FeatureChange, GroupMetadata,
@@ -75,9 +75,11 @@ async fn committed(client: &Client, partition: i32) -> Vec<String> {
         Consumer::new(client.clone(), config.auto_offset_reset(OffsetReset::Earliest)).unwrap();
     consumer.assign(&[TopicPartition::new("t", partition)]);
     let mut values: Vec<String> = Vec::new();
+    let deadline = Instant::now() + BOUND / 2;
     while values.last().is_none_or(|value| value != "last") {
-        let records = consumer.poll(BOUND).await.unwrap();
-        assert!(!records.is_empty(), "nothing came behind {values:?}");
+        assert!(Instant::now() < deadline, "no record after {values:?}");
+        // A poll is empty if it only skips aborted records or a marker.
+        let records = consumer.poll(BOUND / 2).await.unwrap();
         let texts = records
             .iter()
             .map(|it| String::from_utf8_lossy(it.value.as_ref().unwrap()));
