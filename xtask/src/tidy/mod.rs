@@ -8,6 +8,7 @@ mod layers;
 mod opening;
 mod sizes;
 mod source;
+mod unrun;
 
 pub(crate) use layers::{PREFIX, Package, packages};
 pub(crate) use source::Source;
@@ -43,7 +44,9 @@ impl Complaint {
 fn check_tree(root: &Path, sources: &[Source]) -> Result<Vec<Complaint>> {
     let mut complaints = sizes::check(sources);
     complaints.extend(opening::check(sources));
-    complaints.extend(layers::check(&layers::packages(root)?));
+    let packages = layers::packages(root)?;
+    complaints.extend(layers::check(&packages));
+    complaints.extend(unrun::check(root, &packages, sources)?);
     complaints.extend(index::check(root)?);
     complaints.extend(cited::check(root, sources)?);
     let granted = exceptions::read(&root.join("xtask/tidy-exceptions.tsv"))?;
