@@ -29,9 +29,6 @@ const SETTINGS: &[&str] = &[
     "group.consumer.assignment.interval.ms=0",
     "group.share.assignment.interval.ms=0",
     "group.streams.assignment.interval.ms=0",
-    "group.consumer.assignor.offload.enable=false",
-    "group.share.assignor.offload.enable=false",
-    "group.streams.assignor.offload.enable=false",
     "group.streams.initial.rebalance.delay.ms=0",
     // Requests come one at a time: there is nothing to wait for.
     "controller.quorum.append.linger.ms=0",

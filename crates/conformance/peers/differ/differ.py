@@ -57,11 +57,17 @@ CreateTopics DeleteTopics InitProducerId OffsetForLeaderEpoch DescribeConfigs Cr
 DescribeCluster DescribeTopicPartitions ElectLeaders DescribeLogDirs AlterConfigs IncrementalAlterConfigs DeleteRecords DescribeQuorum ListConfigResources""".split()
 OFTEN = {"Produce": 10, "Fetch": 8, "CreateTopics": 2, "DeleteTopics": .5, "DescribeConfigs": 3, "IncrementalAlterConfigs": 3, "DeleteRecords": 2, "ListOffsets": 5, "OffsetCommit": 5, "OffsetFetch": 4, "JoinGroup": 5, "SyncGroup": 4, "Metadata": 3}
 # The fields that name the groups of requests that Apache Kafka answers differently for a hollow group.
-GROUP_FIELDS = {"DeleteGroups": "groups_names", "DescribeGroups": "groups", "OffsetDelete": "group_id", "OffsetCommit": "group_id"}
+GROUP_FIELDS = {"DeleteGroups": "groups_names", "DescribeGroups": "groups", "OffsetDelete": "group_id", "OffsetCommit": "group_id", "TxnOffsetCommit": "group_id"}
 
 
 class Generated(Scenario):
     WEIGHTS = {api: OFTEN.get(api, 1) for api in APIS}
+
+    def after_Produce(self, side, body, response):
+        """Another producer takes over: Gracchus refuses the batches behind one that it expects to be retried."""
+        if {3, 19, 100} & set(error_codes(response)):
+            self.maker.producer_id += 1
+            self.maker.sequence.clear()
 
 
 class Mark:
@@ -140,7 +146,7 @@ class Maker:
     NOW = NOW
 
     def __init__(self, seed):
-        self.r, self.seed = random.Random(seed), seed
+        self.r, self.seed, self.producer_id = random.Random(seed), seed, 1_000_000
 
     def requests(self, apis):
         """API, version and body, without end."""
@@ -154,9 +160,9 @@ class Maker:
             for api in self.r.choices(list(weights), weights.values(), k=EPISODE):
                 m = raw.MESSAGES[api + "Request"]
                 version = self.r.randint(m.lo, m.hi)
-                if kind is not Generated and self.r.random() < .4:
+                if kind is not Generated:
                     # Only the newest versions have the newer protocols.
-                    version = min(m.hi, STABLE.get(api, m.hi))
+                    version = min(m.hi if self.r.random() < .4 else version, STABLE.get(api, m.hi))
                 yield api, version, self.scenario.body(api, version)
             # What is left behind would make every later list longer.
             yield from self.scenario.cleanup()
@@ -328,7 +334,7 @@ class Maker:
             due = self.sequence[partition]
             sequence = self.mostly(due, 0, max(due - len(made), 0), due + 3)
             self.sequence[partition] += len(made) * (sequence == due)
-            return raw.batch(made, timestamps=stamps, producer_id=7, producer_epoch=self.mostly(1, 0, 1, 2), base_sequence=sequence)
+            return raw.batch(made, timestamps=stamps, producer_id=self.producer_id, producer_epoch=self.mostly(1, 0, 1, 2), base_sequence=sequence)
         if x < .4:
             return raw.batch(made, timestamps=stamps, attributes=1, body=gzip.compress(data[61:], mtime=0))
         if x < .9:

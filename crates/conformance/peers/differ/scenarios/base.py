@@ -53,6 +53,13 @@ class Scenario:
     def call(self, side: Side, api: str, version: int, body: Body) -> Any:
         return side.call(api, version, body)
 
+    def OffsetFetch(self, version: int) -> Body:
+        body = self.maker.body("OffsetFetch", version)
+        for group in body.get("groups", []):
+            # Kafka looks for a member with the empty ID; Gracchus takes it for none.
+            group["member_id"] = self.mostly(None, "nobody")
+        return body
+
     def chance(self, probability: float) -> bool:
         return self.random.random() < probability
 
@@ -62,10 +69,15 @@ class Scenario:
     def partition(self) -> int:
         return self.mostly(self.random.randrange(2), 9, -1)
 
-    def epoch(self, key: Any) -> Callable[[Side], int]:
-        """The member epoch that was last received: 0, which joins, without one. Sometimes a wrong one."""
-        offset = self.mostly(0, 0, 0, -1, 1)
-        return lambda side: max(self.state[side].get(key, 0) + offset, 0)
+    def epoch(self, key: Any, is_exact: bool = False) -> Callable[[Side], int]:
+        """The member epoch that was last received, or 0 to join. Sometimes too high, or as if the last response was lost."""
+        offset, is_lost = (0, False) if is_exact else self.mostly((0, False), (0, True), (0, True), (1, False))
+        return lambda side: (is_lost and self.state[side].get((key, "sent"))) or self.state[side].get(key, 0) + offset
+
+    def note_epoch(self, side: Side, key: Any, body: Body, response: Body) -> None:
+        state = self.state[side]
+        was_current = response["member_epoch"] > 0 and body["member_epoch"] == state.get(key)
+        state.update({key: max(response["member_epoch"], 0), (key, "sent"): was_current and body["member_epoch"]})
 
 
 def wait_for(poll: Callable[[], T], is_done: Callable[[T], bool]) -> T:

@@ -21,6 +21,7 @@ class Cluster(Scenario):
         "GetTelemetrySubscriptions": 2,
         "PushTelemetry": 2,
     }
+    telemetry_requests = 0
 
     def AlterPartitionReassignments(self, version: int) -> Body:
         replicas = self.random.choice([[1], [1], None, [], [9], [1, 9], [1, 1], [-1]])
@@ -66,10 +67,16 @@ class Cluster(Scenario):
         return {"controller_id": self.random.choice([9, -1])}
 
     def client_instance_id(self) -> bytes:
-        return self.mostly(hashlib.md5(f"{self.groups[0]}-{self.random.randrange(12)}".encode()).digest(), bytes(16))
+        """Each client sends three requests. Later ones would depend on which errors a broker remembers."""
+        self.telemetry_requests += 1
+        if self.maker.api == "PushTelemetry" and self.telemetry_requests % 3 == 0:
+            # Two, if the first is refused for lack of a subscription.
+            self.telemetry_requests += 1
+        name = f"{self.groups[0]}-{self.telemetry_requests // 3}"
+        return hashlib.md5(name.encode()).digest()
 
     def GetTelemetrySubscriptions(self, version: int) -> Body:
-        return {"client_instance_id": self.client_instance_id()}
+        return {"client_instance_id": self.client_instance_id() if self.chance(0.9) else bytes(16)}
 
     def after_GetTelemetrySubscriptions(self, side: Side, body: Body, response: Body) -> None:
         subscription_id = response.pop("subscription_id")
@@ -79,11 +86,12 @@ class Cluster(Scenario):
             response["client_instance_id"] = bool(response["client_instance_id"].strip("0"))
 
     def PushTelemetry(self, version: int) -> Body:
-        client, offset = self.client_instance_id(), self.mostly(0, 1)
+        client, offset = self.client_instance_id() if self.chance(0.9) else bytes(16), self.mostly(0, 1)
+        is_last = self.telemetry_requests % 3 == 2
         return {
             "client_instance_id": client,
             "subscription_id": lambda side: self.state[side].get(client, 0) ^ offset,
-            "terminating": self.chance(0.1),
+            "terminating": is_last and self.chance(0.5),
             "compression_type": self.mostly(0, 9),
             "metrics": b"",
         }

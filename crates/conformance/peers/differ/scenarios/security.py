@@ -29,6 +29,12 @@ class Security(Scenario):
         "DescribeDelegationToken": 1.5,
     }
 
+    def setup(self) -> Iterator[Request]:
+        """If a request deletes the last user of a mechanism, Kafka's brokers lose the users that it adds."""
+        for mechanism in (1, 2):
+            user = {"name": "permanent", "mechanism": mechanism, "iterations": 4096, "salt": b"salt", "salted_password": bytes(32)}
+            yield "AlterUserScramCredentials", 0, {"upsertions": [user]}
+
     def cleanup(self) -> Iterator[Request]:
         everything = {"resource_name_filter": None, "principal_filter": None, "host_filter": None}
         kinds = dict.fromkeys(["resource_type_filter", "pattern_type_filter", "operation", "permission_type"], ANY)
@@ -63,18 +69,14 @@ class Security(Scenario):
             "operation": choose([2, 3, 4, 8]),
             "permission_type": choose([2, 3]),
         }
+        # Not ANY, which clients cannot put in an ACL: Kafka fails the whole request with an internal error.
         changes = [
             {"resource_type": 4},
             {"resource_type": 4, "resource_name": "kafka-cluster"},
-            {"resource_type": ANY},
             {"resource_name": ""},
-            {"resource_pattern_type": ANY},
-            {"resource_pattern_type": 2},
             {"principal": "alice"},
             {"principal": "Group:alice"},
             {"host": ""},
-            {"operation": ANY},
-            {"permission_type": ANY},
         ]
         return acl | self.mostly({}, *changes)
 

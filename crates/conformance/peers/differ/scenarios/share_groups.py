@@ -28,9 +28,13 @@ class ShareGroups(Scenario):
     }
 
     def setup(self) -> Iterator[Request]:
-        configs = [{"name": "share.auto.offset.reset", "value": "earliest"}]
+        # Near a higher limit, each broker has its own way to deliver fewer records at a time.
+        configs = [{"name": "share.delivery.count.limit", "value": "2"}]
         resources = [{"resource_type": GROUP_RESOURCE, "resource_name": it, "configs": configs} for it in self.groups]
         yield "AlterConfigs", 2, {"resources": resources}
+        topics = [{"topic_name": self.topics[0], "partitions": [{"partition_index": 0, "start_offset": 0}]}]
+        for group in self.groups[:3]:
+            yield "AlterShareGroupOffsets", 0, {"group_id": group, "topics": topics}
         body = {"group_id": self.groups[0], "member_id": MEMBER, "subscribed_topic_names": self.topics[:1]}
         yield "ShareGroupHeartbeat", 1, body
 
@@ -103,7 +107,8 @@ class ShareGroups(Scenario):
     def session(self, version: int, acknowledges: bool) -> Body:
         """Acknowledges the first records that the member holds."""
         count, shift = self.random.choice([1, 1, 2, 3]), self.mostly(0, 0, -1, 1000)
-        kinds = [ACCEPT, ACCEPT, RELEASE, REJECT]
+        # Whether a fetch returns the records that it releases is up to each broker.
+        kinds = [ACCEPT, ACCEPT, REJECT] + [RELEASE] * 2 * (self.maker.api == "ShareAcknowledge")
         types = self.mostly([self.random.choice(kinds)], self.random.choices(kinds, k=count), [], [9], [RENEW])
         forced_epoch = self.mostly(None, None, None, 0, -1, 1000)
 
@@ -128,7 +133,10 @@ class ShareGroups(Scenario):
             return body | {"max_bytes": 0}
         # Long enough for Kafka to load the share partition.
         limits = {"max_wait_ms": 200, "min_bytes": 1, "max_bytes": 1_000_000, "batch_size": 500}
-        return body | limits | {"max_records": self.random.choice([1, 3, 500]), "share_acquire_mode": self.random.randrange(2)}
+        # Only the record-limit mode says how far a broker may exceed the limit.
+        if version >= 2 and self.chance(0.6):
+            return body | limits | {"share_acquire_mode": 1, "max_records": self.random.choice([1, 3, 500])}
+        return body | limits | {"max_records": 500}
 
     def ShareAcknowledge(self, version: int) -> Body:
         return self.session(version, acknowledges=True)
@@ -140,11 +148,14 @@ class ShareGroups(Scenario):
         elif response["error_code"] == 0:
             state["session"] = epoch + 1
         held = state.setdefault("held", set())
-        for topic in response["responses"]:
-            for partition in topic["partitions"]:
-                batches = body["topics"][0]["partitions"][0]["acknowledgement_batches"] if body.get("topics") else []
-                if partition.get("acknowledge_error_code", partition["error_code"]) == 0 and not body.get("is_renew_ack"):
-                    held -= {offset for batch in batches for offset in offsets(batch)}
+        batches = body["topics"][0]["partitions"][0]["acknowledgement_batches"] if body.get("topics") else []
+        for topic in list(response["responses"]):
+            [partition] = topic["partitions"]
+            if partition.get("acknowledge_error_code", partition["error_code"]) == 0 and not body.get("is_renew_ack"):
+                held -= {offset for batch in batches for offset in offsets(batch)}
+            # A partition with nothing to report may be omitted.
+            if not (batches or partition["error_code"] or partition.get("acquired_records")):
+                response["responses"].remove(topic)
 
     def after_ShareFetch(self, side: Side, body: Body, response: Body) -> None:
         """How acquired records are grouped into ranges, and what is sent beside them, is up to each broker."""
@@ -158,14 +169,21 @@ class ShareGroups(Scenario):
 
     def DescribeShareGroupOffsets(self, version: int) -> Body:
         topics = [{"topic_name": self.maker.topic(), "partitions": self.mostly([0, 1], [9])}]
-        return {"groups": [{"group_id": self.maker.group(), "topics": self.random.choice([None, topics])}]}
+        return {"groups": [{"group_id": self.random.choice(self.groups), "topics": self.random.choice([None, topics])}]}
+
+    def after_DescribeShareGroupOffsets(self, side: Side, body: Body, response: Body) -> None:
+        """The stored start offset trails the acknowledgements by a write, and brokers batch writes differently. The lag is exact."""
+        for group in response["groups"]:
+            for topic in group["topics"] if group["group_id"] == self.groups[0] else []:
+                for partition in topic["partitions"]:
+                    partition["start_offset"] = min(partition["start_offset"], 0)
 
     def idle_group(self) -> str:
         """Not the group that fetches: its session may outlive its member."""
-        return self.mostly(self.random.choice(self.groups[1:]), self.groups[1], "")
+        return self.mostly(self.random.choice(self.groups[1:3]), self.groups[1], "")
 
     def AlterShareGroupOffsets(self, version: int) -> Body:
-        partitions = [{"partition_index": self.partition(), "start_offset": self.mostly(0, 1, 1000, -1)}]
+        partitions = [{"partition_index": self.mostly(0, 1, 9), "start_offset": self.mostly(0, 1, 1000, -1)}]
         return {"group_id": self.idle_group(), "topics": [{"topic_name": it, "partitions": partitions} for it in self.some(self.topics)]}
 
     def DeleteShareGroupOffsets(self, version: int) -> Body:

@@ -43,6 +43,7 @@ class StreamsGroups(Scenario):
             "group_id": group,
             "member_id": MEMBER,
             "member_epoch": epoch,
+            "endpoint_information_epoch": lambda side: self.state[side].get((group, "endpoints"), -1),
             "rebalance_timeout_ms": lambda side: -1 if epoch(side) else 1_800_000,
             "topology": lambda side: None if epoch(side) else self.topology(group),
             "process_id": lambda side: None if epoch(side) else "process",
@@ -79,8 +80,15 @@ class StreamsGroups(Scenario):
     def after_StreamsGroupHeartbeat(self, side: Side, body: Body, response: Body) -> None:
         group, state = body["group_id"], self.state[side]
         if body["member_id"] == MEMBER and response["error_code"] in (0, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH):
-            state[group] = max(response["member_epoch"], 0)
+            self.note_epoch(side, group, body, response)
         state.update({(group, kind): response[kind] for kind in TASKS if response[kind] is not None})
+        if response["member_epoch"] > 0:
+            # Omitting the tasks and repeating them mean the same.
+            response.update({kind: state.get((group, kind)) for kind in TASKS})
+        # The value is opaque to members.
+        endpoint_epoch = response.pop("endpoint_information_epoch")
+        if response["error_code"] == 0:
+            state[group, "endpoints"] = endpoint_epoch
 
     def StreamsGroupDescribe(self, version: int) -> Body:
         return {

@@ -41,10 +41,12 @@ class Transactions(Scenario):
     cleanup = setup
 
     def call(self, side: Side, api: str, version: int, body: Body) -> Any:
-        def is_final(response: Any) -> bool:
-            return api != "InitProducerId" or response["error_code"] != CONCURRENT_TRANSACTIONS
-
-        response = wait_for(lambda: side.call(api, version, body), is_final)
+        response = side.call(api, version, body)
+        if api == "InitProducerId" and response["error_code"] == CONCURRENT_TRANSACTIONS:
+            retried = wait_for(lambda: side.call(api, version, body), lambda it: it["error_code"] != CONCURRENT_TRANSACTIONS)
+            # A producer that has aborted its own transaction leaves the state Empty in Kafka, and CompleteAbort here.
+            response = side.call(api, version, body | {"producer_id": -1, "producer_epoch": -1})
+            response["retried"] = retried
         if api == "EndTxn":
             # Markers are written after the response.
             wait_for(
@@ -54,8 +56,8 @@ class Transactions(Scenario):
         return response
 
     def producer(self, name: str) -> Body:
-        """Sometimes with the ID or the epoch of another producer."""
-        id_offset, epoch_offset = self.mostly((0, 0), (0, 0), (0, -1), (0, 1), (1_000_000, 0))
+        """Sometimes with an unknown ID, or with an earlier epoch."""
+        id_offset, epoch_offset = self.mostly((0, 0), (0, 0), (0, -1), (0, -2), (1_000_000, 0))
         return {
             "transactional_id": name,
             "producer_id": lambda side: self.state[side][name][0] + id_offset,
@@ -78,9 +80,9 @@ class Transactions(Scenario):
 
     def AddPartitionsToTxn(self, version: int) -> Body:
         topics = [{"name": self.maker.topic(), "partitions": self.mostly([0, 1], [0], [1], [0, 9])}]
-        transaction = self.any_producer(self.old) | {"topics": topics}
+        transaction = self.producer(self.old) | {"topics": topics}
         if version >= 4:
-            return {"transactions": [transaction | {"verify_only": self.chance(0.3)}]}
+            return {"transactions": [transaction | {"verify_only": version >= 5 and self.chance(0.3)}]}
         return {f"v3_and_below_{key}": value for key, value in transaction.items()}
 
     def AddOffsetsToTxn(self, version: int) -> Body:
