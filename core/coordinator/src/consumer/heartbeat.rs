@@ -185,7 +185,7 @@ impl ConsumerGroup {
                         != (&member.topics, &member.pattern, &member.assignor)
                 }
                 // The first, with a pattern alone: the epoch rises when that has matched something.
-                None => self.members() > 0 || !member.topics.is_empty(),
+                None => self.members() > 0 || !member.topics.is_empty() || member.pattern.is_empty(),
             };
             self.seat((former, id), member);
             self.drop_unused_patterns();

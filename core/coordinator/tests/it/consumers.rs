@@ -310,6 +310,15 @@ fn a_member_that_is_revoking_loses_a_topic_as_soon_as_it_unsubscribes() {
 }
 
 #[test]
+fn the_first_member_raises_the_epoch_even_without_topics() {
+    let request = ConsumerHeartbeat {
+        topics: Some(Arc::default()),
+        ..joins("a")
+    };
+    host().expect(request, "2 []");
+}
+
+#[test]
 fn the_assignment_epoch_of_an_empty_group_is_its_group_epoch() {
     let mut host = host();
     host.expect(joins("a"), "2 [0, 1, 2, 3]");

@@ -60,6 +60,14 @@ class Scenario:
             group["member_id"] = self.mostly(None, "nobody")
         return body
 
+    def after_DescribeProducers(self, side: Side, body: Body, response: Body) -> None:
+        for topic in response["topics"]:
+            for partition in topic["partitions"]:
+                partition["active_producers"].sort(key=lambda it: it["producer_id"])
+                # The coordinator's partition depends on each broker's earlier episodes.
+                if topic["name"].startswith("__"):
+                    partition["active_producers"] = []
+
     def chance(self, probability: float) -> bool:
         return self.random.random() < probability
 

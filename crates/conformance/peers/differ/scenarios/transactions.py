@@ -41,6 +41,9 @@ class Transactions(Scenario):
     cleanup = setup
 
     def call(self, side: Side, api: str, version: int, body: Body) -> Any:
+        if api == "InitProducerId" and self.is_stale_during_transaction(side, body):
+            # Kafka lets it fence the current producer. Gracchus deliberately does not.
+            body = body | {"producer_id": -1, "producer_epoch": -1}
         response = side.call(api, version, body)
         if api == "InitProducerId" and response["error_code"] == CONCURRENT_TRANSACTIONS:
             retried = wait_for(lambda: side.call(api, version, body), lambda it: it["error_code"] != CONCURRENT_TRANSACTIONS)
@@ -54,6 +57,10 @@ class Transactions(Scenario):
                 lambda states: not any(it["transaction_state"].startswith("Prepare") for it in states),
             )
         return response
+
+    def is_stale_during_transaction(self, side: Side, body: Body) -> bool:
+        [state] = side.call("DescribeTransactions", 0, {"transactional_ids": [body["transactional_id"]]})["transaction_states"]
+        return state["transaction_state"] == "Ongoing" and 0 <= body.get("producer_epoch", -1) < state["producer_epoch"]
 
     def producer(self, name: str) -> Body:
         """Sometimes with an unknown ID, or with an earlier epoch."""
@@ -148,11 +155,3 @@ class Transactions(Scenario):
 
     def after_ListTransactions(self, side: Side, body: Body, response: Body) -> None:
         response["transaction_states"] = [it for it in response["transaction_states"] if it["transactional_id"] in self.ids]
-
-    def after_DescribeProducers(self, side: Side, body: Body, response: Body) -> None:
-        for topic in response["topics"]:
-            for partition in topic["partitions"]:
-                partition["active_producers"].sort(key=lambda it: it["producer_id"])
-                # The coordinator's partition depends on each broker's earlier episodes.
-                if topic["name"].startswith("__"):
-                    partition["active_producers"] = []
