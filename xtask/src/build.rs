@@ -12,6 +12,9 @@ pub(crate) const FEATURES: &str = "gracchus-features";
 /// The broker whose costs are counted.
 const COUNTED: &str = "build --profile counts --locked --package gracchus-counted";
 
+/// Incremental compilation inlines less, which adds a tenth to the counts. The variable overrides the profile.
+const NOT_INCREMENTAL: [(&str, &str); 1] = [("CARGO_INCREMENTAL", "0")];
+
 /// The whole binary as campaigns judge it: optimised, without the release's slow link.
 pub(crate) const JUDGED: &str =
     "build --profile counts --locked --package gracchus-cli --package gracchus-conformance";
@@ -32,7 +35,7 @@ pub(crate) fn as_tested() -> Result<PathBuf> {
 
 /// Builds the broker whose costs are counted, and returns its path.
 pub(crate) fn counted() -> Result<PathBuf> {
-    run(&mut cargo(COUNTED))?;
+    run(cargo(COUNTED).envs(NOT_INCREMENTAL))?;
     Ok(target_dir().join("counts/counted"))
 }
 
@@ -52,7 +55,8 @@ impl BuildAhead {
         let mut idle = Command::new("nice");
         idle.args(["-n", "19"])
             .arg(build.get_program())
-            .args(build.get_args());
+            .args(build.get_args())
+            .envs(NOT_INCREMENTAL);
         forget_own_package(&mut idle);
         BuildAhead(idle.current_dir(root()).stderr(Stdio::null()).spawn().ok())
     }
