@@ -68,6 +68,16 @@ class Scenario:
                 if topic["name"].startswith("__"):
                     partition["active_producers"] = []
 
+    def commit(self, version: int, group: str, member: str, key: Any) -> Body:
+        """An OffsetCommit of the member whose epoch is noted under `key`, or sometimes of an admin client."""
+        member, epoch = self.mostly((member, self.epoch(key)), ("", -1))
+        return self.maker.body("OffsetCommit", version) | {
+            "group_id": group,
+            "member_id": member,
+            "generation_id_or_member_epoch": epoch,
+            "group_instance_id": None,
+        }
+
     def chance(self, probability: float) -> bool:
         return self.random.random() < probability
 

@@ -85,13 +85,7 @@ class ConsumerGroups(Scenario):
 
     def OffsetCommit(self, version: int) -> Body:
         key = group, member = self.member()
-        member, epoch = self.mostly((member, self.epoch(key)), ("", -1))
-        return self.maker.body("OffsetCommit", version) | {
-            "group_id": group,
-            "member_id": member,
-            "generation_id_or_member_epoch": epoch,
-            "group_instance_id": None,
-        }
+        return self.commit(version, group, member, key)
 
     def OffsetFetch(self, version: int) -> Body:
         body = super().OffsetFetch(version)

@@ -102,10 +102,4 @@ class StreamsGroups(Scenario):
 
     def OffsetCommit(self, version: int) -> Body:
         group = self.random.choice(self.groups[:3])
-        member, epoch = self.mostly((MEMBER, self.epoch(group)), ("", -1))
-        return self.maker.body("OffsetCommit", version) | {
-            "group_id": group,
-            "member_id": member,
-            "generation_id_or_member_epoch": epoch,
-            "group_instance_id": None,
-        }
+        return self.commit(version, group, MEMBER, group)
