@@ -180,16 +180,16 @@ impl ConsumerGroup {
         if former != id || before.as_deref() != Some(&member) {
             self.judge_room(context, before.as_deref(), &member)?;
             let reassigns = match &before {
-                Some(it) => {
-                    (&it.topics, &it.pattern, &it.assignor)
-                        != (&member.topics, &member.pattern, &member.assignor)
-                }
+                Some(it) => (&it.topics, &it.pattern) != (&member.topics, &member.pattern),
                 // The first, with a pattern alone: the epoch rises when that has matched something.
-                None => self.members() > 0 || !member.topics.is_empty() || member.pattern.is_empty(),
+                None => self.members() > 0 || !member.topics.is_empty(),
             };
+            // Counting the votes for assignors takes a pass over all members.
+            let votes = before.as_ref().and_then(|it| it.assignor.as_ref()) != member.assignor.as_ref();
+            let assignor = (votes && !reassigns).then(|| self.assignor(context.config));
             self.seat((former, id), member);
             self.drop_unused_patterns();
-            if reassigns {
+            if reassigns || assignor.is_some_and(|it| it != self.assignor(context.config)) {
                 self.next_epoch();
             }
         }

@@ -310,12 +310,17 @@ fn a_member_that_is_revoking_loses_a_topic_as_soon_as_it_unsubscribes() {
 }
 
 #[test]
-fn the_first_member_raises_the_epoch_even_without_topics() {
-    let request = ConsumerHeartbeat {
+fn a_member_without_topics_raises_the_epoch_only_by_changing_the_groups_assignor() {
+    let joins_with = |assignor: Option<&str>| ConsumerHeartbeat {
         topics: Some(Arc::default()),
+        assignor: assignor.map(Arc::from),
         ..joins("a")
     };
-    host().expect(request, "2 []");
+    host().expect(joins_with(Some("range")), "2 []");
+    let mut host = host();
+    host.expect(joins_with(None), "1 []");
+    host.expect(joins_with(Some("uniform")), "1 []");
+    host.expect(joins_with(Some("range")), "2 []");
 }
 
 #[test]
