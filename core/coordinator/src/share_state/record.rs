@@ -24,6 +24,9 @@ pub struct Snapshot {
     pub group_log_end: i64,
     /// Whether a leader has read or written the state since it was initialized; false where that is not known.
     pub in_use: bool,
+    /// The last epoch whose leader writes state only for records up to that epoch; -1 for none. Apache Kafka's leader keeps
+    /// writing with its old epoch after a bump.
+    pub exact_leader_epoch: i32,
     /// The state.
     pub state: Arc<ShareState>,
 }
@@ -136,6 +139,7 @@ fn snapshot_value(snapshot: &Snapshot) -> ShareSnapshotValue {
         write_timestamp: snapshot.written_ms,
         group_log_end: snapshot.group_log_end,
         in_use: snapshot.in_use,
+        exact_leader_epoch: snapshot.exact_leader_epoch,
         state_batches: state.batches.clone(),
     }
 }
@@ -147,6 +151,7 @@ fn snapshot(value: ShareSnapshotValue) -> StateEntry {
         written_ms: value.write_timestamp,
         group_log_end: value.group_log_end,
         in_use: value.in_use,
+        exact_leader_epoch: value.exact_leader_epoch,
         state: Arc::new(ShareState {
             state_epoch: value.state_epoch,
             leader_epoch: value.leader_epoch,

@@ -110,9 +110,12 @@ impl Kept {
         if leader_epoch <= state.leader_epoch || !self.is_in_use() {
             return None;
         }
-        let next = epoch_starts
-            .iter()
-            .find(|it| it.leader_epoch > state.leader_epoch)?;
+        // Unless its epoch is exact, the state may cover any record that is older than the new leader.
+        let covered = match self.sum.exact_leader_epoch == state.leader_epoch {
+            true => state.leader_epoch,
+            false => leader_epoch - 1,
+        };
+        let next = epoch_starts.iter().find(|it| it.leader_epoch > covered)?;
         let end = next.start_offset.max(0);
         if state.start_offset <= end && state.batches.last().is_none_or(|last| last.last_offset < end) {
             return None;
@@ -129,6 +132,27 @@ impl Kept {
             batches: batches.collect(),
             ..**state
         })
+    }
+
+    /// The record of the first read by a leader that reports its epoch starts: such a leader reads again after each bump.
+    fn taken_over(&self, leader_epoch: i32, epoch_starts: &[EpochStart], wall_ms: i64) -> Option<StateEntry> {
+        let Snapshot { state, .. } = &self.sum;
+        let is_first = state.leader_epoch <= leader_epoch && self.sum.exact_leader_epoch < leader_epoch;
+        if epoch_starts.is_empty() || !is_first {
+            return None;
+        }
+        let whole = || ShareState {
+            leader_epoch,
+            ..ShareState::clone(state)
+        };
+        Some(StateEntry::Snapshot(Snapshot {
+            epoch: self.sum.epoch.wrapping_add(1),
+            written_ms: wall_ms,
+            in_use: self.sum.in_use || leader_epoch > state.leader_epoch,
+            exact_leader_epoch: leader_epoch,
+            state: Arc::new(self.truncated(leader_epoch, epoch_starts).unwrap_or_else(whole)),
+            ..self.sum
+        }))
     }
 
     fn write(&self, change: &StateChange) -> Result<Update, ShareStateError> {
@@ -191,6 +215,7 @@ fn decide_as_of(
             written_ms: wall_ms,
             group_log_end,
             in_use,
+            exact_leader_epoch: kept.map_or(ANY_EPOCH, |kept| kept.sum.exact_leader_epoch),
             state,
         })
     };
@@ -220,8 +245,8 @@ fn decide_as_of(
         StateRequest::TakeOver {
             leader_epoch,
             ref epoch_starts,
-        } => match known?.truncated(leader_epoch, epoch_starts) {
-            Some(state) => return Ok(Some(snapshot(Arc::new(state), known?.sum.group_log_end, true))),
+        } => match known?.taken_over(leader_epoch, epoch_starts, wall_ms) {
+            Some(entry) => return Ok(Some(entry)),
             None => known?.read(leader_epoch)?,
         },
         StateRequest::Write(ref change) => Some(known?.write(change)?),

@@ -468,23 +468,51 @@ fn begin(state_epoch: i32, start_offset: i64) -> StateRequest {
     }
 }
 
+fn take_over(leader_epoch: i32, starts: &[(i32, i64)]) -> StateRequest {
+    let start = |&(leader_epoch, start_offset)| EpochStart {
+        leader_epoch,
+        start_offset,
+    };
+    StateRequest::TakeOver {
+        leader_epoch,
+        epoch_starts: starts.iter().map(start).collect(),
+    }
+}
+
+/// The start offset, and the first offset of each batch.
+fn offsets(answer: ShareAnswer) -> (i64, Vec<i64>) {
+    let state = answer.unwrap();
+    let firsts = state.batches.iter().map(|it| it.first_offset).collect();
+    (state.start_offset, firsts)
+}
+
+#[test]
+fn state_that_a_kafka_leader_wrote_across_epoch_bumps_is_kept() {
+    let (_, mut states, _) = stage();
+    ask(&mut states, 0, &begin(2, 0)).unwrap();
+    ask(&mut states, 0, &take_over(0, &[(0, 0)])).unwrap();
+    // Kafka reports no epoch starts, and goes on writing with epoch 1 while it leads in epoch 2.
+    ask(&mut states, 0, &take_over(1, &[])).unwrap();
+    for offset in [42, 45] {
+        ask(&mut states, 0, &acknowledge(2, 1, 40, offset)).unwrap();
+    }
+    let unclean = take_over(3, &[(0, 0), (1, 5), (2, 10), (3, 44)]);
+    assert_eq!(offsets(ask(&mut states, 0, &unclean)), (40, vec![42]));
+}
+
+#[test]
+fn the_epoch_of_a_first_leader_is_exact_after_a_failover_of_the_coordinator() {
+    let (_, mut states, _) = stage();
+    ask(&mut states, 0, &begin(2, 0)).unwrap();
+    ask(&mut states, 0, &take_over(0, &[(0, 0)])).unwrap();
+    ask(&mut states, 0, &acknowledge(2, 0, 10, 12)).unwrap();
+    states.fail_over(0);
+    let unclean = take_over(2, &[(0, 0), (1, 5), (2, 20)]);
+    assert_eq!(offsets(ask(&mut states, 0, &unclean)), (5, vec![]));
+}
+
 #[test]
 fn a_new_leader_truncates_the_state_where_the_epoch_of_the_last_one_ends() {
-    let take_over = |leader_epoch, starts: &[(i32, i64)]| {
-        let start = |&(leader_epoch, start_offset)| EpochStart {
-            leader_epoch,
-            start_offset,
-        };
-        StateRequest::TakeOver {
-            leader_epoch,
-            epoch_starts: starts.iter().map(start).collect(),
-        }
-    };
-    let offsets = |answer: ShareAnswer| {
-        let state = answer.unwrap();
-        let firsts: Vec<i64> = state.batches.iter().map(|it| it.first_offset).collect();
-        (state.start_offset, firsts)
-    };
     let (_, mut states, _) = stage();
     // A reset is kept, though it is beyond the end of the last epoch that the state knows.
     ask(&mut states, 0, &begin(2, 10)).unwrap();

@@ -33,6 +33,9 @@ pub struct ShareSnapshotValue {
     /// Ours alone: whether a leader has read or written the state since it was initialized.
     #[wire(tag = 1001)]
     pub in_use: bool,
+    /// Ours alone: the last epoch whose leader reported its epoch starts.
+    #[wire(tag = 1002, default = -1)]
+    pub exact_leader_epoch: i32,
 }
 
 /// Records in a row with which the same has happened.

@@ -121,6 +121,7 @@ const OURS: &[&str] = &[
     "group_log_end",
     "epoch_starts",
     "in_use",
+    "exact_leader_epoch",
     "asks_for_origins",
     "origin_host",
     "open_since_ms",
