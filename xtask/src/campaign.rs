@@ -53,7 +53,12 @@ pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     if campaign == "scenarios" {
         command.arg("--tests").arg(build_scenarios()?);
     }
-    Ledger::open(campaign)?.run(command.args(arguments), arguments)
+    command.args(arguments);
+    if campaign == "conformance" && arguments.iter().any(|word| word == "--only") {
+        // Single tests have their rows in RESULTS.
+        return run(&mut command);
+    }
+    Ledger::open(campaign)?.run(&mut command, arguments)
 }
 
 /// Builds the scenarios of the client; where they are. Only cargo knows the name of a test binary.

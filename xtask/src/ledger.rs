@@ -16,6 +16,9 @@ const HEAD: &str = "commit\tcampaign\tresult\tfigures";
 /// What came of each test of the foreign suites when it was last run.
 pub(crate) const RESULTS: &str = "campaigns/suites.tsv";
 
+/// The flags whose number says what is tested. Other numbers are seeds and amounts.
+const NUMERIC_SETTINGS: [&str; 4] = ["--cluster", "--nodes", "--seconds", "--session-ms"];
+
 /// One ledger.
 pub(crate) struct Ledger {
     path: PathBuf,
@@ -38,14 +41,18 @@ impl Ledger {
 
     /// The clean executions of a fuzz target in this tree.
     pub(crate) fn executions(&self, target: &str) -> u64 {
-        let text = fs::read_to_string(&self.progress).unwrap_or_default();
-        executions(&text, &self.commit, target)
+        executions(&self.progress(), &self.commit, target)
     }
 
     /// The seeds that a campaign has run clean in this tree.
     pub(crate) fn seeds(&self, campaign: &str) -> Vec<Range<u64>> {
-        let text = fs::read_to_string(&self.progress).unwrap_or_default();
-        seeds(&text, &self.commit, campaign)
+        seeds(&self.progress(), &self.commit, campaign)
+    }
+
+    /// Empty for a tree with uncommitted changes: all such trees have one name.
+    fn progress(&self) -> String {
+        let text = fs::read_to_string(&self.progress).ok();
+        text.filter(|_| !self.commit.ends_with('+')).unwrap_or_default()
     }
 
     /// Notes a clean slice, which a later run need not repeat.
@@ -74,7 +81,7 @@ impl Ledger {
         let old = fs::read_to_string(&self.path).unwrap_or_default();
         Ok(fs::write(
             &self.path,
-            replaced(&old, campaign, figures.iter().map(row)),
+            replaced(&old, &self.commit, campaign, figures.iter().map(row)),
         )?)
     }
 
@@ -102,12 +109,30 @@ fn result(is_clean: bool) -> &'static str {
     if is_clean { "clean" } else { "found" }
 }
 
-/// A ledger with `rows` in place of those that it has of one setting.
-fn replaced(ledger: &str, campaign: &str, rows: impl Iterator<Item = String>) -> String {
-    let others = ledger
-        .lines()
-        .skip(1)
-        .filter(|line| line.split('\t').nth(1) != Some(campaign));
+/// The arguments of a run, without those that say where it starts and how much it does.
+fn setting(campaign: &str) -> Vec<&str> {
+    let mut words = campaign.split_whitespace().peekable();
+    let mut setting = Vec::new();
+    while let Some(word) = words.next() {
+        let is_number = |next: &&str| next.parse::<u64>().is_ok();
+        let takes_amount = word.starts_with("--") && !NUMERIC_SETTINGS.contains(&word);
+        let is_amount = takes_amount && words.next_if(is_number).is_some();
+        if !is_amount && word != "--restart" {
+            setting.push(word);
+        }
+    }
+    setting
+}
+
+/// A ledger with `rows` in place of those that it has of one setting. A finding stays until another commit is tested.
+fn replaced(ledger: &str, commit: &str, campaign: &str, rows: impl Iterator<Item = String>) -> String {
+    let others = ledger.lines().skip(1).filter(|line| {
+        let [tested, of, result, ..] = line.split('\t').collect::<Vec<_>>()[..] else {
+            return true;
+        };
+        let is_open_finding = result == "found" && tested == commit && !commit.ends_with('+');
+        is_open_finding || setting(of) != setting(campaign)
+    });
     let lines = [HEAD].into_iter().chain(others).map(str::to_owned).chain(rows);
     lines.map(|line| line + "\n").collect()
 }
@@ -159,8 +184,21 @@ mod tests {
         let old = format!("{HEAD}\nabc\t-x\tfound\t1\nabc\t-y\tclean\t2\nabc\t-x\tfound\t3\n");
         let row = || ["def\t-x\tclean\t4".to_owned()].into_iter();
         let new = format!("{HEAD}\nabc\t-y\tclean\t2\ndef\t-x\tclean\t4\n");
-        assert_eq!(replaced(&old, "-x", row()), new);
-        assert_eq!(replaced("", "-x", row()), format!("{HEAD}\ndef\t-x\tclean\t4\n"));
+        assert_eq!(replaced(&old, "def", "-x", row()), new);
+        assert_eq!(replaced(&old, "def", "--kills 7 -x --restart", row()), new);
+        assert!(replaced(&old, "def", "-x --nodes 3", row()).starts_with(&old));
+        assert_eq!(
+            replaced("", "def", "-x", row()),
+            format!("{HEAD}\ndef\t-x\tclean\t4\n")
+        );
+    }
+
+    #[test]
+    fn a_clean_run_does_not_erase_a_finding_of_the_same_commit() {
+        let old = format!("{HEAD}\nabc\t-x\tfound\t1\n");
+        let row = "abc\t-x\tclean\t2";
+        let new = replaced(&old, "abc", "-x", [row.to_owned()].into_iter());
+        assert_eq!(new, format!("{old}{row}\n"));
     }
 
     #[test]
