@@ -1,7 +1,8 @@
 //! What is compiled, and with which features. The gate compiles the workspace once for tests, and optimises only the broker.
 
 use crate::run::{cargo, forget_own_package, output, root, run};
-use anyhow::{Result, ensure};
+use crate::tidy::Source;
+use anyhow::{Result, bail, ensure};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -18,6 +19,17 @@ const NOT_INCREMENTAL: [(&str, &str); 1] = [("CARGO_INCREMENTAL", "0")];
 /// The whole binary as campaigns judge it: optimised, without the release's slow link.
 pub(crate) const JUDGED: &str =
     "build --profile counts --locked --package gracchus-cli --package gracchus-conformance";
+
+/// What needs tokio's features `rt-multi-thread` and `test-util`. The gate compiles with them, and an install does not.
+const FOR_TESTS: [&str; 7] = [
+    "new_multi_thread",
+    "block_in_place",
+    "Runtime::new",
+    "#[tokio::main]",
+    "time::pause",
+    "time::advance",
+    "start_paused",
+];
 
 /// Where cargo builds.
 pub(crate) fn target_dir() -> PathBuf {
@@ -72,8 +84,18 @@ impl Drop for BuildAhead {
     }
 }
 
-/// Fails unless [`FEATURES`] gives each dependency the features that it has in a test of the workspace.
+/// Fails unless [`FEATURES`] gives each dependency the features that it has in a test of the workspace, and only tests
+/// use those that are for tests.
 pub(crate) fn check_features() -> Result<()> {
+    let is_shipped = |it: &&Source| it.path.starts_with("core/") || it.path.starts_with("crates/");
+    for source in Source::read_tree(&root())?.iter().filter(is_shipped) {
+        if let Some(name) = FOR_TESTS.iter().find(|name| source.mentions(name)) {
+            bail!(
+                "{}: {name} needs a feature of tokio that only tests have",
+                source.path
+            );
+        }
+    }
     let dependencies = |selection: &str| -> Result<BTreeSet<String>> {
         let tree =
             output(cargo("tree --quiet --locked --prefix none --format {p}:{f}").args(selection.split(' ')))?;

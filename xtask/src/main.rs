@@ -21,7 +21,7 @@ use std::process::ExitCode;
 
 const HELP: &str = "cargo xtask CHORE
 
-  verify                  every check, but those that have passed on the same inputs; writes nothing outside target/
+  verify                  every check, but those that have passed on the same inputs; changes no tracked file
   verify --step NAME..    only these checks, such as clippy, tests or counts
   verify --quick          the linters, then the tests of the packages and pages that differ from the merge base with main
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs

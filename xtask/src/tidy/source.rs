@@ -86,6 +86,12 @@ impl Source {
         strings
     }
 
+    /// Whether the code outside tests, comments and literals has this text.
+    pub(crate) fn mentions(&self, text: &str) -> bool {
+        let is_code = |at: usize| !self.tests.iter().any(|tests| tests.contains(&at));
+        !self.is_test() && self.masked.match_indices(text).any(|(at, _)| is_code(at))
+    }
+
     /// Lines of code outside tests.
     pub(crate) fn code_lines(&self) -> usize {
         if self.is_test() {

@@ -1,5 +1,6 @@
 //! What a branch has changed, and which tests that concerns.
 
+use super::passed;
 use crate::run::{git, root};
 use crate::tidy::{PREFIX, Package};
 use anyhow::Result;
@@ -9,21 +10,38 @@ const BOOK: &str = "crates/cli/tests/it/book/mod.rs";
 /// The tests that read every page.
 const OF_ALL_PAGES: [&str; 3] = ["book::links::", "book::each_block", "book::commands_that"];
 
-/// The files that differ from the merge base with main, committed or not. Where there are none, those of the last commit.
+/// The packages whose tests cover files outside them.
+const READERS: [(&str, &[&str]); 6] = [
+    ("console/src/api/", &["console", "views"]),
+    ("core/wire-derive/", &["wire"]),
+    ("deploy/", &["cli"]),
+    ("docs/operations/metrics.md", &["broker"]),
+    ("tests/golden/", &["storage", "broker", "cli"]),
+    ("tests/released/", &["cli", "streams"]),
+];
+
+/// The files that differ from the base, committed or not. Where there are none, those of the last commit.
 pub(super) fn paths() -> Result<Vec<String>> {
-    let merge_base = |branch: &&str| git(&["merge-base", "HEAD", branch]).ok();
-    let base = ["origin/main", "main"].iter().find_map(merge_base);
-    let mut paths = git(&[
-        "diff",
-        "--name-only",
-        "--no-renames",
-        base.as_deref().map_or("HEAD", str::trim),
-    ])?;
-    paths += &git(&["ls-files", "--others", "--exclude-standard"])?;
-    if paths.is_empty() {
-        paths = git(&["show", "--name-only", "--no-renames", "--format="])?;
+    let since = |base: &str| git(&["diff", "-z", "--name-only", "--no-renames", base]);
+    let mut base = base()?;
+    let mut paths = since(&base)? + &git(&["ls-files", "-z", "--others", "--exclude-standard"])?;
+    // A shallow clone has no parent.
+    if let Some(last) = paths.is_empty().then(|| since("HEAD^").ok()).flatten() {
+        (base, paths) = ("HEAD^".to_owned(), last);
     }
-    Ok(paths.lines().map(str::to_owned).collect())
+    let paths: Vec<String> = paths.split_terminator('\0').map(str::to_owned).collect();
+    eprintln!("files that differ from {base}: {}", paths.len());
+    Ok(paths)
+}
+
+/// The merge base with main. On main itself, or without it, the ancestor on which the whole gate passed last; or else `HEAD`.
+fn base() -> Result<String> {
+    let head = git(&["rev-parse", "HEAD"])?;
+    let merge_base = |other: &str| git(&["merge-base", "HEAD", other]).ok();
+    let base = ["origin/main", "main"].into_iter().find_map(merge_base);
+    let base = base.filter(|base| *base != head);
+    let base = base.or_else(|| merge_base(&passed::commit()?));
+    Ok(base.unwrap_or(head).trim().to_owned())
 }
 
 /// The packages that these files belong to, and those whose tests use one of them as a fixture.
@@ -40,8 +58,15 @@ pub(super) fn packages<'a>(packages: &'a [Package], changed: &[String]) -> Vec<&
         .filter(|it| is_changed(it))
         .map(|it| format!("{PREFIX}{}", it.name))
         .collect();
-    let is_concerned =
-        |it: &&Package| is_changed(it) || it.test_dependencies.iter().any(|name| direct.contains(name));
+    let reads_changed = |package: &Package| {
+        let mut read = READERS
+            .iter()
+            .filter(|(_, readers)| readers.contains(&&*package.name));
+        read.any(|(start, _)| changed.iter().any(|path| path.starts_with(start)))
+    };
+    let is_concerned = |it: &&Package| {
+        is_changed(it) || reads_changed(it) || it.test_dependencies.iter().any(|name| direct.contains(name))
+    };
     packages
         .iter()
         .filter(is_concerned)
@@ -86,6 +111,8 @@ mod tests {
         assert_eq!(by("core/wire/src/lib.rs"), ["wire"]);
         assert_eq!(by("crates/testkit/src/lib.rs"), ["broker", "testkit"]);
         assert!(by("core/wiretap/src/lib.rs").is_empty());
+        assert_eq!(by("core/wire-derive/src/lib.rs"), ["wire"]);
+        assert_eq!(by("tests/golden/data.tar.gz"), ["broker", "cli"]);
         assert!(by("README.md").is_empty());
         assert_eq!(by("Cargo.lock").len(), 4);
     }

@@ -16,6 +16,12 @@ use steps::{STEPS, Step};
 
 /// The steps that `--quick` runs before the tests of what has changed.
 const QUICK: [&str; 7] = ["tidy", "fmt", "ruff", "mypy", "features", "typescript", "clippy"];
+/// The steps that hold the tests of a directory, which `--quick` runs if that has changed.
+const TESTED_BY_STEP: [(&str, &str); 3] = [
+    ("python", "crates/python/"),
+    ("ceiling", "bench/"),
+    ("model", "models/"),
+];
 
 /// Whether the tree is fit to land.
 pub(crate) fn verify() -> Result<()> {
@@ -24,7 +30,7 @@ pub(crate) fn verify() -> Result<()> {
     let _ahead = (tools::VALGRIND.is_installed() && STEPS.iter().any(is_due)).then(BuildAhead::start);
     let outcome = STEPS.iter().try_for_each(|step| gate.run(step));
     gate.report();
-    outcome
+    outcome.and_then(|()| passed::note_commit())
 }
 
 /// The steps of these names, whether their inputs have changed or not.
@@ -46,10 +52,16 @@ pub(crate) fn only(names: &[String]) -> Result<()> {
 
 /// What the branch at hand is likely to break. The tests of the packages that depend on a changed one wait for `verify`.
 pub(crate) fn quick() -> Result<()> {
+    let paths = changed::paths().context("--quick needs a git checkout; `cargo xtask verify` does not")?;
+    let is_changed = |directory: &str| paths.iter().any(|path| path.starts_with(directory));
+    let is_due = |name: &str| {
+        let mut by_directory = TESTED_BY_STEP.iter();
+        QUICK.contains(&name) || by_directory.any(|&(step, directory)| step == name && is_changed(directory))
+    };
     let mut gate = Gate::resuming();
-    let mut first = STEPS.iter().filter(|step| QUICK.contains(&step.name));
+    let mut first = STEPS.iter().filter(|step| is_due(step.name));
     first.try_for_each(|step| gate.run(step))?;
-    let (paths, packages) = (changed::paths()?, packages(&root())?);
+    let packages = packages(&root())?;
     let names = changed::packages(&packages, &paths);
     if !names.is_empty() {
         step(&format!("tests of {}", names.join(", ")), || {
@@ -130,6 +142,7 @@ impl Gate {
             return Ok(format!("SKIPPED: {}", needed.join("; ")));
         }
         let begun = Instant::now();
+        passed::forget(step.name)?;
         (step.run)()?;
         let time = format!("{} s, budget {} s", begun.elapsed().as_secs(), step.budget);
         if !used.is_empty() {

@@ -10,6 +10,8 @@ use std::process::Command;
 
 /// Every step depends on the code that runs it.
 const ALWAYS: &str = "xtask/";
+/// The record of the whole gate, beside those of its steps.
+const COMMIT: &str = "commit";
 
 /// The files of the tree that git does not ignore, each with a hash of its content.
 pub(super) struct Tree {
@@ -67,6 +69,20 @@ pub(super) fn has_passed(step: &str, key: &str) -> bool {
 pub(super) fn note(step: &str, key: &str) -> Result<()> {
     fs::create_dir_all(target_dir().join("gate"))?;
     Ok(fs::write(record_of(step), key)?)
+}
+
+/// A step that fails must not be skipped for an earlier pass on the same inputs.
+pub(super) fn forget(step: &str) -> Result<()> {
+    note(step, "")
+}
+
+/// The commit on which the whole gate passed last.
+pub(super) fn commit() -> Option<String> {
+    fs::read_to_string(record_of(COMMIT)).ok()
+}
+
+pub(super) fn note_commit() -> Result<()> {
+    git(&["rev-parse", "HEAD"]).map_or(Ok(()), |commit| note(COMMIT, commit.trim()))
 }
 
 #[cfg(test)]

@@ -61,7 +61,7 @@ const RUST: &[&str] = &[
     "clippy.toml",
 ];
 
-/// What takes seconds comes first.
+/// What takes seconds comes first. `counts` is last, so that its build gets the idle time of all the others.
 pub(super) const STEPS: &[Step] = &[
     step("tidy", 10, ALL, || tidy::tidy(&root())),
     step("fmt", 20, ALL, fmt),
@@ -77,27 +77,30 @@ pub(super) const STEPS: &[Step] = &[
     )
     .needs(&[tools::NPM]),
     step("clippy", 200, RUST, clippy),
-    step("build", 300, RUST, build_tests),
-    step("tests", 360, ALL, || tests(&["--workspace"], &[])).uses(&[
+    step("build", 400, RUST, build_tests),
+    step("tests", 520, ALL, || tests(&["--workspace"], &[])).uses(&[
         tools::KDC,
         tools::JAVA,
         tools::ZOOKEEPER,
+        tools::PYTHON,
+        tools::KCAT,
+        tools::CURL,
     ]),
     step("doctests", 40, RUST, || doctests(|_| true)),
-    step("generated-docs", 10, ALL, docs::check),
+    step("generated-docs", 30, ALL, docs::check),
     step("python", 20, RUST, python).needs(&[tools::PYTHON]),
     step("released", 20, RUST, released::check).uses(&[tools::PYTHON]),
     step(
         "ceiling",
-        30,
+        50,
         &["bench/", "core/", "Cargo.", "clippy.toml"],
         ceiling,
     ),
-    step("model", 30, &["models/"], model),
-    step("doc", 120, RUST, doc),
-    step("counts", 90, RUST, || campaign::counts(&[])).needs(&[tools::VALGRIND]),
+    step("model", 40, &["models/"], model),
+    step("doc", 140, RUST, doc),
     step("dashboard", 30, RUST, campaign::dashboard).needs(&[tools::PROMETHEUS]),
     step("console", 150, ALL, web::check_console).needs(&[tools::NPM, tools::CHROMIUM]),
+    step("counts", 130, RUST, || campaign::counts(&[])).needs(&[tools::VALGRIND]),
 ];
 
 /// By itself ruff finds only files that end in `.py`.

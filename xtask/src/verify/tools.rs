@@ -17,8 +17,10 @@ const fn tool(file: &'static str, install: &'static str) -> Tool {
 }
 
 pub(super) const CHROMIUM: Tool = tool("chromium", "apt install chromium");
+pub(super) const CURL: Tool = tool("curl", "apt install curl");
 pub(super) const DENY: Tool = tool("cargo-deny", "cargo install --locked cargo-deny");
 pub(super) const JAVA: Tool = tool("java", "apt install default-jre-headless");
+pub(super) const KCAT: Tool = tool("kcat", "apt install kcat");
 pub(super) const KDC: Tool = tool(
     "/usr/sbin/krb5kdc",
     "apt install krb5-kdc krb5-admin-server krb5-user",

@@ -310,7 +310,7 @@ fn a_member_that_is_revoking_loses_a_topic_as_soon_as_it_unsubscribes() {
 }
 
 #[test]
-fn a_member_without_topics_raises_the_epoch_only_by_changing_the_groups_assignor() {
+fn a_first_member_without_topics_raises_the_epoch_only_by_changing_the_groups_assignor() {
     let joins_with = |assignor: Option<&str>| ConsumerHeartbeat {
         topics: Some(Arc::default()),
         assignor: assignor.map(Arc::from),

@@ -242,8 +242,9 @@ pub(crate) fn terminate(child: &Child) {
 }
 
 fn signal(name: &str, child: &Child) {
-    let status = Command::new("kill")
-        .args([name, &child.id().to_string()])
+    // The shell's own: not every system has the program.
+    let status = Command::new("sh")
+        .args(["-c", &format!("kill {name} {}", child.id())])
         .status();
     assert!(status.unwrap().success());
 }

@@ -107,7 +107,9 @@ impl Terminal {
     pub(super) fn follow(&mut self, block: &Block) -> Result<(), String> {
         match &block.marker {
             Marker::Skip => {}
-            Marker::Needs(program) if self.execute(&format!("command -v {program}")).0 != 0 => {}
+            Marker::Needs(program) if self.execute(&format!("command -v {program}")).0 != 0 => {
+                assert!(std::env::var_os("CI").is_none(), "CI needs {program}");
+            }
             Marker::File(name) => self.write(name, &(block.lines.join("\n") + "\n")),
             marker => {
                 for command in block.commands() {

@@ -12,6 +12,16 @@ fn script() -> Engine {
     Engine::at(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/sql/engine.py"))
 }
 
+/// The gate names Python as missing, and CI may not go without it.
+fn has_python() -> bool {
+    let is_installed = Command::new("python3").arg("--version").output().is_ok();
+    assert!(
+        is_installed || std::env::var_os("CI").is_none(),
+        "CI needs python3"
+    );
+    is_installed
+}
+
 impl Scene {
     async fn query(&self, script: &str) -> Result<Query, web::Refusal> {
         let (user, password) = ("root".to_owned(), "p".to_owned());
@@ -40,6 +50,9 @@ async fn next_rows(query: &mut Query) -> String {
 
 #[tokio::test]
 async fn records_come_decoded_masked_and_only_to_who_may_read_them() {
+    if !has_python() {
+        return;
+    }
     let scene = Scene::start(script(), &[("users", 1), ("pay", 1), ("odd", 1), ("sums", 1)]).await;
     scene.write_users().await;
     scene.write_sums().await;
@@ -91,6 +104,9 @@ async fn records_come_decoded_masked_and_only_to_who_may_read_them() {
 
 #[tokio::test]
 async fn no_more_is_read_than_is_asked_for() {
+    if !has_python() {
+        return;
+    }
     let scene = Scene::start(script(), &[("orders", 3), ("empty", 2)]).await;
     scene.write_orders().await;
     let time = |at: i64| SOME_TIME + at;
@@ -146,6 +162,9 @@ async fn no_more_is_read_than_is_asked_for() {
 
 #[tokio::test]
 async fn a_reading_has_what_was_committed_when_it_began_in_batches_of_bounded_size() {
+    if !has_python() {
+        return;
+    }
     let scene = Scene::start(script(), &[("log", 1), ("large", 1)]).await;
     let producer = Producer::new(
         scene.client.clone(),
@@ -184,6 +203,9 @@ async fn a_reading_has_what_was_committed_when_it_began_in_batches_of_bounded_si
 
 #[tokio::test]
 async fn results_and_whatever_the_engine_does_are_bounded() {
+    if !has_python() {
+        return;
+    }
     let scene = Scene::start(script(), &[("empty", 1)]).await;
     let whole = scene
         .run("say({'columns': ['n']}); rows([[1]] * 10000); say({'warning': 'mind'})")
@@ -220,6 +242,9 @@ async fn results_and_whatever_the_engine_does_are_bounded() {
 
 #[tokio::test]
 async fn an_engine_is_ended_when_it_is_late_or_not_wanted_and_few_run_at_once() {
+    if !has_python() {
+        return;
+    }
     let scene = Scene::start(script(), &[]).await;
     let sleeper = "rows([[os.getpid()]]); time.sleep(600)";
     let (mut first, second) = (
