@@ -40,6 +40,9 @@ struct Known;
 
 impl Accounts for Known {
     fn user(&self, mechanism: ScramMechanism, name: &str) -> Option<Credential> {
+        if name == "weak" {
+            return Some(Credential::of_salted(mechanism, salted(mechanism), b"salt", 4095));
+        }
         matches!(name, "user" | "a=b,ü").then(|| credential(mechanism))
     }
 
@@ -346,4 +349,10 @@ fn a_user_who_is_removed_between_the_two_messages_is_refused() {
     server.step(CLIENT_FIRST.as_bytes(), 0).unwrap();
     let refusal = server.step(CLIENT_FINAL.as_bytes(), 0).unwrap_err();
     assert!(refusal.reason.contains("no more"), "{refusal}");
+}
+
+#[test]
+fn a_stored_credential_with_too_few_iterations_is_treated_as_unknown() {
+    assert!(challenge("n,,n=weak,r=nonce").unwrap().ends_with(",i=4096"));
+    assert!(log_in(login(Sha256, "weak", "pencil"), 0).is_err());
 }
