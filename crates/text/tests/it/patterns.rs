@@ -1,0 +1,71 @@
+//! Patterns mean what they mean to Java and to RE2/J.
+
+use text::regex::{java, re2};
+
+#[test]
+fn each_dialect_has_its_own_meaning() {
+    let (yes, no, invalid) = (Some(true), Some(false), None);
+    for (pattern, text, in_java, in_re2) in [
+        (r"\w+", "é", no, no),
+        (r"(?U)\w+", "é", yes, no),
+        (r"\p{Alnum}+", "a1", yes, invalid),
+        (r"\p{Alpha}", "é", no, invalid),
+        (r"\p{IsAlphabetic}\p{javaLowerCase}", "éa", yes, invalid),
+        (r"\pL\P{Ll}", "éA", yes, yes),
+        (r"(?i)é", "É", no, yes),
+        (r"(?iu)é", "É", yes, invalid),
+        (r"(?i)[^a]", "A", no, no),
+        (r"((?i)a)b", "AB", no, no),
+        (r"[a-z&&[^x]]+", "abc", yes, no),
+        (r"[[:alpha:]]", "b", no, yes),
+        (r"[_[]", "[", invalid, yes),
+        (r"[]a][\w-.][--.][a~~b]", "]-.~", yes, yes),
+        (r"a{x}", "a{x}", invalid, yes),
+        (r"a{,2}", "a{,2}", invalid, yes),
+        (r"a{2,1}", "a", invalid, invalid),
+        (r"\Qa.\w\E\<\_\>", r"a.\w<_>", yes, yes),
+        (r"\101", "A", invalid, yes),
+        (r"\0101\x41\x{41}", "AAA", yes, no),
+        (r"(?x) a b # comment", "ab", yes, invalid),
+        (r"(?!b)(.)\1(?<=a)\Z", "aa", yes, invalid),
+        (r"\h\R", " \r\n", yes, invalid),
+        (r".", "\r", no, yes),
+        (r"a)(b", "ab", invalid, invalid),
+        (r"((?i)?u)", "", invalid, invalid),
+    ] {
+        let matches = [java, re2].map(|compile| compile(pattern).ok().map(|it| it.matches(text).unwrap()));
+        assert_eq!(matches, [in_java, in_re2], "{pattern}");
+    }
+}
+
+#[test]
+fn java_folds_only_ascii_unless_asked() {
+    assert_eq!(java("(?i)kafka").unwrap().matches("\u{212a}afka"), Ok(false));
+}
+
+#[test]
+fn replacing_and_splitting_find_the_empty_matches_of_java() {
+    assert_eq!(
+        java("(.*)").unwrap().replace("é", "${1}@", usize::MAX).unwrap(),
+        "é@@"
+    );
+    assert_eq!(java("(.*)").unwrap().replace("é", "${1}@", 1).unwrap(), "é@");
+    assert_eq!(java(r"\|").unwrap().split("|a||b||").unwrap(), ["", "a", "", "b"]);
+    assert_eq!(java("|").unwrap().split("aé").unwrap(), ["a", "é"]);
+    assert_eq!(java(",").unwrap().split("").unwrap(), [""]);
+}
+
+#[test]
+fn a_costly_pattern_is_refused_with_its_limit() {
+    for pattern in [
+        r"\pL".repeat(20_000),
+        format!("[{}]", r"\pN".repeat(300)),
+        "[".repeat(60_000),
+        format!("[{}]", "a".repeat(600)),
+    ] {
+        assert!(
+            java(&pattern).unwrap_err().to_string().contains("the limit of"),
+            "{pattern:.9}"
+        );
+    }
+}
