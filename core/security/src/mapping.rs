@@ -12,7 +12,7 @@ pub fn case(flag: &str) -> Option<fn(&str) -> String> {
 }
 
 /// A pattern of Java or RE2/J in the words of the crate `regex`, which has no `\Q` and `\E`, takes the dash of `[\w-.]` for a
-/// range, and `\<` and `\>` for the ends of a word.
+/// range, and `\<` and `\>` for the ends of a word. It covers these cases alone; `gracchus-text` translates the whole syntax.
 pub fn pattern(mut rest: &str) -> String {
     let mut text = String::new();
     while let Some((before, after)) = rest.split_once('\\') {

@@ -3,6 +3,7 @@
 use regex::bytes::{Regex, RegexBuilder};
 use regex_syntax::ParserBuilder;
 use regex_syntax::hir::{Hir, HirKind};
+use text::regex::{Alphabet, Dialect, translate};
 
 /// What one pattern may take.
 pub(crate) struct Limits {
@@ -20,30 +21,54 @@ pub(crate) const OF_NAMES: Limits = Limits {
     width: 512,
 };
 
-/// Matches whole names, as Apache Kafka does; `None` for what is no pattern, or too large.
-pub(crate) fn whole(pattern: &str) -> Option<Regex> {
-    whole_within(pattern, &OF_NAMES).map(|(pattern, _)| pattern)
+/// A pattern of RE2/J for whole topic names, or why it is refused.
+pub(crate) fn of_topics(pattern: &str) -> Result<Regex, String> {
+    compile(pattern, Dialect::Re2, Alphabet::Ascii, &OF_NAMES).map(|(pattern, _)| pattern)
 }
 
-/// The same within other limits, and its width. Classes are those of ASCII, as in Java: those of Unicode take their memory
-/// before any limit is looked at.
-pub(crate) fn whole_within(pattern: &str, limits: &Limits) -> Option<(Regex, usize)> {
-    let pattern = &*security::mapping::pattern(pattern);
-    if pattern.len() > limits.text_bytes || asks_for_unicode(pattern) {
-        return None;
+/// The same for ids, which may be any text.
+pub(crate) fn of_ids(pattern: &str) -> Result<Regex, String> {
+    compile(pattern, Dialect::Re2, Alphabet::Bytes, &OF_NAMES).map(|(pattern, _)| pattern)
+}
+
+/// A pattern that matches whole names in linear time, and its width.
+pub(crate) fn compile(
+    pattern: &str,
+    dialect: Dialect,
+    alphabet: Alphabet,
+    limits: &Limits,
+) -> Result<(Regex, usize), String> {
+    if pattern.len() > limits.text_bytes {
+        return Err(format!("longer than the limit of {} bytes", limits.text_bytes));
     }
-    // By itself first: `a)(b` would be valid within the brackets.
+    let pattern = translate(pattern, dialect, alphabet).map_err(|error| error.to_string())?;
     let parsed = ParserBuilder::new()
         .unicode(false)
         .utf8(false)
         .build()
-        .parse(pattern);
-    let width = Some(width(&parsed.ok()?, false)).filter(|width| *width <= limits.width)?;
+        .parse(&pattern);
+    let parsed = parsed.map_err(|error| match error {
+        regex_syntax::Error::Parse(error) => error.kind().to_string(),
+        _ => "unsupported syntax".to_owned(),
+    })?;
+    let width = width(&parsed, false);
+    if width > limits.width {
+        return Err(format!(
+            "a character may be tried at {width} places, and the limit is {}",
+            limits.width
+        ));
+    }
     let compiled = RegexBuilder::new(&format!("^(?:{pattern})$"))
         .unicode(false)
         .size_limit(limits.compiled_bytes)
-        .build();
-    Some((compiled.ok()?, width))
+        .build()
+        .map_err(|_| {
+            format!(
+                "larger than the limit of {} bytes once compiled",
+                limits.compiled_bytes
+            )
+        })?;
+    Ok((compiled, width))
 }
 
 /// How many places of a pattern each letter of a name may be tried at. A place behind parts of a fixed length is tried once
@@ -79,24 +104,72 @@ fn width(part: &Hir, floats: bool) -> usize {
     }
 }
 
-/// Whether it has the flag `u`, or `x`, whose comments could hide that. Apache Kafka's RE2/J knows neither.
-fn asks_for_unicode(pattern: &str) -> bool {
-    let has_flag = |group: &str| {
-        group
-            .chars()
-            .take_while(char::is_ascii_alphabetic)
-            .any(|flag| matches!(flag, 'u' | 'x'))
-    };
-    pattern
-        .split('?')
-        .skip(1)
-        .zip(pattern.split('?'))
-        .any(|(group, before)| before.ends_with('(') && has_flag(group))
-}
-
 #[cfg(test)]
 mod tests {
-    use super::whole;
+    use super::*;
+
+    fn whole(pattern: &str) -> Option<Regex> {
+        of_ids(pattern).ok()
+    }
+
+    /// The results are those of Apache Kafka 4.4.0.
+    #[test]
+    fn a_subscription_gets_the_topics_that_kafka_assigns() {
+        let topics = ["t", "t-1", "t-2", "t-abc", "t.eu.x", "t_x"];
+        let cases: [(&[&str], Option<&str>); 11] = [
+            (&["^t"], Some("t")),
+            (
+                &[
+                    r"t\-1",
+                    "(?<n>t)-1",
+                    "(?P<n>t)-1",
+                    "t-{1}1",
+                    "t-{x}|t-1",
+                    r"\At-1\z",
+                    "t-1|",
+                    r"t\/?-1",
+                    "t[--.]1",
+                    "t-${env}|t-1",
+                ],
+                Some("t-1"),
+            ),
+            (
+                &["(?i)t-ABC", r"t-\pL+", r"t-\p{Ll}+", r"t-\p{L}+", r"t-\p{Latin}+"],
+                Some("t-abc"),
+            ),
+            (&[r"\Qt.eu\E.*"], Some("t.eu.x")),
+            (&[r"t\_x", "t[_[]x"], Some("t_x")),
+            (&[r"t[\w-.]+", r"t[\w.-]+"], Some("t-1 t-2 t-abc t.eu.x t_x")),
+            (&["t[-_][[:alnum:]]+"], Some("t-1 t-2 t-abc t_x")),
+            (&[r"t-[\p{L}\p{N}]+"], Some("t-1 t-2 t-abc")),
+            (&[r"t-\PL"], Some("t-1 t-2")),
+            (&[r"t-\d{,2}", "t-[a-z&&[^x]]+", "t-{{env}}"], Some("")),
+            (&[r"t-\p{Alpha}+", "t(?!-1).*", "*t", r"t-1\Z"], None),
+        ];
+        let matching = |pattern: Regex| {
+            let found = topics
+                .into_iter()
+                .filter(|topic| pattern.is_match(topic.as_bytes()));
+            found.collect::<Vec<_>>().join(" ")
+        };
+        for (patterns, expected) in cases {
+            for pattern in patterns {
+                assert_eq!(
+                    of_topics(pattern).ok().map(matching).as_deref(),
+                    expected,
+                    "{pattern}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn unicode_classes_match_ids_and_cost_nothing_for_topics() {
+        let letters = of_ids(r"\pL+-[äö]é?").unwrap();
+        assert!(letters.is_match("Größe-ä".as_bytes()) && !letters.is_match("€-ä".as_bytes()));
+        assert!(of_topics(r"\pL{1,249}").is_ok());
+        assert!(of_ids(r"\pL{1,249}").unwrap_err().contains("the limit"));
+    }
 
     #[test]
     fn a_pattern_that_tries_each_letter_at_many_places_is_none_and_hundreds_of_names_are_one() {

@@ -76,7 +76,7 @@ impl Catalog for NodeCatalog {
     }
 
     fn matching_in_parts(&self, pattern: &str) -> Matches {
-        let Some(pattern) = pattern::whole(pattern) else {
+        let Ok(pattern) = pattern::of_topics(pattern) else {
             return Box::new(std::iter::empty());
         };
         let image = self.metadata.image();

@@ -29,12 +29,13 @@ impl ListenerTls {
             // Not librdkafka's names, which are no keys of a node.
             _ => broker_key(key).and_then(|_| secured.of(name, key)),
         });
-        let rules = Rules::parse(secured.of(name, RULES).as_deref().unwrap_or("DEFAULT")).ok_or_else(|| SettingError {
-            key: RULES.to_owned(),
-            problem: "each must be DEFAULT or RULE:pattern/replacement/ with L or U behind it at most, and a pattern \
-                      may not look around or refer back"
-                .to_owned(),
-        });
+        let rules =
+            Rules::parse(secured.of(name, RULES).as_deref().unwrap_or("DEFAULT")).map_err(|problem| {
+                SettingError {
+                    key: RULES.to_owned(),
+                    problem,
+                }
+            });
         match (acceptor, rules) {
             (Ok(acceptor), Ok(rules)) => Ok(ListenerTls { acceptor, rules }),
             (acceptor, rules) => {

@@ -6,9 +6,10 @@ use metadata::image::{ConfigKind, Configs, Settings};
 use model::config::{Value, client_metrics_key};
 use model::java_string_hash;
 use regex::bytes::Regex;
+use text::regex::{Alphabet, Dialect};
 
 use super::Sender;
-use crate::pattern::{Limits, whole_within};
+use crate::pattern::{Limits, compile};
 
 /// Subscriptions that have an effect, the first by name: each request is compared with all of them.
 const SUBSCRIPTIONS_MAX: usize = 1024;
@@ -169,15 +170,19 @@ fn patterns(text: &str) -> Result<Vec<Selector>, String> {
     for (name, pattern) in text.split(',').filter_map(|item| item.split_once('=')) {
         texts.insert(name.trim(), pattern.trim());
     }
-    let compiled = |(name, pattern): (&str, &str)| match whole_within(pattern, &PATTERN_LIMITS) {
-        Some((pattern, width)) => Ok(Selector {
+    let compiled = |(name, pattern): (&str, &str)| match compile(
+        pattern,
+        Dialect::Java,
+        Alphabet::Bytes,
+        &PATTERN_LIMITS,
+    ) {
+        Ok((pattern, width)) => Ok(Selector {
             label: name.to_owned(),
             pattern,
             cost: PATTERN_COST + width,
         }),
-        None => Err(format!(
-            "Illegal client matching pattern: {name}={pattern:.200}; it must be a regular expression of moderate size, \
-             without look-around or back references"
+        Err(cause) => Err(format!(
+            "Illegal client matching pattern: {name}={pattern:.200}: {cause}"
         )),
     };
     texts.into_iter().map(compiled).collect()

@@ -1,7 +1,7 @@
 //! `sasl.kerberos.principal.to.local.rules`: the name of a user, out of a principal of Kerberos.
 
-use regex::Regex;
 use security::mapping::{self, Replacement};
+use text::regex::{self, Pattern};
 
 use super::messages::Principal;
 
@@ -16,9 +16,9 @@ struct Written {
     parts: usize,
     /// Texts, each with the number that follows it: 0 for the realm, else a part.
     format: Vec<(String, Option<usize>)>,
-    filter: Option<Regex>,
-    /// From, to, and how often; 0 is without a limit.
-    substitution: Option<(Regex, String, usize)>,
+    filter: Option<Pattern>,
+    /// From, to, and how often at most.
+    substitution: Option<(Pattern, String, usize)>,
     case: fn(&str) -> String,
 }
 
@@ -33,7 +33,7 @@ impl Rules {
             match text.as_str() {
             "DEFAULT" => Ok(Rule::Default),
             _ => Written::read(text).map(Rule::Written).ok_or_else(|| {
-                format!("`{text}` is neither DEFAULT nor RULE:[n:format](regex)s/regex/to/[g][/L|/U], with regexes that do not look around")
+                format!("`{text}` is neither DEFAULT nor RULE:[n:format](regex)s/regex/to/[g][/L|/U] with valid regexes")
             }),
         }
         };
@@ -55,10 +55,10 @@ impl Rules {
             return None;
         }
         let name = self.rules.iter().find_map(|rule| match rule {
-            Rule::Default => (principal.realm == self.default_realm).then(|| words[1].clone()),
-            Rule::Written(written) => written.apply(&words),
+            Rule::Default => (principal.realm == self.default_realm).then(|| Ok(words[1].clone())),
+            Rule::Written(written) => written.apply(&words).transpose(),
         });
-        name.filter(is_simple)
+        name?.ok().filter(is_simple)
     }
 }
 
@@ -70,16 +70,15 @@ impl Written {
         let (mut filter, mut substitution) = (None, None);
         if let Some(after) = rest.strip_prefix('(') {
             let (pattern, after) = after.split_once(')')?;
-            let pattern = mapping::pattern(pattern);
-            (filter, rest) = (Some(Regex::new(&format!("^(?:{pattern})$")).ok()?), after);
+            (filter, rest) = (Some(regex::java(pattern).ok()?), after);
         }
         if let Some(after) = rest.strip_prefix("s/") {
             let (from, after) = after.split_once('/')?;
             let (to, after) = after.split_once('/')?;
-            let from = Regex::new(&mapping::pattern(from)).ok()?;
-            let to = Replacement::of_java(to, &from.capture_names().collect::<Vec<_>>());
+            let from = regex::java(from).ok()?;
+            let to = Replacement::of_java(to, &from.group_names());
             let to = to.is_sound.then_some(to.text)?;
-            substitution = Some((from, to, usize::from(!after.starts_with('g'))));
+            substitution = Some((from, to, if after.starts_with('g') { usize::MAX } else { 1 }));
             rest = after.strip_prefix('g').unwrap_or(after);
         }
         Some(Written {
@@ -91,9 +90,9 @@ impl Written {
         })
     }
 
-    fn apply(&self, words: &[&String]) -> Option<String> {
+    fn apply(&self, words: &[&String]) -> Result<Option<String>, regex::Error> {
         if words.len() - 1 != self.parts {
-            return None;
+            return Ok(None);
         }
         let word = |number: &Option<usize>| number.map_or("", |it| words[it].as_str());
         let base: String = self
@@ -101,13 +100,15 @@ impl Written {
             .iter()
             .flat_map(|(text, number)| [text.as_str(), word(number)])
             .collect();
-        if !self.filter.as_ref().is_none_or(|it| it.is_match(&base)) {
-            return None;
+        if let Some(filter) = &self.filter
+            && !filter.matches(&base)?
+        {
+            return Ok(None);
         }
-        Some(match &self.substitution {
-            Some((from, to, limit)) => (self.case)(&from.replacen(&base, *limit, to)),
+        Ok(Some(match &self.substitution {
+            Some((from, to, limit)) => (self.case)(&from.replace(&base, to, *limit)?),
             None => (self.case)(&base),
-        })
+        }))
     }
 }
 
@@ -137,6 +138,7 @@ mod tests {
             "RULE:[2:$1](banana)s/a/o/g/U",
             "RULE:[1:$1@$0](.*@RAW)",
             r"RULE:[1:$1@$0]([\w-.]+@A.B)s/\Q@A.B\E//",
+            r"RULE:[1:$1@$0](\p{Lower}+@AD)s/(?<=.)@.*//",
             "DEFAULT",
         ];
         let rules = Rules::read(&rules.map(str::to_owned), "HOME").unwrap();
@@ -147,6 +149,8 @@ mod tests {
             ("banana/h@ANY", Some("BONONO")),
             ("kafka/h@HOME", Some("kafka")),
             ("bob@RAW", None),
+            ("bob@AD", Some("bob")),
+            ("böb@AD", None),
             ("svc-a@A.B", Some("svc-a")),
             ("admin@x@OTHER", None),
             ("a/b/c@HOME", None),

@@ -81,9 +81,10 @@ fn check(node: &Node, context: &RequestContext, request: &Request) -> Result<(),
         return Err(Refusal::new(ErrorCode::UnsupportedAssignor, why));
     }
     let text = request.subscribed_topic_regex.as_deref().unwrap_or_default();
-    if !text.is_empty() && pattern::whole(text).is_none() {
-        let why =
-            format!("SubscribedTopicRegex `{text:.1000}` is not a valid regular expression, or too large.");
+    if !text.is_empty()
+        && let Err(cause) = pattern::of_topics(text)
+    {
+        let why = format!("SubscribedTopicRegex `{text:.1000}` is not a valid regular expression: {cause}.");
         return Err(Refusal::new(ErrorCode::InvalidRegularExpression, why));
     }
     Ok(())

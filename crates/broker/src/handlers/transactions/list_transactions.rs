@@ -20,7 +20,7 @@ use wire::messages::list_transactions::{
 use crate::dispatch::{
     Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, now_ms, steady_ms,
 };
-use crate::pattern::whole;
+use crate::pattern::of_ids;
 
 /// For how long one client's pattern may keep a request handler.
 pub(crate) const MATCHING_MAX: Duration = Duration::from_secs(2);
@@ -35,9 +35,12 @@ impl Handler for ListTransactions {
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let pattern = request.transactional_id_pattern.as_deref();
-        let pattern = match pattern.filter(|pattern| !pattern.is_empty()).map(whole) {
-            Some(None) => return Reply::refused(ErrorCode::InvalidRegularExpression),
-            pattern => pattern.flatten(),
+        let Ok(pattern) = pattern
+            .filter(|pattern| !pattern.is_empty())
+            .map(of_ids)
+            .transpose()
+        else {
+            return Reply::refused(ErrorCode::InvalidRegularExpression);
         };
         let filter = Filter::of(&request);
         let rights = node.rights(context);
