@@ -4,6 +4,8 @@
 //! whoever chooses the keys of records cannot bring it about, for he does not know the key of the hash, which is drawn anew for
 //! each cleaning.
 
+use siphasher::sip128::SipHasher24;
+
 /// The key of the hash, and all that is needed for it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KeyHasher {
@@ -17,60 +19,7 @@ impl KeyHasher {
 
     pub(super) fn hash(&self, key: &[u8]) -> [u64; 2] {
         let [k0, k1] = self.secret;
-        let mut state = State([
-            k0 ^ 0x736f_6d65_7073_6575,
-            k1 ^ 0x646f_7261_6e64_6f6d ^ 0xee,
-            k0 ^ 0x6c79_6765_6e65_7261,
-            k1 ^ 0x7465_6462_7974_6573,
-        ]);
-        let (words, rest) = key.as_chunks::<8>();
-        for word in words {
-            state.take(u64::from_le_bytes(*word));
-        }
-        let mut last = [0; 8];
-        for (place, byte) in last.iter_mut().zip(rest) {
-            *place = *byte;
-        }
-        let length = (key.len() as u64) << 56;
-        state.take(u64::from_le_bytes(last) | length);
-        [state.finish(2, 0xee), state.finish(1, 0xdd)]
-    }
-}
-
-struct State([u64; 4]);
-
-impl State {
-    fn take(&mut self, word: u64) {
-        self.0[3] ^= word;
-        self.round();
-        self.round();
-        self.0[0] ^= word;
-    }
-
-    fn finish(&mut self, at: usize, mark: u64) -> u64 {
-        if let Some(part) = self.0.get_mut(at) {
-            *part ^= mark;
-        }
-        for _ in 0..4 {
-            self.round();
-        }
-        let [a, b, c, d] = self.0;
-        a ^ b ^ c ^ d
-    }
-
-    #[inline]
-    fn round(&mut self) {
-        let [mut a, mut b, mut c, mut d] = self.0;
-        a = a.wrapping_add(b);
-        c = c.wrapping_add(d);
-        b = b.rotate_left(13) ^ a;
-        d = d.rotate_left(16) ^ c;
-        a = a.rotate_left(32).wrapping_add(d);
-        c = c.wrapping_add(b);
-        d = d.rotate_left(21) ^ a;
-        b = b.rotate_left(17) ^ c;
-        c = c.rotate_left(32);
-        self.0 = [a, b, c, d];
+        SipHasher24::new_with_keys(k0, k1).hash(key).as_u64().into()
     }
 }
 
