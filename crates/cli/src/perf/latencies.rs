@@ -2,16 +2,12 @@
 
 use std::time::Duration;
 
-/// Buckets for each doubling of the value.
-const PER_DOUBLING: u64 = 64;
-/// Enough for every count of microseconds that fits 64 bits.
-const BUCKETS: usize = 64 * PER_DOUBLING as usize;
+use hdrhistogram::Histogram;
 
 /// Durations by count.
 #[derive(Clone, Debug)]
 pub(crate) struct Latencies {
-    buckets: Vec<u64>,
-    count: u64,
+    microseconds: Histogram<u64>,
     total: Duration,
     max: Duration,
 }
@@ -19,8 +15,7 @@ pub(crate) struct Latencies {
 impl Default for Latencies {
     fn default() -> Latencies {
         Latencies {
-            buckets: vec![0; BUCKETS],
-            count: 0,
+            microseconds: Histogram::new_with_max(u64::MAX, 2).expect("two significant digits are valid"),
             total: Duration::ZERO,
             max: Duration::ZERO,
         }
@@ -30,16 +25,13 @@ impl Default for Latencies {
 impl Latencies {
     pub(crate) fn record(&mut self, latency: Duration) {
         let microseconds = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
-        if let Some(bucket) = self.buckets.get_mut(bucket_of(microseconds)) {
-            *bucket += 1;
-        }
-        self.count += 1;
+        self.microseconds.saturating_record(microseconds);
         self.total += latency;
         self.max = self.max.max(latency);
     }
 
     pub(crate) fn count(&self) -> u64 {
-        self.count
+        self.microseconds.len()
     }
 
     pub(crate) fn max(&self) -> Duration {
@@ -48,39 +40,14 @@ impl Latencies {
 
     /// The average; zero of none.
     pub(crate) fn mean(&self) -> Duration {
-        let count = self.count.max(1) as f64;
+        let count = self.count().max(1) as f64;
         self.total.div_f64(count)
     }
 
     /// What `part` of them do not exceed; zero of none.
     pub(crate) fn quantile(&self, part: f64) -> Duration {
-        let wanted = (self.count as f64 * part) as u64;
-        let mut below = 0;
-        for (bucket, count) in self.buckets.iter().enumerate() {
-            below += count;
-            if below > wanted {
-                return Duration::from_micros(middle_of(bucket)).min(self.max);
-            }
-        }
-        self.max
+        Duration::from_micros(self.microseconds.value_at_quantile(part)).min(self.max)
     }
-}
-
-fn bucket_of(value: u64) -> usize {
-    let shift = shift_of(value);
-    (u64::from(shift) * PER_DOUBLING + (value >> shift)) as usize
-}
-
-/// How many low bits of a value do not count.
-fn shift_of(value: u64) -> u32 {
-    let highest_bit = 63 - (value | 1).leading_zeros();
-    highest_bit.saturating_sub(PER_DOUBLING.ilog2())
-}
-
-fn middle_of(bucket: usize) -> u64 {
-    let bucket = bucket as u64;
-    let shift = (bucket / PER_DOUBLING).saturating_sub(1);
-    ((bucket - shift * PER_DOUBLING) << shift) + (1 << shift) / 2
 }
 
 #[cfg(test)]
@@ -110,6 +77,6 @@ mod tests {
         latencies.record(Duration::MAX / 2);
         latencies.record(Duration::ZERO);
         assert_eq!(latencies.quantile(0.0), Duration::ZERO);
-        assert!(bucket_of(u64::MAX) < BUCKETS);
+        assert_eq!(latencies.quantile(1.0), Duration::from_micros(u64::MAX));
     }
 }
