@@ -67,38 +67,8 @@ pub(crate) fn from_text(text: &str) -> Option<u128> {
     u128::from_str_radix(&text.replace('-', ""), 16).ok()
 }
 
-/// RFC 1321.
-fn md5(mut bytes: Vec<u8>) -> u128 {
-    const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
-    let sines: [u32; 64] =
-        std::array::from_fn(|step| ((step as f64 + 1.0).sin().abs() * 4_294_967_296.0) as u32);
-    let bits = bytes.len() as u64 * 8;
-    bytes.push(0x80);
-    bytes.resize((bytes.len() + 8).next_multiple_of(64) - 8, 0);
-    bytes.extend(bits.to_le_bytes());
-    let mut sums = [0x6745_2301_u32, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
-    for block in bytes.chunks(64) {
-        let [mut a, mut b, mut c, mut d] = sums;
-        for (step, sine) in sines.iter().enumerate() {
-            let (mixed, word) = match step / 16 {
-                0 => ((b & c) | (!b & d), step),
-                1 => ((d & b) | (!d & c), 5 * step + 1),
-                2 => (b ^ c ^ d, 3 * step + 5),
-                _ => (c ^ (b | !d), 7 * step),
-            };
-            let word = u32::from_le_bytes(std::array::from_fn(|at| block[word % 16 * 4 + at]));
-            let sum = a.wrapping_add(mixed).wrapping_add(*sine).wrapping_add(word);
-            (a, d, c, b) = (
-                d,
-                c,
-                b,
-                b.wrapping_add(sum.rotate_left(SHIFTS[step / 16][step % 4])),
-            );
-        }
-        sums = std::array::from_fn(|at| sums[at].wrapping_add([a, b, c, d][at]));
-    }
-    sums.iter()
-        .fold(0, |all, sum| (all << 32) | u128::from(sum.swap_bytes()))
+fn md5(bytes: Vec<u8>) -> u128 {
+    u128::from_be_bytes(md5::compute(bytes).0)
 }
 
 #[cfg(test)]

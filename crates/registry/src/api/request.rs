@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -172,13 +173,10 @@ pub(crate) fn version(text: &str) -> Result<i32, Fault> {
 }
 
 fn decode(text: &str) -> Result<String, Fault> {
-    let wrong = || Fault::new(400, "the address is not UTF-8 in percent encoding");
-    let mut pieces = text.split('%');
-    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
-    for piece in pieces {
-        let (digits, rest) = piece.split_at_checked(2).ok_or_else(wrong)?;
-        bytes.push(u8::from_str_radix(digits, 16).map_err(|_| wrong())?);
-        bytes.extend(rest.bytes());
+    // The library keeps a stray `%`, which would name another subject than was meant.
+    let is_escape = |rest: &str| rest.bytes().take_while(u8::is_ascii_hexdigit).nth(1).is_some();
+    match percent_decode_str(text).decode_utf8() {
+        Ok(decoded) if text.split('%').skip(1).all(is_escape) => Ok(decoded.into_owned()),
+        _ => Err(Fault::new(400, "the address is not UTF-8 in percent encoding")),
     }
-    String::from_utf8(bytes).map_err(|_| wrong())
 }

@@ -3,6 +3,8 @@
 use std::collections::HashMap;
 use std::ptr;
 
+use percent_encoding::percent_decode_str;
+
 use crate::formats::document::{Json, Order, shortened};
 
 const MAX_URL: usize = 2048;
@@ -141,7 +143,7 @@ impl<'a> Places<'a> {
     /// Where a `$ref` leads that stands in the scope `from`.
     pub(super) fn find(&self, reference: &str, from: usize) -> Result<Place<'a>, String> {
         let (address, fragment) = reference.split_once('#').unwrap_or((reference, ""));
-        let fragment = unescaped(fragment);
+        let fragment = percent_decode_str(fragment).decode_utf8_lossy();
         let found = if address.is_empty() {
             // Generators give ids to parts and still point from the top of the document.
             self.within(from, &fragment)
@@ -224,15 +226,4 @@ fn joined(base: &str, address: &str) -> String {
         "/"
     };
     format!("{origin}{slash}{path}")
-}
-
-fn unescaped(fragment: &str) -> String {
-    let mut parts = fragment.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        let byte = part.get(..2).and_then(|hex| u8::from_str_radix(hex, 16).ok());
-        bytes.push(byte.unwrap_or(b'%'));
-        bytes.extend(&part.as_bytes()[if byte.is_some() { 2 } else { 0 }..]);
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
