@@ -245,7 +245,7 @@ fn admit(
         let message = format!(
             "Schema being registered is incompatible with an earlier schema for subject \"{subject}\", details: [{details}]"
         );
-        return Err(Fault::new(409, message));
+        return Err(Fault::new(40901, message));
     }
     let version = next_version(state, offer)?;
     if offer.version > 0 && offer.version != version {

@@ -8,8 +8,14 @@ use crate::state::{Entry, State};
 
 /// A version, with all that newer clients know; see [`for_old_clients`].
 pub(crate) fn version(entry: &Entry) -> Value {
-    let mut shown = schema(entry);
+    let mut shown = by_id(entry);
     shown["id"] = json!(entry.id);
+    shown
+}
+
+/// A schema that was requested by its id, with the version in which it was found.
+pub(crate) fn by_id(entry: &Entry) -> Value {
+    let mut shown = schema(entry);
     shown["version"] = json!(entry.version);
     shown["subject"] = json!(entry.subject);
     shown["ts"] = json!(entry.timestamp);
@@ -39,11 +45,13 @@ pub(crate) fn for_old_clients(shown: &mut Value) {
     match shown {
         Value::Array(all) => all.iter_mut().for_each(for_old_clients),
         Value::Object(fields) if fields.contains_key("schema") => {
-            let is_registration = fields.contains_key("id") && !fields.contains_key("subject");
+            let has_id = fields.contains_key("id");
+            let is_registration = has_id && !fields.contains_key("subject");
             let is_bare =
                 is_registration && !fields.contains_key("metadata") && !fields.contains_key("ruleSet");
             fields.retain(|name, it| match &**name {
                 "guid" | "ts" | "deleted" => false,
+                "subject" | "version" if !has_id => false,
                 "schemaType" if it == "AVRO" => false,
                 name => name == "id" || !is_bare,
             });

@@ -195,7 +195,7 @@ public final class Confluent {
         same(client.getVersion(subject, order("")), 1);
         same(client.testCompatibility(subject, broken), false);
         same(client.testCompatibilityVerbose(subject, broken).isEmpty(), false);
-        refused(409, () -> client.register(subject, broken));
+        refused(40901, () -> client.register(subject, broken));
         refused(40408, () -> client.getCompatibility(subject));
         same(client.updateCompatibility(subject, "FORWARD"), "FORWARD");
         same(client.getCompatibility(subject), "FORWARD");

@@ -144,7 +144,7 @@ def metadata_and_groups(subject):
     client().set_config(subject, ServerConfig(compatibility_group="major"))
     same(client().get_config(subject).compatibility_group, "major")
     first, needed = client().register_schema(subject, order(metadata=major("1"))), {"name": "needed", "type": "int"}
-    refused(409, client().register_schema, subject, order(needed))
+    refused(40901, client().register_schema, subject, order(needed))
     client().register_schema(subject, order(needed, metadata=major("2")))
     same(client().get_latest_with_metadata(subject, {"major": "1"}).schema_id, first)
     same(client().get_schema(first).metadata.properties.properties, {"major": "1"})
@@ -161,7 +161,7 @@ def calls(subject):
     same(client().get_subjects(subject_prefix=subject), [subject])
     same(client().test_compatibility(subject, broken), False)
     same(client().test_compatibility_all_versions(subject, order()), True)
-    refused(409, client().register_schema, subject, broken)
+    refused(40901, client().register_schema, subject, broken)
     refused(40403, client().lookup_schema, subject, broken)
     refused(42201, client().register_schema, subject, Schema("{", "AVRO"))
     same(client().set_compatibility(subject, "forward"), {"compatibility": "FORWARD"})

@@ -67,14 +67,17 @@ async fn respond(registry: &Registry, user: &User, head: &Parts, body: Body) -> 
             return Err(Fault::new(415, "HTTP 415 Unsupported Media Type"));
         }
         let bytes = to_bytes(body, BODY_MAX).await.map_err(|_| Fault::too_large())?;
-        let weight = schemas::dynamic::json_weight(&bytes);
+        // `curl --data-binary @FILE` sends a file's byte order mark and encoding along.
+        let json =
+            text::decode(&bytes).map_err(|error| Fault::new(400, format!("the body is no JSON: {error}")))?;
+        let weight = schemas::dynamic::json_weight(json.as_bytes());
         if weight > WEIGHT_MAX {
             return Err(Fault::too_large());
         }
         // The schema in it is copied once.
         _room = Some(user.hold(2 * weight)?);
-        if !bytes.is_empty() {
-            let read = serde_json::from_slice(&bytes);
+        if !json.is_empty() {
+            let read = serde_json::from_str(&json);
             given = read.map_err(|error| Fault::new(400, format!("the body is no JSON: {error}")))?;
         }
     }

@@ -27,7 +27,7 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    pub(crate) fn new(method: &str, path_and_query: &str, body: Value) -> Result<Request, Fault> {
+    pub(crate) fn new(method: &str, path_and_query: &str, mut body: Value) -> Result<Request, Fault> {
         let (path, query) = path_and_query.split_once('?').unwrap_or((path_and_query, ""));
         let path = path.trim_matches('/').split('/').map(decode);
         let mut path: Vec<String> = path.collect::<Result<_, _>>()?;
@@ -43,6 +43,10 @@ impl Request {
         for pair in query.replace('+', " ").split('&').take(200) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             pairs.push((decode(name)?, decode(value)?));
+        }
+        unquote_numbers(&mut body);
+        if let Some(Value::Array(references)) = body.get_mut("references") {
+            references.iter_mut().for_each(unquote_numbers);
         }
         Ok(Request {
             method: method.to_owned(),
@@ -141,6 +145,17 @@ impl Request {
             id: integer("id")?.filter(|it| *it >= 0),
             version: integer("version")?.unwrap_or(0).max(LATEST),
         })
+    }
+}
+
+/// Confluent's registry reads `"1"` as 1, and templates of deployment tools rely on it.
+fn unquote_numbers(object: &mut Value) {
+    for name in ["id", "version"] {
+        if let Some(value) = object.get_mut(name)
+            && let Some(Ok(number)) = value.as_str().map(|it| it.trim().parse::<i32>())
+        {
+            *value = number.into();
+        }
     }
 }
 

@@ -50,7 +50,7 @@ impl Call<'_> {
         let hint = self.named(request.text("subject").unwrap_or_default()).await?;
         let entry = self.asker.by_id(id, &hint).await?;
         if let [] | ["schema"] = rest {
-            let mut shown = self.formatted(entry, shown::schema(entry)).await?;
+            let mut shown = self.formatted(entry, shown::by_id(entry)).await?;
             if request.flag("fetchMaxId") {
                 shown["maxId"] = state.highest_id(entry.context()).into();
             }

@@ -62,9 +62,14 @@ impl Call<'_> {
         }
     }
 
+    /// `referencedby` always finds a soft-deleted version; its `deleted` is about the referrers.
+    fn includes_deleted(&self) -> bool {
+        self.request.flag("deleted") || self.request.path.get(4).is_some_and(|it| it == "referencedby")
+    }
+
     /// The versions of a subject that the request means, the newest first.
     fn meant(&self, subject: &str) -> Vec<&Arc<Entry>> {
-        let deleted = self.request.flag("deleted");
+        let deleted = self.includes_deleted();
         self.asker
             .state
             .versions(subject)
@@ -114,7 +119,7 @@ impl Call<'_> {
             let entry = self.asker.state.version(&name, version);
             let entries = entry
                 .into_iter()
-                .filter(|it| !it.deleted || self.request.flag("deleted"))
+                .filter(|it| !it.deleted || self.includes_deleted())
                 .collect();
             let seen = match version {
                 LATEST => self.asker.listed(entries).await?,

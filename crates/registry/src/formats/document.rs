@@ -326,6 +326,12 @@ struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     fn whole(&mut self, text: &'a str) -> Result<Json, String> {
+        // The second is a mark that was read as Windows-1252.
+        if text.starts_with('\u{feff}') || text.starts_with("ï»¿") {
+            return Err(
+                "the schema starts with a byte order mark (BOM); save it as UTF-8 without one".to_owned(),
+            );
+        }
         (self.text, self.at) = (text, 0);
         let value = self.value(0)?;
         if self.rest().is_empty() {

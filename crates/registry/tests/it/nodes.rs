@@ -28,11 +28,11 @@ async fn race(nodes: &[Node], round: usize, ids: &mut BTreeSet<i64>) {
     });
     let told = join_all(racers).await.concat();
     assert_eq!(
-        told.iter().filter(|it| *it == "E409").count(),
+        told.iter().filter(|it| *it == "E40901").count(),
         nodes.len() - 1,
         "{told:?}"
     );
-    for id in told.iter().filter(|it| *it != "E409") {
+    for id in told.iter().filter(|it| *it != "E40901") {
         assert!(id.as_i64().is_some_and(|id| ids.insert(id)), "{id} after {ids:?}");
     }
 }
@@ -84,7 +84,7 @@ async fn a_fenced_leader_refuses_and_agrees_by_what_its_successor_wrote() {
     former.register("s", record("x")).await;
     successor.ask("DELETE /subjects/s").await;
     assert_eq!(successor.register("s", record("y")).await, 2);
-    assert_eq!(former.register("s", record("x")).await, "E409");
+    assert_eq!(former.register("s", record("x")).await, "E40901");
     successor.ask("DELETE /subjects/s").await;
     assert_eq!(former.register("s", record("z")).await, 3);
     assert!(successor.registry.subject_has("s", 3).await.unwrap());

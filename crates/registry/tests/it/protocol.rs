@@ -13,7 +13,7 @@ async fn versions_are_registered_found_and_deleted_in_two_steps() {
     for (subject, fields, id) in [("a", "x", 1), ("a", "x y?", 2), ("a", "x", 1), ("b%2Fc", "x", 1)] {
         assert_eq!(it.register(subject, record(fields)).await, id);
     }
-    assert_eq!(it.register("a", record("x z")).await, "E409");
+    assert_eq!(it.register("a", record("x z")).await, "E40901");
     assert_eq!(it.register("a", json!({"schema": "{"})).await, "E42201");
     assert_eq!(it.register("a%00", record("x")).await, "E42208");
     assert_eq!(it.send("POST /subjects/a", record("x y?")).await["version"], 2);

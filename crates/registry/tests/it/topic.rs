@@ -175,7 +175,7 @@ async fn protobuf_that_only_another_registry_would_take_is_served_and_evolved() 
 
     assert_eq!(
         it.register("p", proto("message M { string b = 2; }")).await,
-        "E409"
+        "E40901"
     );
     assert_eq!(it.register("p", proto("message M { int32 b = 2; }")).await, 2);
     let mut importer = proto("import 'm.proto'; message N { M m = 1; }");
