@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ptr;
 
+use super::keywords::{PATTERN_BYTES_MAX, check_annotations, check_draft, check_patterns};
 use super::places::{Draft, Place, Places};
 use super::{Array, Combination, Kind, Limits, MAX_HOPS, Node, Number, Object, Rest, followed};
 use crate::formats::Scrutiny;
@@ -73,6 +74,7 @@ pub(super) fn nodes<'a>(
         waiting: Vec::new(),
         json: root,
         scope: 0,
+        pattern_bytes_left: PATTERN_BYTES_MAX,
     };
     loader.number_of((root, 0));
     while let Some((number, place)) = loader.waiting.pop() {
@@ -105,6 +107,7 @@ struct Loader<'a, 'b> {
     /// The schema that is being loaded.
     json: &'a Json,
     scope: usize,
+    pattern_bytes_left: usize,
 }
 
 impl<'a> Loader<'a, '_> {
@@ -192,12 +195,31 @@ impl<'a> Loader<'a, '_> {
         if kinds.is_empty() || self.draft() == Draft::Modern {
             self.applied(&mut kinds)?;
             self.typed(&mut kinds)?;
+            self.check_new()?;
         }
         Ok(if kinds.len() > 1 {
             self.combined(Combination::All, kinds)
         } else {
             kinds.pop().unwrap_or_default()
         })
+    }
+
+    /// Checks what is not compared. References were checked when they were registered, perhaps less strictly.
+    fn check_new(&mut self) -> Result<(), String> {
+        let (Scrutiny::New, Some(document)) = (self.scrutiny, self.places.own_document(self.scope)) else {
+            return Ok(());
+        };
+        check_annotations(self.json, self.draft())?;
+        check_draft(self.json, self.draft(), document)?;
+        check_patterns(self.json, &mut self.pattern_bytes_left)?;
+        // Also the keywords of other types than its own, such as `"required": true` on a string.
+        for (name, _) in TELLING {
+            self.of_type(name)?;
+        }
+        if self.draft() == Draft::Modern {
+            self.parts("$defs")?;
+        }
+        Ok(())
     }
 
     fn reference(&mut self, reference: &str) -> Result<Kind, String> {

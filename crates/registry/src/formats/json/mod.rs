@@ -6,6 +6,7 @@
 
 mod compare;
 mod containers;
+mod keywords;
 mod load;
 mod places;
 #[cfg(test)]

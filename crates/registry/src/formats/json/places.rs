@@ -132,6 +132,11 @@ impl<'a> Places<'a> {
         Ok(())
     }
 
+    /// The schema's own document, unless the scope lies in a reference.
+    pub(super) fn own_document(&self, scope: usize) -> Option<&'a Json> {
+        (self.scopes[scope].top == 0).then(|| self.scopes[0].root)
+    }
+
     /// The place of a part of a schema of the scope `outer`.
     pub(super) fn of(&self, json: &'a Json, outer: usize) -> Place<'a> {
         (
