@@ -27,6 +27,8 @@ pub(super) struct Schema {
     /// So many of `types` are those of references.
     imported: usize,
     root: usize,
+    /// Whether a name is used before its definition, which printing then moves there.
+    has_forward_names: bool,
 }
 
 /// Attributes that mean nothing to Avro itself, in their order.
@@ -112,9 +114,18 @@ impl Schema {
     pub(super) fn new(resolved: &Resolved, scrutiny: Scrutiny) -> Result<Self, String> {
         let (imports, own) = document::read(resolved, Dialect::Avro)?;
         let schema = parse::schema(&imports, &own, scrutiny)?;
-        // Only with its references written out can a schema be deeper than its text.
-        if schema.imported > 0 && print::text(&schema, 0, Order::Written).is_none() {
-            return Err("the types of the references are nested too deeply".to_owned());
+        // Only with its references written out, or its definitions moved, can a schema be deeper than its text.
+        if (schema.imported > 0 || schema.has_forward_names)
+            && print::text(&schema, 0, Order::Written).is_none()
+        {
+            return Err("the types are nested too deeply once each is defined at its first use".to_owned());
+        }
+        if schema.has_forward_names {
+            let stored = Resolved {
+                text: schema.canonical(),
+                ..Resolved::default()
+            };
+            document::read(&stored, Dialect::Avro)?;
         }
         Ok(schema)
     }

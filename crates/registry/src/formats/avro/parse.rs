@@ -1,6 +1,6 @@
 //! From JSON to Avro's types, with the checks of Java's parser.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::{Field, Name, Naming, PRIMITIVES, Properties, Schema, Shape, Type};
 use crate::formats::Scrutiny;
@@ -33,20 +33,22 @@ pub(super) fn schema(imports: &[Json], own: &Json, scrutiny: Scrutiny) -> Result
         names: HashMap::new(),
         imported: 0,
         root: 0,
+        has_forward_names: false,
     };
     let mut parser = Parser {
         schema,
         sources: HashMap::new(),
+        undefined: BTreeMap::new(),
         scrutiny,
         bytes_of_names: 0,
     };
     for import in imports {
         parser
-            .any(import, "")
+            .document(import)
             .map_err(|why| format!("in a reference: {why}"))?;
         parser.schema.imported = parser.schema.types.len();
     }
-    parser.schema.root = parser.any(own, "")?;
+    parser.schema.root = parser.document(own)?;
     if scrutiny == Scrutiny::New {
         check_defaults(&parser.schema)?;
     }
@@ -57,6 +59,8 @@ struct Parser<'a> {
     schema: Schema,
     /// The definition of each named type.
     sources: HashMap<usize, &'a Json>,
+    /// The places reserved for names that were used before their definition.
+    undefined: BTreeMap<String, usize>,
     scrutiny: Scrutiny,
     bytes_of_names: usize,
 }
@@ -69,6 +73,31 @@ impl<'a> Parser<'a> {
             properties,
         });
         self.schema.types.len() - 1
+    }
+
+    fn document(&mut self, json: &'a Json) -> Result<usize, String> {
+        let root = self.any(json, "")?;
+        match self.undefined.keys().next() {
+            Some(name) => Err(format!(
+                "the type {name} is not defined: define it, or add a reference"
+            )),
+            None => Ok(root),
+        }
+    }
+
+    /// The place of a named type whose definition has not been read yet.
+    fn reserve(&mut self, name: Name) -> usize {
+        if let Some(place) = self.undefined.get(&name.0) {
+            return *place;
+        }
+        let place = self.add(Shape::Fixed(0), Vec::new());
+        self.undefined.insert(name.0.clone(), place);
+        self.schema.types[place].naming = Some(Box::new(Naming {
+            name,
+            doc: None,
+            aliases: Vec::new(),
+        }));
+        place
     }
 
     fn any(&mut self, json: &'a Json, space: &str) -> Result<usize, String> {
@@ -114,9 +143,8 @@ impl<'a> Parser<'a> {
             .names
             .get(&name)
             .or_else(|| self.schema.names.get(word));
-        found
-            .copied()
-            .ok_or_else(|| format!("the type {name} is not defined: define it first, or add a reference"))
+        self.schema.has_forward_names |= found.is_none();
+        Ok(found.copied().unwrap_or_else(|| self.reserve(Name(name))))
     }
 
     fn check_name(&self, name: &str) -> Result<(), String> {
@@ -178,7 +206,9 @@ impl<'a> Parser<'a> {
         let mut properties = properties(json, &OF_A_TYPE);
         properties.retain(|(key, _)| word != "enum" || key != "default");
         // It has its place before it has its shape, for its fields may refer to it.
-        let place = self.add(Shape::Fixed(0), properties);
+        let place = self.reserve(name.clone());
+        self.undefined.remove(&name.0);
+        self.schema.types[place].properties = properties;
         self.schema.types[place].naming = Some(Box::new(Naming {
             name: name.clone(),
             doc: doc(json),
