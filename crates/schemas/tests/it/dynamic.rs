@@ -302,7 +302,7 @@ fn public_imports_are_followed_and_cycles_are_not() {
     ])
     .unwrap();
     refused(
-        link(&[("a", "import 'c';"), ("c", "message C {}")]),
+        link(&[("a", "import 'c';"), ("c", "message D {}")]),
         "not defined",
     );
     refused(

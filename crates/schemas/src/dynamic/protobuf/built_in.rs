@@ -81,6 +81,22 @@ pub(super) fn text(path: &str) -> Option<String> {
     ))
 }
 
+/// The path of the file that defines a type, or the message around it. Those of `google/protobuf` count too.
+pub(super) fn defining(full_name: &str) -> Option<String> {
+    if full_name.starts_with("google.protobuf.") {
+        return super::names::file_of(&prost_reflect::DescriptorPool::global(), full_name);
+    }
+    if !full_name.starts_with("google.type.") && !full_name.starts_with("confluent.") {
+        return None;
+    }
+    FILES.iter().find_map(|(path, body)| {
+        let package = path.rsplit_once('/')?.0.replace('/', ".") + ".";
+        let name = full_name.strip_prefix(&package)?.split('.').next()?;
+        body.contains(&format!(" {name} {{"))
+            .then(|| format!("{path}.proto"))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use crate::dynamic::{ProtoFile, Resolved};

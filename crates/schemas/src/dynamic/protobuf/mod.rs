@@ -3,6 +3,8 @@
 mod built_in;
 mod file;
 mod lenient;
+mod linker;
+mod names;
 mod tokens;
 mod wire;
 

@@ -1,5 +1,7 @@
 //! The words of a `.proto` text, and what they must keep to before a parser that recurses and copies sees them.
 
+use std::borrow::Cow;
+
 use crate::dynamic::NAME_BYTES_MAX;
 
 pub(super) const NESTING_MAX: usize = 32;
@@ -33,7 +35,8 @@ fn quoted(bytes: &[u8]) -> Option<usize> {
     let mut is_escaped = false;
     for (index, byte) in bytes.iter().enumerate().skip(1) {
         match byte {
-            b'\n' | 0 => return None,
+            b'\n' => return None,
+            0 if is_escaped => return None,
             _ if is_escaped => is_escaped = false,
             b'\\' => is_escaped = true,
             _ if *byte == bytes[0] => return Some(index + 1),
@@ -47,7 +50,8 @@ fn quoted(bytes: &[u8]) -> Option<usize> {
 /// the value of an option, which only Confluent's parser knows, is passed through as `{= [..]}`.
 fn blanked(text: &str) -> Result<String, String> {
     let (mut blanked, mut end, mut last, mut lists) = (String::with_capacity(text.len()), 0, "", 0);
-    for token in proto_tokens(text)? {
+    let tokens = proto_tokens(text)?;
+    for (index, &token) in tokens.iter().enumerate() {
         let start = token.as_ptr().addr() - text.as_ptr().addr();
         blanked.extend(
             text[end..start]
@@ -61,10 +65,37 @@ fn blanked(text: &str) -> Result<String, String> {
             ("]", 2..) => (token, lists - 1),
             _ => (token, lists),
         };
-        blanked.push_str(written);
+        blanked.push_str(&parsable(
+            written,
+            &tokens[..index],
+            tokens.get(index + 1).copied(),
+        ));
         (end, last, lists) = (start + token.len(), token, open);
     }
     Ok(blanked)
+}
+
+/// A value as Confluent's registry stores it, in a spelling that the parser accepts.
+fn parsable<'a>(token: &'a str, before: &[&str], next: Option<&str>) -> Cow<'a, str> {
+    let is_name = |word: &str| word.starts_with(|first: char| first.is_ascii_alphabetic());
+    let is_whole = !token.starts_with('0') && token.bytes().all(|byte| byte.is_ascii_digit());
+    match before {
+        _ if token.starts_with(['"', '\'']) => token.replace('\0', "\\000").into(),
+        // It prints the default of bytes without quotes.
+        [.., "bytes", _, "=", _, "[", "default", "="] if token == "]" => "\"\"]".into(),
+        [.., "bytes", _, "=", _, "[", "default", "="] if is_name(token) || is_whole => {
+            format!("\"{token}\"").into()
+        }
+        // Its normal form of a large double has neither an exponent nor a point.
+        [.., "-"] if is_whole && format!("-{token}").parse::<i64>().is_err() => format!("{token}.0").into(),
+        _ if is_whole && token.parse::<u64>().is_err() => format!("{token}.0").into(),
+        [.., "default", "="] | [.., "default", "=", "-"] => token.into(),
+        // `Kind.ONE` and `-inf` are passed through as lists are.
+        [.., "="] if is_name(token) && token.contains('.') => format!("{{={token}}}").into(),
+        [.., "="] if token == "-" && next.is_some_and(is_name) => "{=-".into(),
+        [.., "=", "-"] if is_name(token) => format!("{token}}}").into(),
+        _ => token.into(),
+    }
 }
 
 /// The text as the parser may be given it, line for line.
