@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use schemas::SchemaType;
-use schemas::dynamic::Resolved;
+use schemas::dynamic::{Resolved, proto_tokens};
+use schemas::{Reference, SchemaType};
 
 use crate::fault::Fault;
-use crate::formats::Parsed;
+use crate::formats::{Normalize, Parsed};
 use crate::record::{Config, Content};
 use crate::state::{Entry, LATEST, State};
 use crate::{guid, metadata, subject};
@@ -38,14 +38,14 @@ pub(crate) struct Offer {
     pub(crate) version: i32,
 }
 
-/// How a schema is read: [`Parsed::new`] or [`Parsed::stored`].
-pub(crate) type Reading = fn(&Resolved) -> Result<Parsed, String>;
-
 /// An offer that is valid, in the text that would be stored.
 pub(crate) struct Candidate<'a> {
     pub(crate) content: Content,
     pub(crate) config: Config,
     parsed: Parsed,
+    normalize: Normalize,
+    /// Computed on first use: most requests match a stored text exactly.
+    wanted_keys: Option<Vec<String>>,
     state: &'a State,
     subject: &'a str,
     bytes_left: usize,
@@ -53,34 +53,30 @@ pub(crate) struct Candidate<'a> {
 }
 
 impl<'a> Candidate<'a> {
-    pub(crate) fn new(
-        state: &'a State,
-        offer: &'a Offer,
-        mut content: Content,
-        read: Reading,
-    ) -> Result<Self, Fault> {
+    pub(crate) fn new(state: &'a State, offer: &'a Offer, mut content: Content) -> Result<Self, Fault> {
         let (context, config) = (subject::context(&offer.subject), state.config(&offer.subject));
         if content.schema.trim().is_empty() {
             return Err(Fault::invalid_schema("Empty schema"));
         }
-        for reference in content.references.iter_mut().filter(|it| it.version == LATEST) {
-            let latest = state.version(&subject::within(context, &reference.subject), LATEST);
-            reference.version = latest.map_or(LATEST, |it| it.version);
-        }
-        let parsed = read(&state.resolve(context, &content)?).map_err(Fault::invalid_schema)?;
-        if offer.normalize || config.get("normalize").is_some_and(|it| it == true) {
+        content.references = pinned(state, context, &content.references);
+        let parsed = Parsed::stored(&state.resolve(context, &content)?).map_err(Fault::invalid_schema)?;
+        let normalize = if offer.normalize || config.get("normalize").is_some_and(|it| it == true) {
             content.schema = parsed.normalized();
             content
                 .references
                 .sort_by(|a, b| (&a.subject, a.version, &a.name).cmp(&(&b.subject, b.version, &b.name)));
             content.references.dedup();
+            Normalize::Yes
         } else {
             content.schema = parsed.canonical();
-        }
+            Normalize::No
+        };
         Ok(Candidate {
             content,
             config,
             parsed,
+            normalize,
+            wanted_keys: None,
             state,
             subject: &offer.subject,
             bytes_left: PARSED_BYTES_MAX,
@@ -106,30 +102,52 @@ impl<'a> Candidate<'a> {
         Ok(Parsed::stored(&resolved))
     }
 
-    /// The first of these that it is.
+    /// Applies the checks for a schema that is new to its subject.
+    pub(crate) fn validate(&self) -> Result<(), Fault> {
+        let is_lenient = self
+            .config
+            .get("validateNewSchemas")
+            .is_some_and(|it| it == false);
+        let read = if is_lenient { Parsed::stored } else { Parsed::new };
+        let resolved = self
+            .state
+            .resolve(subject::context(self.subject), &self.content)?;
+        read(&resolved).map(drop).map_err(Fault::invalid_schema)
+    }
+
+    /// Which of these it is: the closest match, and of equally close ones the first.
     pub(crate) fn find(&mut self, among: &[&'a Arc<Entry>]) -> Result<Option<&'a Arc<Entry>>, Fault> {
         if let Some(same) = among.iter().find(|it| it.content == self.content) {
             return Ok(Some(same));
         }
-        // Another registry may have written the text, in a form of its own.
+        let mut best: Option<(usize, &Arc<Entry>)> = None;
         for entry in among {
-            let (own, stored) = (&self.content, &entry.content);
-            let is_spelled_out = own.schema_type == SchemaType::Avro && own.references.is_empty();
-            let format = match own.references == stored.references {
-                true => "",
-                false if is_spelled_out => "resolved",
-                false => continue,
-            };
-            if own.schema_type == stored.schema_type
-                && metadata::matches(own, stored)
-                && self
-                    .parse(entry)?
-                    .is_ok_and(|it| it.formatted(format) == self.content.schema)
-            {
-                return Ok(Some(entry));
+            match self.distance(entry) {
+                Ok(Some(0)) => return Ok(Some(entry)),
+                Ok(Some(distance)) if best.is_none_or(|(least, _)| distance < least) => {
+                    best = Some((distance, entry))
+                }
+                Ok(_) => {}
+                Err(_) if best.is_some() => break,
+                Err(fault) => return Err(fault),
             }
         }
-        Ok(None)
+        Ok(best.map(|(_, entry)| entry))
+    }
+
+    /// The index of the first wanted key that a version has; `None` if it is another schema.
+    fn distance(&mut self, entry: &Entry) -> Result<Option<usize>, Fault> {
+        if !is_comparable(self.state, &self.content, entry) {
+            return Ok(None);
+        }
+        let Ok(stored) = self.parse(entry)? else {
+            return Ok(None);
+        };
+        let keys = self.parsed.keys_of(&stored, self.normalize);
+        let wanted = self
+            .wanted_keys
+            .get_or_insert_with(|| self.parsed.wanted_keys(self.normalize));
+        Ok(wanted.iter().position(|key| keys.contains(key)))
     }
 
     /// The id that it has in its context, under any subject.
@@ -201,6 +219,42 @@ impl<'a> Candidate<'a> {
     }
 }
 
+/// References with the number of the latest version in place of -1.
+fn pinned(state: &State, context: &str, references: &[Reference]) -> Vec<Reference> {
+    let mut references = references.to_vec();
+    for reference in references.iter_mut().filter(|it| it.version == LATEST) {
+        let latest = state.version(&subject::within(context, &reference.subject), LATEST);
+        reference.version = latest.map_or(LATEST, |it| it.version);
+    }
+    references
+}
+
+/// Whether all but the text matches. Avro's serializers send a schema with its references written out.
+fn is_comparable(state: &State, own: &Content, entry: &Entry) -> bool {
+    let is_spelled_out = own.schema_type == SchemaType::Avro && own.references.is_empty();
+    own.schema_type == entry.content.schema_type
+        && (is_spelled_out || own.references == pinned(state, entry.context(), &entry.content.references))
+        && metadata::matches(own, &entry.content)
+}
+
+/// Finds a schema that cannot be parsed here, but that another registry has stored, by its text alone.
+pub(crate) fn find_verbatim<'a>(offer: &Offer, among: &[&'a Arc<Entry>]) -> Option<&'a Arc<Entry>> {
+    let own = &offer.content;
+    let tokens = (own.schema_type == SchemaType::Protobuf)
+        .then(|| proto_tokens(&own.schema).ok())
+        .flatten();
+    let mut bytes = 0;
+    among.iter().copied().find(|entry| {
+        let stored = &entry.content;
+        bytes += stored.schema.len();
+        let has_tokens =
+            || tokens.is_some() && bytes <= PARSED_BYTES_MAX && tokens == proto_tokens(&stored.schema).ok();
+        (own.schema_type, &own.references) == (stored.schema_type, &stored.references)
+            && metadata::matches(own, stored)
+            && (own.schema == stored.schema || has_tokens())
+    })
+}
+
 /// Which of these versions an offer is, as it stands or with what it would inherit.
 pub(crate) fn look_up(
     state: &State,
@@ -208,7 +262,10 @@ pub(crate) fn look_up(
     among: &[Arc<Entry>],
 ) -> Result<Option<Arc<Entry>>, Fault> {
     let among: Vec<_> = among.iter().collect();
-    let mut candidate = Candidate::new(state, offer, offer.content.clone(), Parsed::stored)?;
+    let mut candidate = match Candidate::new(state, offer, offer.content.clone()) {
+        Ok(candidate) => candidate,
+        Err(fault) => return find_verbatim(offer, &among).cloned().map(Some).ok_or(fault),
+    };
     if let Some(found) = candidate.find(&among)? {
         return Ok(Some(found.clone()));
     }
@@ -223,8 +280,16 @@ pub(crate) fn look_up(
 
 /// Why an offer cannot follow these versions, the newest first.
 pub(crate) fn test(state: &State, offer: &Offer, earlier: &[Arc<Entry>]) -> Result<Vec<String>, Fault> {
-    let mut candidate = Candidate::new(state, offer, offer.content.clone(), Parsed::new)?;
+    let among: Vec<_> = earlier.iter().collect();
+    let mut candidate = match Candidate::new(state, offer, offer.content.clone()) {
+        Ok(candidate) => candidate,
+        Err(fault) => return find_verbatim(offer, &among).map(|_| Vec::new()).ok_or(fault),
+    };
+    if let Err(fault) = candidate.validate() {
+        // A registered schema stays valid, whatever is asked of new ones.
+        look_up(state, offer, earlier)?.ok_or(fault)?;
+    }
     let previous = earlier.first().map(|it| &it.content);
     metadata::inherit(&mut candidate.content, previous, &candidate.config);
-    candidate.objections(&earlier.iter().collect::<Vec<_>>())
+    candidate.objections(&among)
 }

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::compare::{Candidate, Offer, Reading};
+use crate::compare::{Candidate, Offer, find_verbatim};
 use crate::fault::Fault;
-use crate::formats::Parsed;
 use crate::record::{Config, Mode, Record, Version};
 use crate::state::{Entry, LATEST, State};
 use crate::subject::{self, DEFAULT_CONTEXT};
@@ -119,7 +118,6 @@ fn register(state: &State, offer: &Offer) -> Outcome {
         content.references.clone_from(&previous.references);
         content.schema_type = previous.schema_type;
     }
-    let mut candidate = Candidate::new(state, offer, content, Parsed::stored)?;
     // What is there already is told in any mode.
     let is_meant = |it: &&Arc<Entry>| {
         offer.id.is_none_or(|id| id == it.id)
@@ -130,6 +128,15 @@ fn register(state: &State, offer: &Offer) -> Outcome {
             }
     };
     let meant: Vec<_> = live.iter().copied().filter(is_meant).collect();
+    let mut candidate = match Candidate::new(state, offer, content) {
+        Ok(candidate) => candidate,
+        Err(fault) => {
+            return Ok((
+                Vec::new(),
+                shown::registered(find_verbatim(offer, &meant).ok_or(fault)?),
+            ));
+        }
+    };
     let given = candidate.content.clone();
     let has_defaults = candidate
         .config
@@ -152,7 +159,7 @@ fn register(state: &State, offer: &Offer) -> Outcome {
     }
 }
 
-fn add(state: &State, offer: &Offer, mut candidate: Candidate<'_>, live: &[&Arc<Entry>]) -> Outcome {
+fn add<'a>(state: &'a State, offer: &Offer, mut candidate: Candidate<'a>, live: &[&Arc<Entry>]) -> Outcome {
     let (subject, context) = (&*offer.subject, subject::context(&offer.subject));
     check_writable(state, subject)?;
     let version = match (state.mode(subject), offer.id) {
@@ -172,9 +179,13 @@ fn add(state: &State, offer: &Offer, mut candidate: Candidate<'_>, live: &[&Arc<
         .or_else(|| candidate.known_id())
         .or_else(|| state.highest_id(context).checked_add(1));
     let id = id.ok_or_else(|| Fault::not_permitted("this context has no ids left; use another"))?;
+    let same_id: Vec<_> = state.with_id(id).filter(|it| it.context() == context).collect();
+    // An id keeps its text, even if that schema would now be printed differently.
+    if let Some(same) = candidate.find(&same_id)? {
+        candidate.content.schema.clone_from(&same.content.schema);
+    }
     let content = candidate.content;
-    let mut same_id = state.with_id(id).filter(|it| it.context() == context);
-    let is_taken = same_id.any(|it| it.content != content);
+    let is_taken = same_id.iter().any(|it| it.content != content);
     if offer.id.is_some() && is_taken {
         return Err(Fault::not_permitted(format!(
             "Overwrite new schema with id {id} is not permitted."
@@ -233,12 +244,7 @@ fn admit(
             return Err(Fault::no_reference(&subject, reference.version));
         }
     }
-    let is_lenient = candidate
-        .config
-        .get("validateNewSchemas")
-        .is_some_and(|it| it == false);
-    let read: Reading = if is_lenient { Parsed::stored } else { Parsed::new };
-    read(&state.resolve(context, &candidate.content)?).map_err(Fault::invalid_schema)?;
+    candidate.validate()?;
     let objections = candidate.objections(live)?;
     if !objections.is_empty() {
         let (subject, details) = (&offer.subject, objections.join(", "));

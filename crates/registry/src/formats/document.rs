@@ -139,6 +139,16 @@ impl Json {
             .collect()
     }
 
+    /// An object with the same names and other values.
+    pub(super) fn map_members<'a>(&'a self, change: impl Fn(&str, &'a Self) -> Self) -> Self {
+        let members = self.members(Order::Written).into_iter();
+        Self::Object(Members::new(
+            members
+                .map(|(name, value)| (name.to_owned(), change(name, value)))
+                .collect(),
+        ))
+    }
+
     /// The text without white space.
     pub(super) fn compact(&self, order: Order) -> String {
         let mut out = String::new();

@@ -30,6 +30,13 @@ enum Scrutiny {
     Stored,
 }
 
+/// Whether a request's schema is normalized before it is searched for and stored.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Normalize {
+    No,
+    Yes,
+}
+
 impl Parsed {
     /// Reads a schema that somebody wants to register.
     ///
@@ -81,6 +88,24 @@ impl Parsed {
             Language::Avro(schema) if format.eq_ignore_ascii_case("resolved") => schema.resolved(),
             Language::Protobuf(schema) => schema.formatted(format),
             _ => self.canonical(),
+        }
+    }
+
+    /// What this schema may have been stored as, by Confluent's registry or by any version of this one; the closest first.
+    pub(crate) fn wanted_keys(&self, normalize: Normalize) -> Vec<String> {
+        match (&self.0, normalize) {
+            (Language::Avro(schema), _) => schema.wanted_keys(normalize),
+            (Language::Protobuf(schema), _) => schema.wanted_keys(normalize),
+            (Language::Json(schema), Normalize::No) => vec![schema.canonical()],
+            (Language::Json(schema), Normalize::Yes) => vec![schema.normalized()],
+        }
+    }
+
+    /// A stored schema is this one if any of these is among the [`Parsed::wanted_keys`].
+    pub(crate) fn keys_of(&self, stored: &Self, normalize: Normalize) -> Vec<String> {
+        match (&self.0, &stored.0) {
+            (Language::Protobuf(schema), Language::Protobuf(stored)) => schema.keys_of(stored, normalize),
+            _ => stored.wanted_keys(Normalize::No),
         }
     }
 

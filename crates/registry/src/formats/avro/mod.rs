@@ -3,6 +3,7 @@
 //! `apache-avro` is not used: it accepts and prints other things than Java, and has no bounds.
 
 mod compare;
+mod defaults;
 mod parse;
 mod print;
 #[cfg(test)]
@@ -12,8 +13,9 @@ use std::collections::HashMap;
 
 use schemas::dynamic::Resolved;
 
-use super::Scrutiny;
-use super::document::{self, Dialect, Json, Order};
+use super::document::{self, Dialect, Json};
+use super::{Normalize, Scrutiny};
+use print::Form;
 
 const PRIMITIVES: [&str; 8] = [
     "null", "boolean", "int", "long", "float", "double", "bytes", "string",
@@ -116,7 +118,7 @@ impl Schema {
         let schema = parse::schema(&imports, &own, scrutiny)?;
         // Only with its references written out, or its definitions moved, can a schema be deeper than its text.
         if (schema.imported > 0 || schema.has_forward_names)
-            && print::text(&schema, 0, Order::Written).is_none()
+            && print::text(&schema, 0, Form::Written).is_none()
         {
             return Err("the types are nested too deeply once each is defined at its first use".to_owned());
         }
@@ -131,16 +133,27 @@ impl Schema {
     }
 
     pub(super) fn canonical(&self) -> String {
-        print::text(self, self.imported, Order::Written).unwrap_or_default()
+        print::text(self, self.imported, Form::Written).unwrap_or_default()
     }
 
     pub(super) fn normalized(&self) -> String {
-        print::text(self, self.imported, Order::Sorted).unwrap_or_default()
+        print::text(self, self.imported, Form::Normal).unwrap_or_default()
     }
 
     /// The text that needs no references.
     pub(super) fn resolved(&self) -> String {
-        print::text(self, 0, Order::Written).unwrap_or_default()
+        print::text(self, 0, Form::Written).unwrap_or_default()
+    }
+
+    pub(super) fn wanted_keys(&self, normalize: Normalize) -> Vec<String> {
+        let forms = match normalize {
+            Normalize::No => &[Form::Sorted][..],
+            Normalize::Yes => &[Form::Normal, Form::FormerNormal, Form::Lossy],
+        };
+        forms
+            .iter()
+            .filter_map(|form| print::text(self, 0, *form))
+            .collect()
     }
 
     pub(super) fn cannot_read(&self, writer: &Self) -> Vec<String> {

@@ -1,18 +1,36 @@
 //! A schema's text, to the byte as Java's `Schema.toString` has it.
 
-use super::{Field, Name, Naming, PRIMITIVES, Properties, Schema, Shape, Type};
-use crate::formats::document::{Json, Order, double, key, quote, separate};
+use super::{Field, Name, Naming, PRIMITIVES, Properties, Schema, Shape, Type, defaults};
+use crate::formats::document::{Json, Order, key, quote, separate};
 
 const MAX_DEPTH: usize = 512;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Form {
+    Written,
+    /// Properties, aliases and the members of objects are sorted: equal schemas have equal texts.
+    Sorted,
+    /// Sorted, without empty docs, and with the numbers in defaults in their types.
+    Normal,
+    /// The normal form of version 0.1, which converted only the defaults of plain `float` and `double` fields.
+    FormerNormal,
+    /// Confluent's normal form where it changes the schema, so it is searched for but never stored. It drops an empty
+    /// namespace, and a default that does not fit the first branch of its union.
+    Lossy,
+}
+
 /// The text in which the first `known` types are only named; nothing if it would be too deep.
-/// [`Order::Sorted`] normalizes it.
-pub(super) fn text(schema: &Schema, known: usize, order: Order) -> Option<String> {
+pub(super) fn text(schema: &Schema, known: usize, form: Form) -> Option<String> {
     let is_known = (0..schema.types.len()).map(|place| place < known).collect();
     let mut printer = Printer {
         schema,
         is_known,
-        order,
+        form,
+        order: if form == Form::Written {
+            Order::Written
+        } else {
+            Order::Sorted
+        },
         out: String::new(),
     };
     printer.any(schema.root, "", 0)?;
@@ -22,6 +40,7 @@ pub(super) fn text(schema: &Schema, known: usize, order: Order) -> Option<String
 struct Printer<'a> {
     schema: &'a Schema,
     is_known: Vec<bool>,
+    form: Form,
     order: Order,
     out: String,
 }
@@ -49,24 +68,33 @@ impl Printer<'_> {
             }
             _ => {
                 self.is_known[place] = true;
-                self.object(of, space, depth + 1)?;
+                // References are stored as they were registered, whatever happens to this schema.
+                let form = if place < schema.imported {
+                    Form::Written
+                } else {
+                    self.form
+                };
+                self.object(of, form, space, depth + 1)?;
             }
         }
         Some(())
     }
 
-    fn object(&mut self, of: &Type, space: &str, depth: usize) -> Option<()> {
+    fn object(&mut self, of: &Type, form: Form, space: &str, depth: usize) -> Option<()> {
         self.out.push('{');
-        let is_error = matches!(of.shape, Shape::Record { is_error: true, .. });
+        let is_error = matches!(of.shape, Shape::Record { is_error: true, .. }) && form != Form::Lossy;
         self.member("type", Some(if is_error { "error" } else { of.shape.word() }));
-        let inner = of.naming.as_ref().map_or(space, |naming| naming.name.space());
+        let inner = of.naming.as_ref().map(|naming| naming.name.space());
+        let inner = inner
+            .filter(|it| form != Form::Lossy || !it.is_empty())
+            .unwrap_or(space);
         if let Some(Naming { name, doc, .. }) = of.naming.as_deref() {
             self.member("name", Some(name.simple()));
             self.member("namespace", (inner != space).then_some(inner));
             self.member(
                 "doc",
                 doc.as_deref()
-                    .filter(|doc| self.order == Order::Written || !doc.is_empty()),
+                    .filter(|doc| matches!(form, Form::Written | Form::Sorted) || !doc.is_empty()),
             );
         }
         match &of.shape {
@@ -89,7 +117,7 @@ impl Printer<'_> {
             Shape::Record { fields, .. } => {
                 self.out.push_str(",\"fields\":[");
                 for field in fields {
-                    self.field(field, inner, depth)?;
+                    self.field(field, form, inner, depth)?;
                 }
                 self.out.push(']');
             }
@@ -109,25 +137,18 @@ impl Printer<'_> {
         Some(())
     }
 
-    fn field(&mut self, field: &Field, space: &str, depth: usize) -> Option<()> {
+    fn field(&mut self, field: &Field, form: Form, space: &str, depth: usize) -> Option<()> {
         separate(&mut self.out);
         self.out.push('{');
         self.member("name", Some(&field.name));
         key("type", &mut self.out);
         self.any(field.of, space, depth)?;
         self.member("doc", field.doc.as_deref());
-        if let Some(default) = &field.default {
+        if let Some(default) = &field.default
+            && let Some(default) = defaults::in_form(default, &self.schema.types, field.of, form)
+        {
             key("default", &mut self.out);
-            let is_real = matches!(
-                self.schema.types[field.of].shape,
-                Shape::Primitive("float" | "double")
-            );
-            match default.digits().map(str::parse) {
-                Some(Ok(value)) if is_real && self.order == Order::Sorted => {
-                    double(value).write(self.order, &mut self.out);
-                }
-                _ => default.write(self.order, &mut self.out),
-            }
+            default.write(self.order, &mut self.out);
         }
         self.member("order", field.order.as_deref());
         let aliases: Vec<_> = self

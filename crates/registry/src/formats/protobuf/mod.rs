@@ -2,6 +2,9 @@
 //! of it; all else starts from text.
 
 mod compatibility;
+mod lookup;
+mod lossy;
+mod normal;
 mod options;
 mod print;
 #[cfg(test)]
@@ -12,7 +15,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message;
 use prost_reflect::DynamicMessage;
-use prost_reflect::prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto};
+use prost_reflect::prost_types::FileDescriptorProto;
 use schemas::dynamic::{ProtoFile, Resolved};
 
 use super::Scrutiny;
@@ -24,6 +27,14 @@ pub(super) struct Schema {
     file: ProtoFile,
     /// With the canonical text.
     resolved: Resolved,
+    source: Source,
+}
+
+/// What a schema came as.
+enum Source {
+    Text(String),
+    /// With its options spelled out.
+    Descriptor(Box<FileDescriptorProto>),
 }
 
 impl Schema {
@@ -33,8 +44,12 @@ impl Schema {
             Scrutiny::Stored => ProtoFile::stored,
         };
         let mut file = read(resolved)?;
-        if let Some(descriptor) = file.descriptor()? {
-            let text = print::file(&options::spelled(descriptor)?, Spelling::Written)?;
+        let source = match file.descriptor()? {
+            Some(descriptor) => Source::Descriptor(Box::new(options::spelled(descriptor)?)),
+            None => Source::Text(resolved.text.clone()),
+        };
+        if let Source::Descriptor(descriptor) = &source {
+            let text = print::file(descriptor, Spelling::Written)?;
             file = read(&Resolved {
                 text,
                 ..resolved.clone()
@@ -55,7 +70,19 @@ impl Schema {
         Ok(Self {
             file,
             resolved: stored,
+            source,
         })
+    }
+
+    /// Another text with the same references.
+    fn with_text(&self, text: String) -> Result<Self, String> {
+        Self::new(
+            &Resolved {
+                text,
+                ..self.resolved.clone()
+            },
+            Scrutiny::Stored,
+        )
     }
 
     pub(super) fn canonical(&self) -> String {
@@ -64,24 +91,24 @@ impl Schema {
 
     /// The canonical text where the normal one could not be read again: full names can make it too long.
     pub(super) fn normalized(&self) -> String {
-        let normal = || {
-            let text = print::file(
-                &options::spelled(self.descriptor(Unknown::Kept)?)?,
-                Spelling::Normal,
-            )?;
-            let normal = Resolved {
-                text,
-                ..self.resolved.clone()
-            };
-            print::file(&ProtoFile::stored(&normal)?.written, Spelling::Written)
-        };
-        normal().unwrap_or_else(|_| self.canonical())
+        match self.normal_text() {
+            Ok(text) if self.with_text(text.clone()).is_ok() => text,
+            _ => self.canonical(),
+        }
+    }
+
+    fn normal_text(&self) -> Result<String, String> {
+        let pool = self.file.linked.parent_pool();
+        let file = options::rewritten(&self.file.qualified(), |all, scope| {
+            normal::settings(all, pool, scope)
+        })?;
+        print::file(&file, Spelling::Normal)
     }
 
     pub(super) fn formatted(&self, format: &str) -> String {
         match format
             .eq_ignore_ascii_case("serialized")
-            .then(|| self.descriptor(Unknown::Dropped))
+            .then(|| self.descriptor(&self.file.loadable(), Unknown::Dropped))
         {
             Some(Ok(descriptor)) => STANDARD.encode(descriptor.encode_to_vec()),
             _ => self.canonical(),
@@ -92,47 +119,11 @@ impl Schema {
         compatibility::differences(&writer.file.linked, &self.file.linked)
     }
 
-    /// As a compiler would give it: with full names of types, and options interpreted.
-    fn descriptor(&self, unknown: Unknown) -> Result<DynamicMessage, String> {
-        let (mut file, linked) = (
-            self.file.written.clone(),
-            self.file.linked.file_descriptor_proto(),
-        );
-        resolve_file(&mut file, linked);
+    /// As a compiler would give it: with its options interpreted.
+    fn descriptor(&self, file: &FileDescriptorProto, unknown: Unknown) -> Result<DynamicMessage, String> {
         let whole = DynamicMessage::decode(self.file.descriptor_type(), &file.encode_to_vec()[..]);
         let mut whole = whole.map_err(|error| error.to_string())?;
         options::interpret(&mut whole, file.package(), unknown);
         Ok(whole)
-    }
-}
-
-fn resolve_file(file: &mut FileDescriptorProto, linked: &FileDescriptorProto) {
-    resolve_fields(&mut file.extension, &linked.extension);
-    resolve_messages(&mut file.message_type, &linked.message_type);
-    let methods = file.service.iter_mut().flat_map(|service| &mut service.method);
-    for (method, linked) in methods.zip(linked.service.iter().flat_map(|service| &service.method)) {
-        method.input_type.clone_from(&linked.input_type);
-        method.output_type.clone_from(&linked.output_type);
-    }
-}
-
-fn resolve_messages(messages: &mut [DescriptorProto], linked: &[DescriptorProto]) {
-    for (message, linked) in messages.iter_mut().zip(linked) {
-        resolve_fields(&mut message.field, &linked.field);
-        resolve_fields(&mut message.extension, &linked.extension);
-        resolve_messages(&mut message.nested_type, &linked.nested_type);
-    }
-}
-
-fn resolve_fields(fields: &mut [FieldDescriptorProto], linked: &[FieldDescriptorProto]) {
-    // A stored file may have fields that were not linked.
-    let mut all = linked.iter().peekable();
-    for field in fields {
-        let Some(linked) = all.next_if(|it| it.name == field.name) else {
-            continue;
-        };
-        field.r#type = linked.r#type;
-        field.type_name.clone_from(&linked.type_name);
-        field.extendee.clone_from(&linked.extendee);
     }
 }

@@ -4,11 +4,14 @@
 use prost::Message;
 use prost_reflect::prost_types::uninterpreted_option::NamePart;
 use prost_reflect::prost_types::{FileDescriptorProto, UninterpretedOption};
-use prost_reflect::{DynamicMessage, ExtensionDescriptor, Kind, MessageDescriptor, ReflectMessage, Value};
+use prost_reflect::{
+    DescriptorPool, DynamicMessage, ExtensionDescriptor, Kind, MessageDescriptor, ReflectMessage, Value,
+};
 
 use super::values::Literal;
 
 const UNINTERPRETED: u32 = 999;
+const UTF8_VALIDATION: &str = "google.protobuf.FeatureSet.Utf8Validation";
 const NAME_PARTS_MAX: usize = 8;
 /// No scope has a longer name, so none is searched for one.
 const NAME_BYTES_MAX: usize = 512;
@@ -18,6 +21,67 @@ const NAME_BYTES_MAX: usize = 512;
 pub(super) enum Unknown {
     Kept,
     Dropped,
+}
+
+/// An option as a text has it.
+pub(super) struct Setting {
+    pub(super) name: Vec<NamePart>,
+    pub(super) value: Literal,
+}
+
+impl Setting {
+    fn of(option: &DynamicMessage) -> Option<Setting> {
+        let option: UninterpretedOption = option.transcode_to().ok()?;
+        let value = Literal::of(&option).ok()?;
+        (!option.name.is_empty()).then_some(Setting {
+            name: option.name,
+            value,
+        })
+    }
+
+    /// The first part of its name.
+    pub(super) fn head(&self) -> &str {
+        &self.name[0].name_part
+    }
+
+    /// Moves all but `kept` parts of the name into the value: `(a).b = 1` becomes `(a) = { b: 1 }`.
+    pub(super) fn nested(mut self, kept: usize) -> Setting {
+        if self.name.len() <= NAME_PARTS_MAX {
+            for part in self.name.split_off(kept).into_iter().rev() {
+                let name = match part.is_extension {
+                    true => format!("[{}]", part.name_part),
+                    false => part.name_part,
+                };
+                self.value = Literal::Fields(vec![(name, self.value)]);
+            }
+        }
+        self
+    }
+}
+
+/// A file for printing, with `change(options, scope)` applied to the uninterpreted options of each of its parts.
+pub(super) fn rewritten(
+    file: &FileDescriptorProto,
+    change: impl Fn(Vec<Setting>, &str) -> Vec<Setting>,
+) -> Result<FileDescriptorProto, String> {
+    let mut whole = DynamicMessage::new(file.descriptor());
+    whole.transcode_from(file).map_err(|error| error.to_string())?;
+    each(&mut whole, file.package(), &mut |options, scope| {
+        let all = take_uninterpreted(options);
+        let all = all.iter().filter_map(|it| Setting::of(it.as_message()?));
+        let changed = change(all.collect(), scope)
+            .into_iter()
+            .map(|Setting { name, value }| UninterpretedOption {
+                name,
+                identifier_value: Some(value.print_outermost()),
+                ..UninterpretedOption::default()
+            });
+        let changed = changed.map(|it| Value::Message(it.transcode_to_dynamic()));
+        if let Some(list) = options.get_field_by_number_mut(UNINTERPRETED) {
+            *list = Value::List(changed.collect());
+        }
+    });
+    whole.transcode_to().map_err(|error| error.to_string())
 }
 
 /// Calls `change` with the options of each part of a descriptor, and the full name of that part.
@@ -55,8 +119,16 @@ pub(super) fn spelled(mut file: DynamicMessage) -> Result<FileDescriptorProto, S
         let Some(Kind::Message(of_option)) = of.get_field(UNINTERPRETED).map(|field| field.kind()) else {
             return;
         };
-        for (name, value) in fields_of(options) {
-            for value in items(value) {
+        // Confluent's order is that of the declarations, not of the numbers.
+        let (mut fields, declared) = (fields_of(options), &of.descriptor_proto().field);
+        fields.sort_by_key(|(name, _)| {
+            declared
+                .iter()
+                .position(|it| it.name() == name)
+                .unwrap_or(usize::MAX)
+        });
+        for (name, value) in fields {
+            for value in value.into_items() {
                 let bytes = spell(&name, &value).encode_to_vec();
                 all.extend(DynamicMessage::decode(of_option.clone(), &bytes[..]).map(Value::Message));
             }
@@ -80,13 +152,6 @@ fn spell(name: &str, value: &Literal) -> UninterpretedOption {
     }
 }
 
-fn items(value: Literal) -> Vec<Literal> {
-    match value {
-        Literal::List(items) => items,
-        one => vec![one],
-    }
-}
-
 fn fields_of(message: &DynamicMessage) -> Vec<(String, Literal)> {
     let own = message
         .fields()
@@ -107,6 +172,10 @@ fn literal(value: &Value, kind: &Kind) -> Literal {
         Value::U64(number) => number.to_string(),
         Value::F32(number) => format!("{number:?}").to_lowercase(),
         Value::F64(number) => format!("{number:?}").to_lowercase(),
+        // The library's `descriptor.proto` is older than this number.
+        Value::EnumNumber(3) if kind.as_enum().is_some_and(|of| of.full_name() == UTF8_VALIDATION) => {
+            "NONE".to_owned()
+        }
         Value::EnumNumber(number) => match kind.as_enum().and_then(|of| of.get_value(*number)) {
             Some(symbol) => symbol.name().to_owned(),
             None => number.to_string(),
@@ -122,11 +191,18 @@ fn literal(value: &Value, kind: &Kind) -> Literal {
             let mut entries: Vec<_> = entries.iter().collect();
             entries.sort_by_key(|(key, _)| *key);
             let entries = entries.into_iter().map(|(key, value)| {
-                let key = literal(&key.clone().into(), &Kind::Bytes);
-                Literal::Fields(vec![
-                    ("key".to_owned(), key),
+                let mut entry = vec![
+                    ("key".to_owned(), literal(&key.clone().into(), &Kind::Bytes)),
                     ("value".to_owned(), literal(value, &of)),
-                ])
+                ];
+                // Confluent prints the parameters of a decimal with the value first.
+                let is_meta = kind
+                    .as_message()
+                    .is_some_and(|it| it.package_name() == "confluent");
+                if is_meta && matches!(key.as_str(), Some("precision" | "scale")) {
+                    entry.reverse();
+                }
+                Literal::Fields(entry)
             });
             return Literal::List(entries.collect());
         }
@@ -149,27 +225,11 @@ pub(super) fn interpret(file: &mut DynamicMessage, package: &str, unknown: Unkno
 
 /// One option as the bytes of a message of options: those merge as options do.
 fn encoded(option: &DynamicMessage, of: &MessageDescriptor, scope: &str) -> Option<Vec<u8>> {
-    let option: UninterpretedOption = option.transcode_to().ok()?;
-    if option.name.len() > NAME_PARTS_MAX {
-        return None;
-    }
-    let nested = option
-        .name
-        .iter()
-        .rev()
-        .fold(Literal::of(&option).ok()?, |value, part| {
-            let name = if part.is_extension {
-                format!("[{}]", part.name_part)
-            } else {
-                part.name_part.clone()
-            };
-            Literal::Fields(vec![(name, value)])
-        });
-    Some(message(nested, of, scope)?.encode_to_vec())
+    let nested = Some(Setting::of(option)?.nested(0)).filter(|it| it.name.is_empty())?;
+    Some(message(nested.value, of, scope)?.encode_to_vec())
 }
 
-fn extension(of: &MessageDescriptor, name: &str, mut scope: &str) -> Option<ExtensionDescriptor> {
-    let pool = of.parent_pool();
+pub(super) fn extension(pool: &DescriptorPool, name: &str, mut scope: &str) -> Option<ExtensionDescriptor> {
     let found = loop {
         if scope.is_empty() || name.len() > NAME_BYTES_MAX || name.starts_with('.') {
             break pool.get_extension_by_name(name.trim_start_matches('.'))?;
@@ -179,7 +239,7 @@ fn extension(of: &MessageDescriptor, name: &str, mut scope: &str) -> Option<Exte
             None => scope = scope.rsplit_once('.').map_or("", |(outer, _)| outer),
         }
     };
-    (found.containing_message() == *of).then_some(found)
+    Some(found)
 }
 
 fn message(value: Literal, of: &MessageDescriptor, scope: &str) -> Option<DynamicMessage> {
@@ -190,7 +250,8 @@ fn message(value: Literal, of: &MessageDescriptor, scope: &str) -> Option<Dynami
     for (name, given) in fields {
         let (kind, slot) = match name.strip_prefix('[') {
             Some(name) => {
-                let field = extension(of, name.trim_end_matches(']'), scope)?;
+                let field = extension(of.parent_pool(), name.trim_end_matches(']'), scope);
+                let field = field.filter(|it| it.containing_message() == *of)?;
                 (field.kind(), message.get_extension_mut(&field))
             }
             None => {
@@ -198,12 +259,16 @@ fn message(value: Literal, of: &MessageDescriptor, scope: &str) -> Option<Dynami
                 (field.kind(), message.get_field_mut(&field))
             }
         };
-        for item in items(given) {
+        for item in given.into_items() {
             match (&mut *slot, value_of(item, &kind, scope)?) {
                 (Value::List(items), item) => items.push(item),
                 (Value::Map(entries), Value::Message(entry)) => {
                     let part = |number| Some(entry.get_field_by_number(number)?.into_owned());
                     entries.insert(part(1)?.into_map_key()?, part(2)?);
+                }
+                // Confluent's normal form lists the parts of one message.
+                (Value::Message(whole), Value::Message(part)) => {
+                    whole.merge(&part.encode_to_vec()[..]).ok()?
                 }
                 (slot, item) => *slot = item,
             }

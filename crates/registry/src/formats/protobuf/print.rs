@@ -18,6 +18,11 @@ pub(super) enum Spelling {
     Written,
     /// Whatever may be sorted is, and all maps are `map<..>`. The file has full names.
     Normal,
+    /// The normal form of version 0.1: options are sorted by their whole names, derived JSON names are dropped, and an
+    /// enum of proto3 begins with zero.
+    FormerNormal,
+    /// As written, but without derived JSON names, which only some compilers put into a descriptor.
+    Key,
 }
 
 type Text = Result<String, String>;
@@ -35,13 +40,15 @@ macro_rules! options {
 }
 
 struct Printer {
+    spelling: Spelling,
     is_normal: bool,
     is_proto3: bool,
 }
 
 pub(super) fn file(file: &FileDescriptorProto, spelling: Spelling) -> Text {
     let printer = Printer {
-        is_normal: spelling == Spelling::Normal,
+        spelling,
+        is_normal: matches!(spelling, Spelling::Normal | Spelling::FormerNormal),
         is_proto3: file.syntax() == "proto3",
     };
     let mut text = String::new();
@@ -160,14 +167,14 @@ impl Printer {
                 true => format!("({})", part.name_part),
                 false => part.name_part.clone(),
             });
-            let value = match Literal::of(option)? {
-                Literal::List(items) if items.len() == 1 => format!("[{}]", items[0].print()),
-                other => other.print(),
-            };
+            let value = Literal::of(option)?.print_outermost();
             all.push((parts.collect::<Vec<_>>().join("."), value));
         }
         let all = self.ordered(all.into_iter().chain(more), |(name, _)| {
-            name.replace(['(', ')'], "")
+            // The parts of one option keep their order.
+            let end = name.find(if name.starts_with('(') { ')' } else { '.' });
+            let end = end.filter(|_| self.spelling == Spelling::Normal);
+            name[..end.unwrap_or(name.len())].replace(['(', ')'], "")
         });
         Ok(all
             .iter()
@@ -220,12 +227,13 @@ impl Printer {
             format!("{scope}.{}", message.name()),
             by_name(&message.nested_type),
         );
-        let mut fields = String::new();
+        let (mut fields, mut groups) = (String::new(), String::new());
         let mut members: BTreeMap<i32, (i32, String)> = BTreeMap::new();
         for field in self.ordered(message.field.iter(), |field| field.number()) {
             let text = self.field(field, &mut nested, &scope)?;
             match field.oneof_index.filter(|_| !field.proto3_optional()) {
                 Some(index) => members.entry(index).or_insert((field.number(), String::new())).1 += &text,
+                None if field.r#type() == Type::Group => groups += &text,
                 None => fields += &text,
             }
         }
@@ -257,6 +265,7 @@ impl Printer {
             self.statements(options!(message))?,
             fields,
             oneofs,
+            groups,
             ranges,
             self.extends(&message.extension, &mut nested, &scope)?,
             self.types(&message.nested_type, &message.enum_type, &nested, &scope)?,
@@ -291,10 +300,10 @@ impl Printer {
             Type::Bytes => format!("\"{value}\""),
             _ => value.clone(),
         });
-        let json_name = field
-            .json_name
-            .as_ref()
-            .filter(|name| !self.is_normal || **name != camel_case(field.name()));
+        let json_name = field.json_name.as_ref().filter(|name| {
+            matches!(self.spelling, Spelling::Written | Spelling::Normal)
+                || **name != camel_case(field.name())
+        });
         let more = [
             ("default", default),
             ("json_name", json_name.map(|name| quoted(name.as_bytes()))),
@@ -353,9 +362,9 @@ impl Printer {
         let reserved = of.reserved_range.iter().map(|range| (range.start(), range.end()));
         let mut body = self.reserved(reserved.collect(), &of.reserved_name, i32::MAX)
             + &self.statements(options!(of))?;
-        // In proto3 zero has to come first, also before what is less.
+        let is_zero_first = self.is_proto3 && self.spelling == Spelling::FormerNormal;
         for value in self.ordered(of.value.iter(), |it| {
-            (self.is_proto3 && it.number() != 0, it.number(), it.name())
+            (is_zero_first && it.number() != 0, it.number(), it.name())
         }) {
             let options = bracketed(self.options(options!(value), Vec::new())?);
             body += &format!("{} = {}{options};\n", value.name(), value.number());

@@ -53,12 +53,13 @@ message A {
     ]
   }];
   optional E e = 4 [default = TWO];
-  repeated group G = 5 {
-    optional double d = 1 [default = -inf];
-  }
 
   oneof o {
     int32 i = 6;
+  }
+
+  repeated group G = 5 {
+    optional double d = 1 [default = -inf];
   }
 
   extensions 100 to max;
@@ -174,9 +175,8 @@ message Shelf {
 #[test]
 fn normalizing_evens_out_orders_and_names_and_nothing_else() {
     let normal = |body: &str| parsed(&format!("syntax = 'proto3'; package p; {body}")).normalized();
-    let one = normal(
-        "option (x) = 1; option go_package = 'g'; message A { optional A a_b = 2 [json_name = 'aB']; int32 n = 1; }",
-    );
+    let one =
+        normal("option (x) = 1; option go_package = 'g'; message A { optional A a_b = 2; int32 n = 1; }");
     assert_eq!(
         one,
         normal("option go_package = 'g'; option (x) = 1; message A { int32 n = 1; optional p.A a_b = 2; }")
@@ -225,7 +225,7 @@ fn what_is_no_schema_is_refused() {
         "{}",
         "AAAA",
         "message A { optional B b = 1; }",
-        "import 'gone';",
+        "import 'gone'; message A { optional Gone g = 1; }",
         "option (a) = { 1 };",
         &deep,
         "syntax = 'proto3'; message A { int32 a = 1; int32 b = 1; }",

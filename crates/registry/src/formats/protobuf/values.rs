@@ -1,5 +1,6 @@
 //! The values of options, as a text has them.
 
+use std::collections::HashMap;
 use std::fmt::Write;
 
 use prost_reflect::prost_types::UninterpretedOption;
@@ -37,6 +38,22 @@ impl Literal {
         Ok(word.map_or_else(|| Literal::Quoted(option.string_value().to_vec()), Literal::Word))
     }
 
+    /// The items of a list, or the value alone.
+    pub(super) fn into_items(self) -> Vec<Literal> {
+        match self {
+            Literal::List(items) => items,
+            one => vec![one],
+        }
+    }
+
+    /// As the whole value of an option, where a list of one item stays on its line.
+    pub(super) fn print_outermost(&self) -> String {
+        match self {
+            Literal::List(items) if items.len() == 1 => format!("[{}]", items[0].print()),
+            other => other.print(),
+        }
+    }
+
     pub(super) fn print(&self) -> String {
         match self {
             Literal::Word(word) => word.clone(),
@@ -56,6 +73,25 @@ impl Literal {
     }
 }
 
+/// The values of each name, in the order in which the names first appear.
+pub(super) fn grouped(fields: Vec<(String, Literal)>) -> Vec<(String, Vec<Literal>)> {
+    let (mut groups, mut places) = (Vec::new(), HashMap::new());
+    for (name, value) in fields {
+        let place = *places.entry(name.clone()).or_insert(groups.len());
+        groups.extend((place == groups.len()).then(|| (name, Vec::new())));
+        groups[place].1.push(value);
+    }
+    groups
+}
+
+/// How many tokens the word at the start has, with those that dots join to it.
+fn dotted_length(tokens: &[&str]) -> usize {
+    let pairs = tokens.get(1..).unwrap_or_default().chunks(2);
+    1 + 2 * pairs
+        .take_while(|pair| matches!(pair, [".", word] if is_word(word)))
+        .count()
+}
+
 fn skip(rest: &mut &[&str], signs: &[&str]) -> bool {
     rest.first().is_some_and(|first| signs.contains(first)) && rest.split_off_first().is_some()
 }
@@ -70,10 +106,14 @@ fn fields(rest: &mut &[&str], depth: usize) -> Option<Literal> {
         let length = if rest[0] == "[" {
             rest.iter().position(|token| *token == "]")? + 1
         } else {
-            1
+            dotted_length(rest)
         };
         let name = rest.split_off(..length)?;
-        let inner = name.get(1..length - 1).unwrap_or(name);
+        let inner = if name[0] == "[" {
+            &name[1..length - 1]
+        } else {
+            name
+        };
         if !inner
             .iter()
             .all(|token| is_word(token) || matches!(*token, "." | "/"))
@@ -84,7 +124,17 @@ fn fields(rest: &mut &[&str], depth: usize) -> Option<Literal> {
         fields.push((name.concat(), literal(rest, depth + 1)?));
         skip(rest, &[",", ";"]);
     }
-    Some(Literal::Fields(fields))
+    // Confluent's parser makes a list of a field that is given several times.
+    let fields = grouped(fields)
+        .into_iter()
+        .map(|(name, mut values)| match values.len() {
+            1 => (name, values.remove(0)),
+            _ => (
+                name,
+                Literal::List(values.into_iter().flat_map(Literal::into_items).collect()),
+            ),
+        });
+    Some(Literal::Fields(fields.collect()))
 }
 
 fn literal(rest: &mut &[&str], depth: usize) -> Option<Literal> {
@@ -114,9 +164,8 @@ fn literal(rest: &mut &[&str], depth: usize) -> Option<Literal> {
         return Some(Literal::Quoted(parts.collect::<Option<Vec<_>>>()?.concat()));
     }
     let sign = if skip(rest, &["-"]) { "-" } else { "" };
-    rest.split_off_first()
-        .filter(|word| is_word(word))
-        .map(|word| Literal::Word(format!("{sign}{word}")))
+    let words = rest.split_off(..dotted_length(rest))?;
+    is_word(words[0]).then(|| Literal::Word(format!("{sign}{}", words.concat())))
 }
 
 const ESCAPES: [(u8, u8); 10] = [
