@@ -287,7 +287,14 @@ pub(crate) fn test(state: &State, offer: &Offer, earlier: &[Arc<Entry>]) -> Resu
     };
     if let Err(fault) = candidate.validate() {
         // A registered schema stays valid, whatever is asked of new ones.
-        look_up(state, offer, earlier)?.ok_or(fault)?;
+        let is_seen = !earlier.is_empty();
+        let live: Vec<_> = state
+            .live(&offer.subject)
+            .rev()
+            .filter(|_| is_seen)
+            .cloned()
+            .collect();
+        look_up(state, offer, &live)?.ok_or(fault)?;
     }
     let previous = earlier.first().map(|it| &it.content);
     metadata::inherit(&mut candidate.content, previous, &candidate.config);

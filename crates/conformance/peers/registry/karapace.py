@@ -49,6 +49,16 @@ class Plugin:
         from karapace.core.client import Client
         client = Client(server_uri=f"{stand_ins.REGISTRY}contexts/.karapace-{uuid.uuid4()}/")
         client.path_for = lambda path: client.server_uri + path.lstrip("/")  # Theirs would drop the context.
+        post = client.post
+
+        async def post_with_their_code(*arguments: object, **named: object) -> object:
+            """Karapace still has the error code 409 for an incompatible schema, where Confluent has 40901."""
+            result = await post(*arguments, **named)
+            if result.status_code == 409:
+                assert result.json()["error_code"] == 40901
+                result.json()["error_code"] = 409
+            return result
+        client.post = post_with_their_code
         return client
 
     def pytest_collection_modifyitems(self, items):
