@@ -70,7 +70,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("schemas", &["text", "client", "transport"]),
     ("python", &["model", "security", "client"]),
     ("streams", &["model", "client"]),
-    ("web", &["text", "client", "security", "transport"]),
+    ("web", &["text", "model", "client", "security", "transport"]),
     ("registry", &["text", "model", "client", "schemas", "web"]),
     ("rest", &["text", "model", "client", "schemas", "web", "registry"]),
     ("views", &["model", "security", "client"]),
