@@ -6,6 +6,7 @@ mod connection;
 mod frame;
 pub mod jvm;
 pub mod keys;
+pub mod listen_url;
 mod options;
 mod request;
 mod sasl;

@@ -4,6 +4,8 @@ use std::fmt;
 use std::net::{IpAddr, TcpListener};
 use std::str::FromStr;
 
+use transport::listen_url::parse_listen_url;
+
 use crate::StartError;
 
 /// `http://localhost:8080`, `https://0.0.0.0:8443`; without a scheme it is `http`, without a host every address.
@@ -28,21 +30,9 @@ impl FromStr for Address {
     type Err = StartError;
 
     fn from_str(text: &str) -> Result<Address, StartError> {
-        let lower = text.trim().to_ascii_lowercase();
-        let (scheme, rest) = lower.split_once("://").unwrap_or(("http", &lower));
-        let read = rest
-            .trim_end_matches('/')
-            .rsplit_once(':')
-            .and_then(|(host, port)| {
-                let host = host.trim_matches(['[', ']']);
-                Some(Address {
-                    has_tls: scheme == "https",
-                    host: if host.is_empty() { "0.0.0.0" } else { host }.to_owned(),
-                    port: port.parse().ok()?,
-                })
-            });
-        read.filter(|_| matches!(scheme, "http" | "https"))
-            .ok_or_else(|| StartError::Address(text.to_owned()))
+        let (has_tls, host, port) =
+            parse_listen_url(text).ok_or_else(|| StartError::Address(text.to_owned()))?;
+        Ok(Address { has_tls, host, port })
     }
 }
 
@@ -86,5 +76,35 @@ impl Listener {
     /// Its address, with the port that it got.
     pub fn address(&self) -> &Address {
         &self.address
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_a_scheme_a_host_and_a_port_and_nothing_else() {
+        for (text, address) in [
+            (" LocalHost:80 ", "http://localhost:80"),
+            ("HTTPS://:0/", "https://0.0.0.0:0"),
+            ("[::]:1", "http://[::]:1"),
+            ("http://::1:1", "http://[::1]:1"),
+        ] {
+            assert_eq!(text.parse::<Address>().unwrap().to_string(), address);
+        }
+        for text in [
+            "a",
+            "a:65536",
+            "ftp://a:1",
+            "a:1/b",
+            "a/b:1",
+            "u@a:1",
+            "a b:1",
+            "[::1:1",
+            "http://a:1,http://b:2",
+        ] {
+            assert!(text.parse::<Address>().is_err(), "{text}");
+        }
     }
 }
