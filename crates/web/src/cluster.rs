@@ -14,7 +14,7 @@ use crate::guesses::{Guesser, Guesses};
 use crate::login::{BY_PASSWORD, BY_TOKEN, Login};
 use crate::permit::Permits;
 use crate::session::Sessions;
-use crate::{Refusal, Service, User};
+use crate::{Refusal, Service, TrustedProxy, User};
 
 /// Each has connections to brokers.
 const LOGINS_MAX: usize = 256;
@@ -72,6 +72,7 @@ pub struct Cluster {
     pub(crate) proof_lasts: Duration,
     /// `None` where it is not known which claim the cluster takes the principal from.
     name_claim: Option<Arc<str>>,
+    pub(crate) trusted_proxies: Arc<[TrustedProxy]>,
 }
 
 pub(crate) struct Inner {
@@ -129,6 +130,7 @@ impl Cluster {
             }),
             proof_lasts: Duration::from_secs(120),
             name_claim: None,
+            trusted_proxies: Arc::default(),
         })
     }
 
@@ -146,6 +148,13 @@ impl Cluster {
     #[must_use]
     pub fn with_name_claim(mut self, claim: &str) -> Cluster {
         self.name_claim = Some(claim.into());
+        self
+    }
+
+    /// Failed sign-ins through these proxies are counted by the client that `Forwarded` or `X-Forwarded-For` names.
+    #[must_use]
+    pub fn with_trusted_proxies(mut self, proxies: &[TrustedProxy]) -> Cluster {
+        self.trusted_proxies = proxies.into();
         self
     }
 
@@ -208,7 +217,7 @@ impl Cluster {
         };
         let digest = self.digest(&format!("{name:?} {secret}"))?;
         // A signature is not guessed, and one stale token must not lock out the others.
-        let guessers = [
+        let mut guessers = [
             name.map(|name| Guesser::At(peer, name)),
             Some(Guesser::From(peer)),
         ];
@@ -219,6 +228,11 @@ impl Cluster {
             match known.logins.get(&digest).filter(|it| !it.is_refused()) {
                 Some(login) => (login.clone(), false),
                 None => {
+                    // A client that retries an old password is not guessing, and must not lock out its user.
+                    if name.is_some() && known.logins.contains_key(&digest) {
+                        let who = guessers[0].insert(Guesser::Repeating(peer, digest));
+                        known.guesses.check(*who, now)?;
+                    }
                     known.guesses.check(Guesser::From(peer), now)?;
                     for who in guessers.into_iter().flatten() {
                         known.guesses.count(who, now);

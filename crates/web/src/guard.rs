@@ -8,7 +8,9 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::Response;
 
+use crate::proxies::client_address;
 use crate::seats::Place;
+use crate::server::party;
 use crate::{Cluster, Mechanism, Refusal};
 
 const ALWAYS: [(&str, &str); 6] = [
@@ -45,6 +47,15 @@ impl Arrival {
     pub(crate) fn of(parts: &Parts) -> Result<&Arrival, Refusal> {
         let missing = || Refusal::internal("this router is not behind a server");
         parts.extensions.get().ok_or_else(missing)
+    }
+
+    /// The address under which the failed sign-ins of a request are counted.
+    pub(crate) fn client(&self, request: &Parts) -> IpAddr {
+        party(client_address(
+            &self.cluster.trusted_proxies,
+            self.peer,
+            &request.headers,
+        ))
     }
 
     pub(crate) fn check(&self, request: &Parts) -> Result<(), Refusal> {

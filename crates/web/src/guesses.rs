@@ -1,6 +1,6 @@
 //! Slows who guesses passwords: a few wrong ones are free, then each costs a pause.
 //!
-//! Counted by the address that they come from, so that nobody locks out a user who is elsewhere.
+//! Counted by the client's address. Clients behind NAT, or behind a proxy that is not trusted, share one.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use axum::http::StatusCode;
 
 use crate::Refusal;
+use crate::cluster::Digest;
 
 const COUNTED_MAX: usize = 4096;
 
@@ -18,6 +19,8 @@ const COUNTED_MAX: usize = 4096;
 pub(crate) enum Guesser<'a> {
     /// From one address at one name.
     At(Option<IpAddr>, &'a str),
+    /// From one address with a password that was refused before.
+    Repeating(Option<IpAddr>, Digest),
     /// From one address at whatever name.
     From(Option<IpAddr>),
 }
@@ -26,7 +29,7 @@ impl Guesser<'_> {
     /// How many are free, and the pause for each further one.
     fn allowance(self) -> (u32, Duration) {
         match self {
-            Guesser::At(..) => (10, Duration::from_secs(3)),
+            Guesser::At(..) | Guesser::Repeating(..) => (10, Duration::from_secs(3)),
             Guesser::From(_) => (100, Duration::from_millis(200)),
         }
     }

@@ -254,7 +254,7 @@ fn joined(mut services: Vec<(Service, Router)>) -> Router {
 }
 
 /// Who has one address of IPv6 has its whole network.
-fn party(peer: IpAddr) -> IpAddr {
+pub(crate) fn party(peer: IpAddr) -> IpAddr {
     match peer.to_canonical() {
         IpAddr::V6(peer) if !peer.is_loopback() => IpAddr::V6((peer.to_bits() >> 64 << 64).into()),
         peer => peer,
@@ -268,8 +268,8 @@ async fn accept(shared: Arc<Shared>, listener: TcpListener, address: Address, ro
             sleep(Duration::from_millis(100)).await;
             continue;
         };
-        let peer = party(peer.ip());
-        let Some(seat) = shared.seats.take(peer) else {
+        let peer = peer.ip();
+        let Some(seat) = shared.seats.take(party(peer)) else {
             tracing::debug!(%peer, "too many connections for HTTP");
             continue;
         };

@@ -112,10 +112,12 @@ impl Arrival {
     }
 
     fn cookie_shown(&self, headers: &HeaderMap) -> Option<Digest> {
-        let lines = headers.get_all(COOKIE).iter().filter_map(|it| it.to_str().ok());
-        let pairs: Vec<_> = lines
-            .flat_map(|it| it.split(';'))
-            .filter_map(|it| it.trim().split_once('='))
+        // The header also has the cookies of other applications, in any encoding.
+        let pairs: Vec<_> = headers
+            .get_all(COOKIE)
+            .iter()
+            .flat_map(|line| line.as_bytes().split(|byte| *byte == b';'))
+            .filter_map(|pair| str::from_utf8(pair).ok()?.trim_ascii().split_once('='))
             .collect();
         let own = self.cookie_name();
         let with = |prefix: &str| {
@@ -172,7 +174,7 @@ async fn sign_in(parts: Parts, body: Bytes) -> Result<Response, Refusal> {
     if !cluster.needs_sign_in() {
         return Ok(shown(cluster, None).into_response());
     }
-    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let body: Value = serde_json::from_str(&crate::json::decode(&body)?).unwrap_or_default();
     let text = |name: &str| body[name].as_str().map(str::to_owned);
     let credentials = match (text("user"), text("password"), text("token")) {
         (Some(user), Some(password), None) => Credentials::Password { user, password },
@@ -183,7 +185,7 @@ async fn sign_in(parts: Parts, body: Bytes) -> Result<Response, Refusal> {
             ));
         }
     };
-    let login = cluster.log_in(&credentials, Some(arrival.peer)).await?;
+    let login = cluster.log_in(&credentials, Some(arrival.client(&parts))).await?;
     let secret = URL_SAFE_NO_PAD.encode(random()?);
     let (digest, answer) = (cluster.digest(&secret)?, shown(cluster, Some(&login.name)));
     arrival.end_session(&parts.headers);

@@ -120,7 +120,7 @@ impl User {
         }
         let credentials = shown.and_then(|it| credentials(it.to_str().ok()?));
         let credentials = credentials.unwrap_or(Credentials::None);
-        let login = cluster.log_in(&credentials, Some(arrival.peer)).await?;
+        let login = cluster.log_in(&credentials, Some(arrival.client(parts))).await?;
         Ok(User::new(cluster, login, service, None))
     }
 }
@@ -132,7 +132,10 @@ fn credentials(authorization: &str) -> Option<Credentials> {
     }
     let both = STANDARD.decode(rest.trim()).ok();
     let both = both.filter(|_| scheme.eq_ignore_ascii_case("basic"))?;
-    let (user, password) = str::from_utf8(&both).ok()?.split_once(':')?;
+    // Python's `requests` and other libraries send Latin-1, whatever the challenge asks for.
+    let both = String::from_utf8(both)
+        .unwrap_or_else(|error| error.into_bytes().into_iter().map(char::from).collect());
+    let (user, password) = both.split_once(':')?;
     Some(Credentials::Password {
         user: user.to_owned(),
         password: password.to_owned(),

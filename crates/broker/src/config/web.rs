@@ -3,12 +3,16 @@
 
 use std::fmt;
 
+use model::acl::Host;
+use transport::listen_url::parse_listen_url;
+
 use super::listeners::{Listener, ListenerUse, SecurityProtocol};
 use super::node::NodeConfig;
 use super::openings::is_loopback;
 use super::reader::Reader;
 
 const THROUGH: &str = "web.listener.name";
+const TRUSTED_PROXIES: &str = "web.trusted.proxies";
 
 /// See the module.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +29,8 @@ pub struct WebConfig {
     pub hosts: Vec<String>,
     /// Whether they are served beyond loopback without TLS or a sign-in.
     pub is_insecure: bool,
+    /// `web.trusted.proxies`: IP addresses and CIDR ranges.
+    pub trusted_proxies: Vec<String>,
     /// `web.listener.name`, in capitals.
     through: Option<String>,
 }
@@ -42,15 +48,7 @@ pub struct WebListener {
 
 impl WebListener {
     fn parse(text: &str) -> Option<WebListener> {
-        let text = text.trim().to_ascii_lowercase();
-        let (scheme, rest) = text.split_once("://").unwrap_or(("http", &text));
-        let (host, port) = rest.trim_end_matches('/').rsplit_once(':')?;
-        let host = host.trim_matches(['[', ']']);
-        matches!(scheme, "http" | "https").then_some(WebListener {
-            has_tls: scheme == "https",
-            host: if host.is_empty() { "0.0.0.0" } else { host }.to_owned(),
-            port: port.parse().ok()?,
-        })
+        parse_listen_url(text).map(|(has_tls, host, port)| WebListener { has_tls, host, port })
     }
 }
 
@@ -80,6 +78,16 @@ impl WebConfig {
                 None
             })
         });
+        let trusted_proxies = reader.list(TRUSTED_PROXIES).unwrap_or_default();
+        for proxy in &trusted_proxies {
+            if !matches!(Host::of(proxy), Host::Network(..)) {
+                reader.wrong(
+                    TRUSTED_PROXIES,
+                    proxy,
+                    "expected an IP address or a CIDR range such as 10.0.0.0/24",
+                );
+            }
+        }
         WebConfig {
             console,
             registry,
@@ -87,6 +95,7 @@ impl WebConfig {
             masks: reader.list("console.masks").unwrap_or_default(),
             hosts: reader.list("web.hosts").unwrap_or_default(),
             is_insecure: reader.flag("web.insecure"),
+            trusted_proxies,
             through: reader.text(THROUGH).map(|name| name.trim().to_uppercase()),
         }
     }

@@ -34,4 +34,5 @@ mod voters;
 mod waiting;
 mod walk;
 mod web;
+mod web_proxies;
 mod web_sign_in;

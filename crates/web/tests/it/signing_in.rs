@@ -17,7 +17,7 @@ use web::{Cluster, Credentials, Service, Settings, SignIn};
 use crate::router;
 
 const JAAS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"node\" \
-                    password=\"of-node\" user_node=\"of-node\" user_ann=\"a\\\" b=\\\"c\\\\\";";
+                    password=\"of-node\" user_node=\"of-node\" user_zoe=\"Zoë\" user_ann=\"a\\\" b=\\\"c\\\\\";";
 const OF_ANN: &str = "a\" b=\"c\\";
 
 fn secured(mechanisms: &str, more: &[(&str, &str)]) -> (TestCluster, Cluster) {
@@ -177,4 +177,58 @@ async fn a_token_counts_where_the_cluster_believes_its_signature() {
     assert_eq!(who(&key, now + 900).await.text(), "cat by gracchus-console");
     assert_eq!(who(&forged, now + 900).await.status, 401);
     assert!(who(&key, now - 1).await.text().contains("expired"));
+}
+
+#[tokio::test]
+async fn a_client_that_repeats_an_old_password_slows_only_itself() {
+    let (_brokers, cluster) = secured("PLAIN", &[]);
+    let served = Served::start(cluster, router());
+    let status = async |password| {
+        served
+            .as_user("ann", password)
+            .send("GET", "/who", &[], "")
+            .await
+            .status
+    };
+    let mut attempts = 0;
+    while status("old").await != 429 {
+        attempts += 1;
+        assert!(attempts < 90);
+    }
+    assert_eq!(status(OF_ANN).await, 200);
+}
+
+#[tokio::test]
+async fn basic_credentials_are_utf8_or_latin1() {
+    let (_brokers, cluster) = secured("PLAIN", &[]);
+    let served = Served::start(cluster, router());
+    for (pair, status) in [
+        ("zoe:Zoë".as_bytes(), 200),
+        (b"zoe:Zo\xeb", 200),
+        (b"zoe:Zo\xe9", 401),
+    ] {
+        let basic = format!("Basic {}", base64::prelude::BASE64_STANDARD.encode(pair));
+        assert_eq!(
+            served
+                .send("GET", "/who", &[("authorization", &basic)], "")
+                .await
+                .status,
+            status
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_non_ascii_cookie_of_another_application_does_not_hide_the_session() {
+    let (_brokers, cluster) = secured("PLAIN", &[]);
+    let served = Served::start(cluster, router());
+    let answer = served
+        .json("POST", "/api/session", json!({"user": "ann", "password": OF_ANN}))
+        .await;
+    let cookies = format!(
+        "city=Zürich; {}; é",
+        answer.header("set-cookie").split(';').next().unwrap()
+    );
+    let who = served.send("GET", "/api/who", &[("cookie", &cookies)], "").await;
+    assert_eq!(who.text(), "ann by gracchus-console");
 }

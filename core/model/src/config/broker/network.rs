@@ -31,6 +31,8 @@ broker_keys! {
         "Serves those three beyond loopback without TLS or without a sign-in: for a container's network, or behind a proxy that sees to both. Gracchus's own.";
     "web.listener.name" String "", ANY, ReadOnly,
         "The listener through which those three reach the cluster in the name of who has signed in. When empty: the first with SASL that clients are told, or else the first. Gracchus's own.";
+    "web.trusted.proxies" List "", ANY, ReadOnly,
+        "IP addresses or CIDR ranges of the reverse proxies in front of the console, the schema registry and the REST proxy. Failed sign-ins through them are rate-limited by the client address in `X-Forwarded-For` or `Forwarded`. Gracchus's own.";
     "http.listener" String "", ANY, ReadOnly,
         "Where HTTP is answered, as host:port: /livez says whether the node lives, /readyz whether clients may be sent to it, or what it waits for, /can-restart whether it may be restarted, /metrics is for Prometheus. Nowhere when empty. Gracchus's own.";
     "inter.broker.listener.name" String NONE, ANY, ReadOnly,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use client::SecurityProtocol;
-use web::{Address, Cluster, SignIn};
+use web::{Address, Cluster, SignIn, TrustedProxy};
 
 use super::{PORT, Ports};
 use crate::args::Connect;
@@ -45,6 +45,9 @@ pub(crate) struct ConsoleArgs {
     /// Serve beyond this machine without https or a sign-in, as web.insecure of a node
     #[arg(long)]
     insecure: bool,
+    /// The IP address or CIDR range of a reverse proxy, as web.trusted.proxies of a node; may be given several times
+    #[arg(long = "trusted-proxy", value_name = "ADDRESS", value_delimiter = ',')]
+    trusted_proxies: Vec<TrustedProxy>,
     #[command(flatten)]
     connect: Connect,
 }
@@ -75,7 +78,7 @@ pub(crate) async fn run(args: ConsoleArgs) -> anyhow::Result<()> {
         }
         None => SignIn::Nobody,
     };
-    let mut cluster = Cluster::new(own, sign_in)?;
+    let mut cluster = Cluster::new(own, sign_in)?.with_trusted_proxies(&args.trusted_proxies);
     if let Some(claim) = &args.principal_claim {
         cluster = cluster.with_name_claim(claim);
     }

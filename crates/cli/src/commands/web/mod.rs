@@ -219,7 +219,9 @@ fn for_callers(own: ClientConfig, config: &NodeConfig, inside: &Inside) -> anyho
     let claim = served
         .iter()
         .find_map(|it| it.settings.get("sasl.oauthbearer.sub.claim.name"));
-    let cluster = Cluster::new(own, SignIn::Sasl { callers, mechanisms })?;
+    let proxies: Result<Vec<_>, String> = config.web.trusted_proxies.iter().map(|it| it.parse()).collect();
+    let cluster = Cluster::new(own, SignIn::Sasl { callers, mechanisms })?
+        .with_trusted_proxies(&proxies.map_err(anyhow::Error::msg)?);
     Ok(cluster.with_name_claim(claim.map_or("sub", |it| it.expose().trim())))
 }
 

@@ -1,0 +1,65 @@
+//! JSON request bodies. No field is ignored: an unknown one, or a value of the wrong shape, is an error with its path.
+
+mod strict;
+
+use std::borrow::Cow;
+
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderMap, StatusCode};
+use serde::Deserialize;
+
+use self::strict::Strict;
+use crate::Refusal;
+
+/// Errors quote the request.
+const MESSAGE_CHARS_MAX: usize = 1000;
+
+/// Refuses with 415 unless the `Content-Type` is JSON. A form of another site can send JSON, but cannot label it so.
+pub fn check_content_type(headers: &HeaderMap) -> Result<(), Refusal> {
+    let header = headers
+        .get(CONTENT_TYPE)
+        .and_then(|it| it.to_str().ok()?.split(';').next());
+    match header
+        .unwrap_or_default()
+        .trim()
+        .to_ascii_lowercase()
+        .split_once('/')
+    {
+        Some(("application", subtype)) if subtype == "json" || subtype.ends_with("+json") => Ok(()),
+        _ => Err(Refusal::new(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            "send the header `Content-Type: application/json`",
+        )),
+    }
+}
+
+/// The text of a body. `curl --data-binary @FILE` sends it as an editor saved it: with a byte order mark, or in UTF-16.
+pub fn decode(body: &[u8]) -> Result<Cow<'_, str>, Refusal> {
+    text::decode(body).map_err(|error| Refusal::bad_request(format!("the body cannot be read: {error}")))
+}
+
+/// Parses a request, or the part of one that errors call `what`. Numbers and booleans may be quoted, and stand for their
+/// text where a string is expected. Serde buffers flattened structs and tagged enums, so those are not checked here.
+///
+/// # Errors
+/// 400 for invalid JSON, 422 for JSON of the wrong shape.
+pub fn parse<'a, T: Deserialize<'a>>(what: &str, json: &'a str) -> Result<T, Refusal> {
+    let mut reader = serde_json::Deserializer::from_str(json);
+    let parsed = serde_path_to_error::deserialize(Strict::new(&mut reader));
+    let parsed = parsed.map_err(|error| refusal(what, error.inner(), &error.to_string()))?;
+    reader
+        .end()
+        .map_err(|error| refusal(what, &error, &error.to_string()))?;
+    Ok(parsed)
+}
+
+fn refusal(what: &str, error: &serde_json::Error, reason: &str) -> Refusal {
+    let status = match error.is_data() {
+        true => StatusCode::UNPROCESSABLE_ENTITY,
+        false => StatusCode::BAD_REQUEST,
+    };
+    Refusal::new(
+        status,
+        format!("{what} cannot be read: {reason:.MESSAGE_CHARS_MAX$}"),
+    )
+}
