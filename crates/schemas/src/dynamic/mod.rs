@@ -130,6 +130,20 @@ impl Codec {
         }
     }
 
+    /// Whether its schema is an Avro union at the top level.
+    pub fn is_union(&self) -> bool {
+        matches!(&self.0, Language::Avro(types) if types.is_union())
+    }
+
+    /// The value with the defaults that a JSON Schema up to draft 7 gives for its absent properties; `None` where there
+    /// are none, or where they would unfold to more than 64 MiB. The result is not validated.
+    pub fn with_defaults(&self, value: &Value) -> Option<Value> {
+        match &self.0 {
+            Language::Json(rules) if is_within(value, DEPTH_MAX) => rules.with_defaults(value),
+            _ => None,
+        }
+    }
+
     /// What follows the id of the schema in a key or a value, as JSON.
     pub fn decode(&self, after_the_id: &[u8], style: Style) -> Result<Value, RegistryError> {
         match &self.0 {

@@ -4,6 +4,8 @@
 mod asking;
 mod confluent;
 #[cfg(feature = "dynamic")]
+mod decimals;
+#[cfg(feature = "dynamic")]
 mod dynamic;
 mod formats;
 mod server;

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+use bigdecimal::BigDecimal;
+use bigdecimal::num_bigint::{BigInt, Sign};
 use prost_reflect::prost_types::Timestamp;
 use serde_json::{Value, json};
 
@@ -171,71 +173,27 @@ impl Logical {
     }
 }
 
-/// In two's complement, the highest byte first.
-fn negate(bytes: &mut [u8]) {
-    let mut carry = true;
-    for byte in bytes.iter_mut().rev() {
-        (*byte, carry) = (!*byte).overflowing_add(carry.into());
-    }
-}
-
 fn show_decimal(bytes: &[u8], scale: usize) -> String {
-    let (mut rest, is_negative) = (bytes.to_vec(), bytes.first().is_some_and(|first| *first >= 0x80));
-    if is_negative {
-        negate(&mut rest);
-    }
-    let mut backwards = Vec::new();
-    while backwards.len() <= scale || rest.iter().any(|byte| *byte != 0) {
-        let mut remainder = 0;
-        for byte in &mut rest {
-            let both = (remainder << 8) | u32::from(*byte);
-            (*byte, remainder) = ((both / 10) as u8, both % 10);
-        }
-        backwards.push(char::from(b'0' + remainder as u8));
-    }
-    if scale > 0 {
-        backwards.insert(scale, '.');
-    }
-    backwards.extend(is_negative.then_some('-'));
-    backwards.iter().rev().collect()
+    BigDecimal::new(BigInt::from_signed_bytes_be(bytes), scale as i64).to_plain_string()
 }
 
+/// `None` where a digit would be lost.
 fn parse_decimal(text: &str, precision: usize, scale: usize, size: Option<usize>) -> Option<Vec<u8>> {
-    if text.len() > 2 * DIGITS_MAX {
+    // The library also takes `1_0` and `.-1`.
+    if text.len() > 2 * DIGITS_MAX || ["_", ".-", ".+"].iter().any(|it| text.contains(it)) {
         return None;
     }
-    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let unsigned = number.strip_prefix('-');
-    let (whole, fraction) = unsigned
-        .unwrap_or(number)
-        .split_once('.')
-        .unwrap_or((unsigned.unwrap_or(number), ""));
-    let mut digits = [whole, fraction].concat();
-    if digits.is_empty() || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
+    let number: BigDecimal = text.parse().ok()?;
+    // Rescaling computes a power of ten as large as the exponent.
+    if number.fractional_digit_count().unsigned_abs() > 3 * DIGITS_MAX as u64 {
         return None;
     }
-    let shift = isize::from(exponent.parse::<i8>().ok()?) + scale as isize - fraction.len() as isize;
-    digits.push_str(&"0".repeat(shift.max(0).unsigned_abs()));
-    let (kept, lost) = digits.split_at(digits.len().saturating_sub(shift.min(0).unsigned_abs()));
-    let kept = kept.trim_start_matches('0');
-    if lost.bytes().any(|digit| digit != b'0') || kept.len() > precision.min(DIGITS_MAX) {
+    let scaled = number.with_scale(scale as i64);
+    if scaled != number || scaled.digits() > precision.min(DIGITS_MAX) as u64 {
         return None;
     }
-    let mut bytes = vec![0_u8; (kept.len() / 2 + 1).max(size.unwrap_or(0))];
-    for digit in kept.bytes() {
-        let mut carry = u32::from(digit - b'0');
-        for byte in bytes.iter_mut().rev() {
-            carry += u32::from(*byte) * 10;
-            (*byte, carry) = (carry as u8, carry >> 8);
-        }
-    }
-    if unsigned.is_some() {
-        negate(&mut bytes);
-    }
-    let spare = bytes
-        .windows(2)
-        .take_while(|pair| matches!(pair, [0, 0..=0x7f] | [0xff, 0x80..=0xff]))
-        .count();
-    let cut = size.map_or(spare, |size| bytes.len() - size);
-    (cut <= spare).then(|| bytes.split_off(cut))
+    let sign_byte = if scaled.sign() == Sign::Minus { 0xff } else { 0 };
+    let bytes = scaled.into_bigint_and_exponent().0.to_signed_bytes_be();
+    let padding = size.unwrap_or(bytes.len()).checked_sub(bytes.len())?;
+    Some([vec![sign_byte; padding], bytes].concat())
 }

@@ -60,6 +60,10 @@ struct Parser {
 }
 
 impl Types {
+    pub(super) fn is_union(&self) -> bool {
+        matches!(self.all[self.root].shape, Shape::Union(_))
+    }
+
     pub(super) fn new(resolved: &Resolved) -> Result<Types, String> {
         let mut parser = Parser {
             all: Vec::new(),

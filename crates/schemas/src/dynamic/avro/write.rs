@@ -91,6 +91,11 @@ fn integer(of: &Type, value: &Value, form: Form) -> Option<i64> {
         Some(text) => logical
             .and_then(|logical| logical.parse_number(text))
             .or_else(|| text.parse().ok())?,
+        // Avro's JSON decoder takes `1.0` and `1e17`, which encoders without integers write.
+        None if form == Form::Wrapped && value.is_f64() => value
+            .as_f64()
+            .filter(|it| it.fract() == 0.0 && it.abs() < i64::MAX as f64)?
+            as i64,
         None => value.as_i64()?,
     };
     let is_right = match form {
@@ -244,7 +249,9 @@ impl Writer<'_> {
             };
             outcome.map_err(|misfit| misfit.within(&field.name))?;
         }
-        if used < members.len() && form != Form::Default {
+        // Avro's JSON decoder skips extra fields of a complete record. In an incomplete one they may be misspellings.
+        let skips_extra = form == Form::Default || (form == Form::Wrapped && used == fields.len());
+        if used < members.len() && !skips_extra {
             let known: HashSet<&String> = fields.iter().map(|field| &field.name).collect();
             if let Some(other) = members.keys().find(|name| !known.contains(name)) {
                 return Err(Misfit::from("the record has no such field".to_owned()).within(other));

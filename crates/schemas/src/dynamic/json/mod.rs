@@ -1,5 +1,7 @@
 //! JSON with a schema. A validator cannot be stopped, so the most that it could do with a value is counted before it runs.
 
+mod defaults;
+
 use std::error::Error;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -31,6 +33,7 @@ struct Compiled {
     draft: Draft,
     registry: Registry<'static>,
     validator: Validator,
+    has_defaults: bool,
     longest_path: usize,
 }
 
@@ -147,17 +150,24 @@ impl Rules {
             draft,
             registry,
             validator,
+            has_defaults: self.resolved.texts().any(|text| text.contains("\"default\"")),
             longest_path: size.longest_path,
         })
     }
 
-    pub(super) fn encode(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
-        let compiled = self
-            .compiled
-            .get_or_init(|| self.compile().map_err(|error| error.to_string()));
-        let compiled = compiled
+    fn compiled(&self) -> Result<&Compiled, String> {
+        self.compiled
+            .get_or_init(|| self.compile().map_err(|error| error.to_string()))
             .as_ref()
-            .map_err(|error| format!("its schema cannot be used: {error}"))?;
+            .map_err(|error| format!("its schema cannot be used: {error}"))
+    }
+
+    pub(super) fn with_defaults(&self, value: &Value) -> Option<Value> {
+        self.compiled().ok()?.with_defaults(value)
+    }
+
+    pub(super) fn encode(&self, value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
+        let compiled = self.compiled()?;
         let copies = compiled
             .foresee(value)
             .map_err(|error| format!("it cannot be validated: {error}"))?;
