@@ -1,7 +1,6 @@
 //! A request as every resource takes it. All have this one shape, so that axum's machinery is compiled once.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -16,12 +15,13 @@ use client::{Bytes, Client};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use web::User;
 
 use crate::Service;
-use crate::failure::{BAD_REQUEST, Failure, NOT_FOUND, TOO_LARGE, UNPROCESSABLE, WRONG_MEDIA_TYPE};
+use crate::failure::{BAD_REQUEST, Failure, NOT_FOUND, TOO_LARGE, WRONG_MEDIA_TYPE};
 
 /// The most that is read as one piece of JSON.
 pub(crate) const JSON_BYTES_MAX: usize = 8 << 20;
@@ -179,10 +179,22 @@ impl Call {
         Ok(bytes)
     }
 
+    /// The body, unless it is empty or `null`.
+    pub(crate) async fn optional_json<T: DeserializeOwned>(&self) -> Result<Option<T>, Failure> {
+        let bytes = self.bytes().await?;
+        let text = web::json::decode(&bytes)?;
+        match text.trim_ascii() {
+            "" | "null" => Ok(None),
+            _ => Ok(Some(web::json::parse("the body", &text)?)),
+        }
+    }
+
     /// The body; none counts as `{}`.
     pub(crate) async fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
-        let bytes = self.bytes().await?;
-        serde_json::from_slice(if bytes.is_empty() { b"{}" } else { &bytes }).map_err(unreadable)
+        match self.optional_json().await? {
+            Some(body) => Ok(body),
+            None => Ok(web::json::parse("the empty body", "{}")?),
+        }
     }
 
     /// Calls plain JSON what v2 calls it, unless the caller asks for the plain name.
@@ -196,15 +208,6 @@ impl Call {
         }
         response
     }
-}
-
-fn unreadable(error: serde_json::Error) -> Failure {
-    let code = if error.is_data() {
-        UNPROCESSABLE
-    } else {
-        BAD_REQUEST
-    };
-    Failure::new(code, format!("the body cannot be read: {error}"))
 }
 
 pub(crate) fn ok(value: Value) -> Answer {
@@ -221,13 +224,11 @@ pub(crate) fn no_content() -> Answer {
 
 /// A name as a part of a URL.
 pub(crate) fn escaped(name: &str) -> String {
-    let mut text = String::new();
-    for byte in name.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~*".contains(&byte) {
-            text.push(byte.into());
-        } else {
-            let _ = write!(text, "%{byte:02X}");
-        }
-    }
-    text
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'~')
+        .remove(b'*');
+    utf8_percent_encode(name, RESERVED).to_string()
 }

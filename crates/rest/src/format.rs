@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use web::User;
 
 use crate::call::escaped;
+use crate::canonical::canonical;
 use crate::failure::{BAD_REQUEST, BAD_SCHEMA, Failure, NOT_AUTHORIZED, UNFIT_FOR_SCHEMA};
 
 pub(crate) const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -131,10 +132,13 @@ impl Encoder {
         let bytes = match self {
             Encoder::Plain(Format::Binary) => from_base64(&text()?)?,
             Encoder::Plain(Format::Text) => text()?.into_bytes(),
-            Encoder::Plain(_) => compact(data).into_bytes(),
+            Encoder::Plain(_) => canonical(data).into_bytes(),
             Encoder::Schema(id, codec) => {
                 let value = read_json(data.as_bytes()).map_err(|it| Failure::new(UNFIT_FOR_SCHEMA, it))?;
-                let encoded = codec.encode(*id, &value, Style::AvroJson, None);
+                let encode = |value: &Value| codec.encode(*id, value, Style::AvroJson, None);
+                // A default need not be valid by its own schema, and must not spoil a valid record.
+                let filled = codec.with_defaults(&value).and_then(|it| encode(&it).ok());
+                let encoded = filled.map_or_else(|| encode(&value), Ok);
                 encoded.map_err(|it| Failure::new(UNFIT_FOR_SCHEMA, it))?
             }
         };

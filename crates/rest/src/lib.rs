@@ -2,6 +2,7 @@
 //! server-sent events. All is done by Kafka clients in the name of who asks: nothing here decides about rights.
 
 mod call;
+mod canonical;
 mod events;
 mod failure;
 mod format;
@@ -9,6 +10,7 @@ mod instances;
 mod lookup;
 mod producers;
 mod showing;
+mod timestamp;
 mod v2;
 mod v3;
 

@@ -42,7 +42,13 @@ impl Schemas {
                 if codec.schema_type() != language {
                     return Err(format!("it is {}", Format::Schema(codec.schema_type()).name()));
                 }
-                codec.decode(rest, style).map_err(|it| it.to_string())?
+                match codec.decode(rest, style).map_err(|it| it.to_string())? {
+                    // Confluent's proxy names the branch of every union but one at the top level.
+                    Value::Object(branch) if style == Style::AvroJson && codec.is_union() => {
+                        branch.into_values().next().unwrap_or_default()
+                    }
+                    value => value,
+                }
             }
         };
         Ok(value.to_string())

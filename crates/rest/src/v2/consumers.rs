@@ -13,15 +13,15 @@ use client::{
 };
 use futures_util::stream;
 use schemas::dynamic::Style;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use web::Costly;
 
+use super::requests::{Commit, Creation, Partitions, Seek, Subscription};
 use crate::call::{Answer, Call, escaped, no_content, ok};
 use crate::failure::{
     BAD_SETTING, Failure, ILLEGAL_STATE, KAFKA_ERROR, RETRIABLE, UNPROCESSABLE, WRONG_FORMAT,
 };
-use crate::format::{Format, Raw};
+use crate::format::Format;
 use crate::instances::{Instance, Interest, Name, Turn};
 use crate::showing::{self, Schemas};
 
@@ -30,43 +30,6 @@ const NAME_BYTES_MAX: usize = 512;
 /// Topics of a subscription, partitions of an assignment.
 const LISTED_MAX: usize = 2000;
 const CHUNK_BYTES: usize = 32 << 10;
-/// The settings that a caller may choose, and what the client calls them.
-const SETTINGS: [(&str, &str); 5] = [
-    ("auto.offset.reset", "auto.offset.reset"),
-    ("auto.commit.enable", "enable.auto.commit"),
-    ("enable.auto.commit", "enable.auto.commit"),
-    ("fetch.min.bytes", "fetch.min.bytes"),
-    ("isolation.level", "isolation.level"),
-];
-
-/// A partition, and what a request may say of it.
-#[derive(Deserialize)]
-struct Place {
-    topic: String,
-    partition: i32,
-    offset: Option<i64>,
-    metadata: Option<String>,
-}
-
-impl Place {
-    fn partition(&self) -> TopicPartition {
-        TopicPartition::new(self.topic.as_str(), self.partition)
-    }
-
-    fn offset(&self) -> Result<i64, Failure> {
-        let offset = self.offset.filter(|it| *it >= 0);
-        offset.ok_or_else(|| Failure::new(UNPROCESSABLE, "each partition needs an `offset` of 0 or more"))
-    }
-}
-
-/// The lists that requests have.
-#[derive(Deserialize)]
-struct Lists {
-    partitions: Option<Vec<Place>>,
-    offsets: Option<Vec<Place>>,
-    topics: Option<Vec<String>>,
-    topic_pattern: Option<String>,
-}
 
 fn listed<T>(list: Option<Vec<T>>, name: &str) -> Result<Vec<T>, Failure> {
     let wrong = || {
@@ -79,8 +42,11 @@ fn listed<T>(list: Option<Vec<T>>, name: &str) -> Result<Vec<T>, Failure> {
 }
 
 async fn partitions(call: &Call) -> Result<Vec<TopicPartition>, Failure> {
-    let places = listed(call.json::<Lists>().await?.partitions, "partitions")?;
-    Ok(places.iter().map(Place::partition).collect())
+    let places = listed(call.json::<Partitions>().await?.partitions, "partitions")?;
+    Ok(places
+        .iter()
+        .map(|it| TopicPartition::new(it.topic.as_str(), it.partition))
+        .collect())
 }
 
 fn name(call: &Call, instance: &str) -> Name {
@@ -100,12 +66,7 @@ async fn turn(call: &Call) -> Result<Turn, Failure> {
 
 pub(super) async fn create(call: &Call) -> Answer {
     call.expect_json()?;
-    let request: BTreeMap<String, Option<Raw>> = call.json().await?;
-    // Numbers and truths come with and without quotes.
-    let text = |name: &str| {
-        let json = request.get(name)?.as_ref()?.get();
-        Some(serde_json::from_str(json).unwrap_or_else(|_| json.to_owned()))
-    };
+    let request: Creation = call.json().await?;
     let wrong = |why: &str| Failure::new(BAD_SETTING, why);
     let mut config = ConsumerConfig {
         group_id: Some(call.named("group").to_owned()),
@@ -114,18 +75,14 @@ pub(super) async fn create(call: &Call) -> Answer {
         max_decompressed_bytes: crate::BATCH_BYTES_MAX,
         ..ConsumerConfig::default()
     };
-    for (theirs, ours) in SETTINGS {
-        if let Some(value) = text(theirs).filter(|it| ours != "fetch.min.bytes" || it != "-1") {
-            let applied = apply_settings(&mut [&mut config], [(ours, value.as_str())]);
-            applied.map_err(|it| wrong(&it.to_string()))?;
-        }
-    }
-    let format = text("format")
+    apply_settings(&mut [&mut config], request.settings()).map_err(|it| wrong(&it.to_string()))?;
+    let format = request
+        .format
         .map_or(Ok(Format::Binary), |it| it.parse())
         .map_err(wrong)?;
-    let patience = text("consumer.request.timeout.ms").map_or(Ok(1000), |it| it.parse());
+    let patience = request.timeout_ms.map_or(Ok(1000), |it| it.parse());
     let patience = patience.map_err(|_| wrong("`consumer.request.timeout.ms` takes milliseconds"))?;
-    let id = match text("name").or_else(|| text("id")) {
+    let id = match request.name.or(request.id) {
         Some(id) => id,
         None => format!(
             "rest-consumer-{:016x}",
@@ -182,7 +139,7 @@ fn check_topic(topic: &str) -> Result<(), Failure> {
 }
 
 pub(super) async fn subscribe(call: &Call) -> Answer {
-    let request: Lists = call.json().await?;
+    let request: Subscription = call.json().await?;
     let instance = &mut turn(call).await?.0;
     instance.interest = match (request.topics, request.topic_pattern, instance.interest.clone()) {
         (None, Some(pattern), Interest::Nothing | Interest::Pattern) => {
@@ -264,14 +221,41 @@ fn check_assigned(consumer: &Consumer, partitions: &[TopicPartition]) -> Result<
     Err(Failure::new(ILLEGAL_STATE, message))
 }
 
+/// Seeks to offsets and to times. Where a partition has no record as late as its time, that is its end.
 pub(super) async fn seek(call: &Call) -> Answer {
-    let places = listed(call.json::<Lists>().await?.offsets, "offsets")?;
-    let partitions: Vec<_> = places.iter().map(Place::partition).collect();
-    let offsets = places.iter().map(Place::offset).collect::<Result<Vec<_>, _>>()?;
+    let Seek { offsets, timestamps } = call.json().await?;
+    if offsets.is_none() && timestamps.is_none() {
+        return Err(Failure::new(
+            UNPROCESSABLE,
+            "the body needs `offsets` or `timestamps`",
+        ));
+    }
+    let offsets = listed(offsets.or(Some(Vec::new())), "offsets")?;
+    let mut offsets = offsets
+        .iter()
+        .map(|it| it.at_least(0))
+        .collect::<Result<BTreeMap<_, _>, _>>()?;
+    let times: BTreeMap<_, _> = listed(timestamps.or(Some(Vec::new())), "timestamps")?
+        .iter()
+        .map(|it| {
+            (
+                TopicPartition::new(it.topic.as_str(), it.partition),
+                it.timestamp.0,
+            )
+        })
+        .collect();
+    let timed = Vec::from_iter(times.keys().cloned());
     let instance = &mut turn(call).await?.0;
-    check_assigned(instance.consumer(), &partitions)?;
-    for (partition, offset) in partitions.iter().zip(offsets) {
-        instance.consumer().seek(partition, offset)?;
+    let consumer = instance.consumer();
+    check_assigned(consumer, &Vec::from_iter(offsets.keys().chain(&timed).cloned()))?;
+    if !timed.is_empty() {
+        // The ends first, so that a record which arrives between the two calls is not skipped.
+        offsets.extend(consumer.end_offsets(&timed).await?);
+        let found = consumer.offsets_for_times(&times).await?.into_iter();
+        offsets.extend(found.filter_map(|(partition, found)| Some((partition, found.offset?))));
+    }
+    for (partition, offset) in offsets {
+        consumer.seek(&partition, offset)?;
     }
     no_content()
 }
@@ -303,22 +287,29 @@ async fn seek_to(call: &Call, end: OffsetSpec) -> Answer {
     no_content()
 }
 
-/// Commits all that was handed over; or the offsets of the body, each that of the last record which is dealt with.
+/// Commits the offsets of the body, each that of the last record which is dealt with; without a body, all that was fetched.
 pub(super) async fn commit(call: &Call) -> Answer {
-    let places = call.json::<Lists>().await?.offsets.unwrap_or_default();
+    let Some(request) = call.optional_json::<Commit>().await? else {
+        turn(call).await?.0.consumer().commit().await?;
+        return ok(json!([]));
+    };
+    if request.offsets.is_none() {
+        let message = "the body needs `offsets`; to commit all fetched records, send no body";
+        return Err(Failure::new(UNPROCESSABLE, message));
+    }
     let mut offsets = Offsets::new();
-    for place in listed(Some(places), "offsets")? {
+    for entry in listed(request.offsets, "offsets")? {
+        let (partition, last) = entry.at_least(-1)?;
         let committed = CommittedOffset {
-            offset: place.offset()?.saturating_add(1),
+            offset: last.saturating_add(1),
             leader_epoch: -1,
-            metadata: place.metadata.clone().unwrap_or_default(),
+            metadata: entry.metadata.unwrap_or_default(),
         };
-        offsets.insert(place.partition(), committed);
+        offsets.insert(partition, committed);
     }
     let instance = &mut turn(call).await?.0;
-    match offsets.is_empty() {
-        true => instance.consumer().commit().await?,
-        false => instance.consumer().commit_offsets(&offsets).await?,
+    if !offsets.is_empty() {
+        instance.consumer().commit_offsets(&offsets).await?;
     }
     ok(json!([]))
 }

@@ -2,6 +2,7 @@
 
 mod consumers;
 mod produce;
+mod requests;
 
 use client::{ConfigDetail, ConfigResource, PartitionDescription};
 use serde_json::{Map, Value, json};

@@ -88,14 +88,13 @@ pub(super) async fn produce(call: &Call) -> Answer {
 }
 
 fn records_of(list: &Raw) -> Result<Vec<Record>, Failure> {
-    let wrong = |error| Failure::new(UNPROCESSABLE, format!("the records cannot be read: {error}"));
     // These take no memory.
-    let counted: Vec<serde::de::IgnoredAny> = serde_json::from_str(list.get()).map_err(wrong)?;
+    let counted: Vec<serde::de::IgnoredAny> = web::json::parse("`records`", list.get())?;
     if !(1..=RECORDS_MAX).contains(&counted.len()) {
         let message = format!("a request has 1 to {RECORDS_MAX} records");
         return Err(Failure::new(UNPROCESSABLE, message));
     }
-    serde_json::from_str(list.get()).map_err(wrong)
+    Ok(web::json::parse("`records`", list.get())?)
 }
 
 async fn encoder(

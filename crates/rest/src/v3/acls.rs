@@ -116,6 +116,12 @@ pub(super) async fn delete(call: &Call) -> Answer {
     if let Some(name) = needed.into_iter().find(|it| text(call, it).is_none()) {
         return Err(unknown(name));
     }
+    // A misspelt filter would delete more than was meant.
+    let known = [&needed[..], &["resource_name", "principal", "host"]].concat();
+    if let Some(name) = call.query.keys().find(|it| !known.contains(&it.as_str())) {
+        let message = format!("unknown parameter `{name}`, expected one of {}", known.join(", "));
+        return Err(Failure::new(BAD_REQUEST, message));
+    }
     let rules = call.client().delete_acls(&[filter(call)?]).await?;
     ok(json!({"data": rules.iter().map(|it| show(call, it)).collect::<Value>()}))
 }

@@ -10,25 +10,18 @@ use super::topics::mode;
 use super::{ALL, At, find_brokers, missing};
 use crate::call::{Answer, Call, no_content};
 use crate::failure::{Failure, UNPROCESSABLE, only};
-use crate::format::Raw;
-
-/// A string; or a number or a truth, which stands for its text.
-pub(super) struct Text(pub(super) String);
-
-impl<'de> Deserialize<'de> for Text {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Text, D::Error> {
-        let json = Raw::deserialize(from)?;
-        Ok(Text(
-            serde_json::from_str(json.get()).unwrap_or_else(|_| json.get().to_owned()),
-        ))
-    }
-}
 
 #[derive(Deserialize)]
-pub(super) struct Setting {
-    pub(super) name: String,
-    pub(super) value: Option<Text>,
+struct Setting {
+    name: String,
+    /// Null resets the setting, which a forgotten value must not do.
+    #[serde(default, deserialize_with = "present")]
+    value: Option<Option<String>>,
     operation: Option<String>,
+}
+
+fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Option<String>>, D::Error> {
+    Option::deserialize(from).map(Some)
 }
 
 async fn owner(call: &Call) -> Result<ConfigResource, Failure> {
@@ -41,7 +34,7 @@ async fn owner(call: &Call) -> Result<ConfigResource, Failure> {
     })
 }
 
-async fn entries(call: &Call, owner: &ConfigResource) -> Result<Vec<ConfigEntry>, Failure> {
+pub(super) async fn entries(call: &Call, owner: &ConfigResource) -> Result<Vec<ConfigEntry>, Failure> {
     let owners = std::slice::from_ref(owner);
     only(
         call.client()
@@ -196,14 +189,16 @@ async fn change(call: &Call, changes: &[(String, ConfigChange)], mode: CreateMod
     no_content()
 }
 
-fn to(value: Option<Text>) -> ConfigChange {
-    value.map_or(ConfigChange::Delete, |it| ConfigChange::Set(it.0))
+fn to(value: Option<String>) -> ConfigChange {
+    value.map_or(ConfigChange::Delete, ConfigChange::Set)
 }
 
 pub(super) async fn set(call: &Call) -> Answer {
     #[derive(Deserialize)]
     struct Update {
-        value: Option<Text>,
+        /// Required, but may be null.
+        #[serde(deserialize_with = "Option::deserialize")]
+        value: Option<String>,
     }
     call.expect_json()?;
     let value = call.json::<Update>().await?.value;
@@ -232,7 +227,13 @@ pub(super) async fn alter(call: &Call) -> Answer {
     }
     let batch: Batch = call.json().await?;
     let changes = batch.data.into_iter().map(|it| match it.operation.as_deref() {
-        None | Some("SET") => Ok((it.name, to(it.value))),
+        None | Some("SET") => match it.value {
+            Some(value) => Ok((it.name, to(value))),
+            None => Err(Failure::new(
+                UNPROCESSABLE,
+                format!("`{}` needs a `value`, or the `operation` DELETE", it.name),
+            )),
+        },
         Some("DELETE") => Ok((it.name, to(None))),
         Some(_) => Err(Failure::new(UNPROCESSABLE, "an `operation` is SET or DELETE")),
     });

@@ -6,11 +6,13 @@ use std::convert::Infallible;
 use axum::body::{Body, BodyDataStream};
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
+use client::Bytes;
 use futures_util::{StreamExt, stream};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use super::record::{Context, Part, Record, parse};
+use super::record::{Context, Part, Record};
 use super::splitter::Splitter;
 use crate::call::{Answer, Call, with_status};
 use crate::failure::{BAD_BATCH, BAD_REQUEST, Failure, NOT_AUTHENTICATED, RETRIABLE, UNPROCESSABLE};
@@ -49,10 +51,8 @@ impl Writer {
         })
     }
 
-    async fn take(&mut self, json: &[u8]) -> Taken {
-        let (record, mut told) = parse::<Record>(json)?
-            .encode(&self.context, &mut self.parts)
-            .await?;
+    async fn take(&mut self, record: Record) -> Taken {
+        let (record, mut told) = record.encode(&self.context, &mut self.parts).await?;
         // Defaults of a schema can make it much larger than its JSON, and the producer may be full.
         let size = record.key.iter().chain(&record.value).map(|it| it.len()).sum();
         let _room = self.context.user.hold(size)?;
@@ -75,9 +75,29 @@ async fn outcome(taken: Taken) -> Result<Value, Value> {
 }
 
 /// The objects of a body.
-struct Objects(BodyDataStream, Splitter);
+struct Objects(stream::Fuse<BodyDataStream>, Splitter);
 
 impl Objects {
+    /// Skips a byte order mark. A body in UTF-16 is a file and not a stream, and is decoded whole.
+    async fn open(body: Body) -> Result<Objects, Failure> {
+        const BOM: &[u8] = "\u{feff}".as_bytes();
+        let is_utf16 = |head: &[u8]| matches!(head, [0 | 0xfe | 0xff, ..] | [_, 0, ..]);
+        let (mut objects, mut head) = (
+            Objects(body.into_data_stream().fuse(), Splitter::default()),
+            Vec::new(),
+        );
+        while (head.len() < 2 || BOM.starts_with(&head) || is_utf16(&head))
+            && let Some(chunk) = objects.0.next().await
+        {
+            head.extend_from_slice(&chunk.map_err(|it| Failure::new(BAD_REQUEST, it))?);
+        }
+        objects.1.unread = match is_utf16(&head) {
+            true => web::json::decode(&head)?.into_owned().into(),
+            false => Bytes::copy_from_slice(head.strip_prefix(BOM).unwrap_or(&head)),
+        };
+        Ok(objects)
+    }
+
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Failure> {
         loop {
             if let Some(object) = self.1.next()? {
@@ -99,7 +119,7 @@ impl Objects {
 
 pub(super) async fn stream(call: &Call) -> Answer {
     call.expect_json()?;
-    let mut objects = Objects(call.take_body().into_data_stream(), Splitter::default());
+    let mut objects = Objects::open(call.take_body()).await?;
     let first = objects.next().await?;
     let first = first.ok_or_else(|| Failure::new(UNPROCESSABLE, "the body is empty; send a record"))?;
     let start = Some((Writer::new(call).await?, objects, Some(first)));
@@ -114,7 +134,8 @@ pub(super) async fn stream(call: &Call) -> Answer {
         // After these, where the next record begins, or whose it is, is not known.
         let last = match object {
             Ok(object) if writer.context.user.is_still_valid().await => {
-                return Some((writer.take(&object).await, Some((writer, objects, None))));
+                let taken = async { writer.take(Record::parse(&object)?).await }.await;
+                return Some((taken, Some((writer, objects, None))));
             }
             Ok(_) => Failure::new(NOT_AUTHENTICATED, "the credentials hold no longer; sign in again"),
             Err(failure) => failure,
@@ -140,10 +161,6 @@ pub(super) async fn batch(call: &Call) -> Answer {
     struct Batch {
         entries: Raw,
     }
-    #[derive(Deserialize)]
-    struct Entry {
-        id: String,
-    }
     let wrong = || {
         let message = format!(
             "a batch has 1 to {ENTRIES_MAX} entries, each with an `id` of its own, of 1 to 80 characters"
@@ -151,25 +168,28 @@ pub(super) async fn batch(call: &Call) -> Answer {
         Failure::new(BAD_BATCH, message)
     };
     let list = call.json::<Batch>().await?.entries;
-    let ids: Vec<Entry> = serde_json::from_str(list.get()).map_err(|_| wrong())?;
-    let fit = ids
-        .iter()
-        .map(|it| &it.id)
-        .filter(|id| (1..=80).contains(&id.chars().count()));
-    if !(1..=ENTRIES_MAX).contains(&ids.len()) || fit.collect::<BTreeSet<_>>().len() < ids.len() {
+    // Counted first, which takes no memory.
+    let counted: Vec<IgnoredAny> = serde_json::from_str(list.get()).map_err(|_| wrong())?;
+    if !(1..=ENTRIES_MAX).contains(&counted.len()) {
+        return Err(wrong());
+    }
+    let mut entries: Vec<Record> = web::json::parse("`entries`", list.get())?;
+    let ids = Vec::from_iter(entries.iter_mut().filter_map(|it| it.id.take()));
+    let fit = ids.iter().filter(|id| (1..=80).contains(&id.chars().count()));
+    if fit.collect::<BTreeSet<_>>().len() < entries.len() {
         return Err(wrong());
     }
     let (mut writer, mut taken) = (Writer::new(call).await?, Vec::<Taken>::new());
-    for entry in parse::<Vec<Raw>>(list.get().as_bytes())? {
+    for entry in entries {
         // Each of the rest would wait as long in vain.
         let next = match taken.last() {
             Some(Err(failure @ Failure { code: RETRIABLE, .. })) => Err(failure.clone()),
-            _ => writer.take(entry.get().as_bytes()).await,
+            _ => writer.take(entry).await,
         };
         taken.push(next);
     }
     let (mut successes, mut failures) = (Vec::new(), Vec::new());
-    for (Entry { id }, taken) in ids.into_iter().zip(taken) {
+    for (id, taken) in ids.into_iter().zip(taken) {
         let (list, mut told) = match outcome(taken).await {
             Ok(told) => (&mut successes, told),
             Err(told) => (&mut failures, told),

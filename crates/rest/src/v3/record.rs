@@ -10,14 +10,17 @@ use web::User;
 use crate::call::escaped;
 use crate::failure::{BAD_REQUEST, BAD_SCHEMA, Failure};
 use crate::format::{Encoder, Format, Raw, ask, from_base64, id_in, register};
+use crate::timestamp::Timestamp;
 
 #[derive(Deserialize)]
 pub(super) struct Record {
     partition_id: Option<i32>,
     headers: Option<Vec<Header>>,
-    key: Option<Raw>,
-    value: Option<Raw>,
-    timestamp: Option<String>,
+    key: Option<Description>,
+    value: Option<Description>,
+    timestamp: Option<Timestamp>,
+    /// Only the entries of a batch have one.
+    pub(super) id: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -26,14 +29,10 @@ struct Header {
     value: Option<String>,
 }
 
-#[derive(Deserialize)]
-struct Data {
-    data: Option<Raw>,
-}
-
-/// All that a key or a value says beside its data.
-#[derive(Default, Deserialize, PartialEq)]
+/// A key or a value: its data, and how to encode that.
+#[derive(Default, Deserialize)]
 struct Description {
+    data: Option<Raw>,
     #[serde(rename = "type")]
     format: Option<String>,
     subject: Option<String>,
@@ -57,26 +56,27 @@ pub(super) struct Context {
     pub(super) topic: String,
 }
 
-pub(super) fn parse<'a, T: Deserialize<'a>>(json: &'a [u8]) -> Result<T, Failure> {
-    serde_json::from_slice(json).map_err(|it| wrong(&format!("the record cannot be read: {it}")))
-}
-
 fn wrong(why: &str) -> Failure {
     Failure::new(BAD_REQUEST, why)
 }
 
 impl Record {
+    /// A record of a stream, where every mistake is 400.
+    pub(super) fn parse(json: &[u8]) -> Result<Record, Failure> {
+        match web::json::parse::<Record>("the record", &web::json::decode(json)?) {
+            Ok(Record { id: Some(_), .. }) => Err(wrong(
+                "unknown field `id`; only entries of `records:batch` have one",
+            )),
+            record => record.map_err(|it| wrong(&it.message)),
+        }
+    }
+
     /// What is sent, and what its answer says of key and value.
     pub(super) async fn encode(
         self,
         context: &Context,
         parts: &mut [Part; 2],
     ) -> Result<(ProducerRecord, Value), Failure> {
-        let time = |text: String| {
-            let time = text.parse().ok().map(jiff::Timestamp::as_millisecond);
-            let time = time.filter(|it| *it >= 0);
-            time.ok_or_else(|| wrong("a `timestamp` is a time since 1970, such as 2026-01-31T12:00:00Z"))
-        };
         let header = |it: Header| {
             let value = it.value.as_deref().map(from_base64).transpose()?;
             Ok(RecordHeader {
@@ -88,7 +88,7 @@ impl Record {
         let record = ProducerRecord {
             topic: String::new(),
             partition: self.partition_id,
-            timestamp: self.timestamp.map(time).transpose()?,
+            timestamp: self.timestamp.map(|it| it.0),
             headers: self
                 .headers
                 .into_iter()
@@ -110,18 +110,19 @@ impl Part {
     async fn encode(
         &mut self,
         context: &Context,
-        json: Option<Raw>,
+        description: Option<Description>,
         told: &mut Value,
     ) -> Result<Option<Bytes>, Failure> {
-        let Some(json) = json else {
-            return Ok(None);
-        };
-        let json = json.get().as_bytes();
-        let (description, Data { data }): (Description, _) = (parse(json)?, parse(json)?);
-        if data.is_none() && description == Description::default() {
+        let mut description = description.unwrap_or_default();
+        let data = description.data.take();
+        if data.is_none() && description.encoding() == Description::default().encoding() {
             return Ok(None);
         }
-        let (encoder, mut about) = match self.last.take().filter(|(last, ..)| *last == description) {
+        let (encoder, mut about) = match self
+            .last
+            .take()
+            .filter(|(last, ..)| last.encoding() == description.encoding())
+        {
             Some((_, encoder, about)) => (encoder, about),
             None => description.resolve(context, self.name).await?,
         };
@@ -138,6 +139,17 @@ impl Part {
 }
 
 impl Description {
+    /// Everything but the data.
+    fn encoding(&self) -> ([&Option<String>; 4], [Option<i32>; 2]) {
+        let names = [
+            &self.format,
+            &self.subject,
+            &self.subject_name_strategy,
+            &self.schema,
+        ];
+        (names, [self.schema_id, self.schema_version])
+    }
+
     async fn resolve(&self, context: &Context, part: &str) -> Result<(Encoder, Value), Failure> {
         let Context { registry, user, .. } = context;
         let format: Option<Format> = self

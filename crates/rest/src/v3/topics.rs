@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use client::{CreateMode, NewTopic, PartitionDescription, Reassignment, TopicDescription, TopicPartition};
+use client::{
+    ConfigResource, CreateMode, NewTopic, PartitionDescription, Reassignment, TopicDescription,
+    TopicPartition,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::configs::Setting;
+use super::configs::entries;
 use super::{ALL, At, find_brokers, missing};
 use crate::call::{Answer, Call, no_content, ok, with_status};
 use crate::failure::{NO_TOPIC, only};
@@ -78,6 +81,29 @@ struct Creation {
     validate_only: Option<bool>,
 }
 
+#[derive(Deserialize)]
+struct Setting {
+    name: String,
+    value: Option<String>,
+}
+
+/// Puts a broker's defaults in place of counts that are 0. `None` where the caller may not describe its settings.
+async fn with_defaults(call: &Call, (partitions, replicas): (usize, usize)) -> Option<(usize, usize)> {
+    let broker = find_brokers(call, None).await.ok()?.first()?.id;
+    let settings = entries(call, &ConfigResource::Broker(broker)).await.ok()?;
+    let or_default = |count: usize, key: &str| match count {
+        0 => settings
+            .iter()
+            .find(|it| it.name == key)?
+            .value
+            .as_ref()?
+            .parse()
+            .ok(),
+        _ => Some(count),
+    };
+    or_default(partitions, "num.partitions").zip(or_default(replicas, "default.replication.factor"))
+}
+
 pub(super) fn mode(validate_only: Option<bool>) -> CreateMode {
     match validate_only {
         Some(true) => CreateMode::ValidateOnly,
@@ -93,7 +119,7 @@ pub(super) async fn create(call: &Call) -> Answer {
         partitions: request.partitions_count,
         replication_factor: request.replication_factor,
         assignments: request.replicas_assignments.unwrap_or_default(),
-        configs: configs.filter_map(|it| Some((it.name, it.value?.0))).collect(),
+        configs: configs.filter_map(|it| Some((it.name, it.value?))).collect(),
     };
     let mode = mode(request.validate_only);
     only(
@@ -110,6 +136,9 @@ pub(super) async fn create(call: &Call) -> Answer {
         ),
     };
     let (status, counts) = match mode {
+        CreateMode::ValidateOnly if asked.0 == 0 || asked.1 == 0 => {
+            (StatusCode::OK, with_defaults(call, asked).await)
+        }
         CreateMode::ValidateOnly => (StatusCode::OK, None),
         CreateMode::Create => (StatusCode::CREATED, spread(call, &topic.name, 1).await),
     };

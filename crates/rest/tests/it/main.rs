@@ -2,8 +2,10 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod administering;
+mod bodies;
 mod consuming;
 mod events;
+mod offsets;
 mod producing;
 mod rights;
 
@@ -77,6 +79,22 @@ fn code(answer: &Answer) -> u64 {
         answer.text()
     );
     code
+}
+
+#[track_caller]
+fn assert_refused(answer: &Answer, code: &str, cause: &str) {
+    let (found, text) = (answer.json()["error_code"].to_string(), answer.text());
+    assert!(
+        found == code && text.contains(cause),
+        "expected {code} with {cause}: {text}"
+    );
+}
+
+/// Cases, one on each line, with `|` between their columns.
+fn table<const N: usize>(text: &str) -> impl Iterator<Item = [&str; N]> {
+    text.trim()
+        .lines()
+        .map(|line| Vec::from_iter(line.split('|').map(str::trim)).try_into().unwrap())
 }
 
 async fn refused(http: &Served, method: &str, path: &str, body: Value) -> u64 {
