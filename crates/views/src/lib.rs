@@ -16,5 +16,5 @@ pub mod transactions;
 mod types;
 
 pub use asking::ids;
-pub use changes::{Basis, apply, plan, quoted};
+pub use changes::{Basis, apply, bootstrap_option, plan, quoted};
 pub use types::*;

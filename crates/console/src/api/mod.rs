@@ -2,6 +2,7 @@
 //!
 //! `console/src/api/routes.ts` has the same routes with their types.
 
+mod change;
 mod history;
 mod schemas;
 
@@ -22,6 +23,7 @@ use futures_util::future::BoxFuture;
 use registry::Registry;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use views::{Basis, Change, Names, Owner, Plan};
@@ -29,6 +31,7 @@ use web::{Costly, Permit, Refusal, User};
 
 use crate::Settings;
 use crate::bounds::{JSON_WEIGHT, Queues, count_answer, json_weight};
+use change::PlannedChange;
 use history::{Histories, Kind};
 
 /// For how long an answer is waited for.
@@ -130,26 +133,24 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Sent<T> {
     type Rejection = Refusal;
 
     async fn from_request(request: Request, _: &S) -> Result<Sent<T>, Refusal> {
-        let (request, permit) = weighed(request).await?;
-        let Json(sent) = Json::from_request(request, &()).await.map_err(|wrong| {
-            let message = format!("the request cannot be read: {}", wrong.body_text());
-            Refusal::new(wrong.status(), message)
-        })?;
-        Ok(Sent(sent, permit))
+        let (json, permit) = weighed(request).await?;
+        Ok(Sent(web::json::parse("the request", &json)?, permit))
     }
 }
 
-async fn weighed(request: Request) -> Result<(Request, Permit), Refusal> {
+async fn weighed(request: Request) -> Result<(String, Permit), Refusal> {
     let (mut parts, body) = request.into_parts();
     let user = User::from_request_parts(&mut parts, &()).await?;
     let bytes = to_bytes(body, web::BODY_MAX).await;
     let bytes = bytes.map_err(|_| Refusal::bad_request("the body of the request breaks off"))?;
-    let weight = json_weight(&bytes);
+    web::json::check_content_type(&parts.headers)?;
+    let json = web::json::decode(&bytes)?.into_owned();
+    let weight = json_weight(json.as_bytes());
     if weight > JSON_WEIGHT {
         let message = "the request has too many fields; send less at once";
         return Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, message));
     }
-    Ok((Request::from_parts(parts, bytes.into()), user.hold(weight)?))
+    Ok((json, user.hold(weight)?))
 }
 
 fn names(Names { names }: &Names) -> Result<Vec<String>, Refusal> {
@@ -340,15 +341,6 @@ async fn quotas(State(api): Shared, user: User) -> Answer {
     )
 }
 
-/// The `change` of a plan: beside its own fields it has the `basis` of that plan.
-#[derive(Deserialize)]
-struct PlannedChange {
-    #[serde(flatten)]
-    change: Change,
-    /// Without it the change is applied whatever the present values are.
-    basis: Option<Basis>,
-}
-
 async fn planned(api: &Api, user: &User, change: &Change) -> Result<(Plan, Option<Basis>), Refusal> {
     let plan = match schemas::Call::of(change) {
         Some(call) => call.plan(api, user, change.clone()).await?,
@@ -358,7 +350,8 @@ async fn planned(api: &Api, user: &User, change: &Change) -> Result<(Plan, Optio
     Ok((plan, basis))
 }
 
-async fn plan(State(api): Shared, user: User, Sent(change, _held): Sent<Change>) -> Answer {
+async fn plan(State(api): Shared, user: User, Sent(sent, _held): Sent<Box<RawValue>>) -> Answer {
+    let change = PlannedChange::parse(sent.get())?.change;
     let (plan, basis) = planned(&api, &user, &change).await?;
     let mut plan = serde_json::json!(plan);
     if let Some(basis) = basis {
@@ -368,9 +361,9 @@ async fn plan(State(api): Shared, user: User, Sent(change, _held): Sent<Change>)
 }
 
 /// In a task of its own: a browser that goes away must not leave a change half done.
-async fn apply(State(api): Shared, user: User, Sent(sent, _held): Sent<PlannedChange>) -> Answer {
+async fn apply(State(api): Shared, user: User, Sent(sent, _held): Sent<Box<RawValue>>) -> Answer {
     let permit = user.permit(Costly::Change)?;
-    let PlannedChange { change, basis } = sent;
+    let PlannedChange { change, basis } = PlannedChange::parse(sent.get())?;
     if let Some(basis) = basis
         && let (_, Some(now)) = planned(&api, &user, &change).await?
         && let Some(difference) = basis.difference(&now)

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{FromRequest as _, Request, State};
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::IntoResponse;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use views::{Applied, Change, Plan, quoted};
 use web::{Refusal, User};
@@ -49,14 +50,14 @@ pub(super) async fn look(
 
 /// A name as a part of a path.
 fn escaped(name: &str) -> String {
-    let byte = |byte: u8| match byte.is_ascii_alphanumeric()
-        || b"-_".contains(&byte)
-        || (byte == b'.' && name.len() > 2)
-    {
-        true => char::from(byte).to_string(),
-        false => format!("%{byte:02X}"),
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+    // curl would resolve these as steps of the path.
+    let reserved = if matches!(name, "." | "..") {
+        NON_ALPHANUMERIC
+    } else {
+        RESERVED
     };
-    name.bytes().map(byte).collect()
+    utf8_percent_encode(name, reserved).to_string()
 }
 
 async fn ask(

@@ -242,7 +242,10 @@ pub(super) async fn plan(
         targets: plan.targets.clone(),
         ..routing.copying
     };
-    let by_tools = routing.is_plain.then(|| pipeline(&topic, &copying)).flatten();
+    let by_tools = routing
+        .is_plain
+        .then(|| pipeline(&user, &topic, &copying))
+        .flatten();
     let path = format!("/api/messages/{topic}/copy");
     plan.command = by_tools.unwrap_or_else(|| curl(&headers, &user, &path, json!(copying)));
     Ok(Json(plan))
@@ -256,7 +259,7 @@ fn skip(skipped: &mut Vec<Skipped>, reason: String, records: i64) {
 }
 
 /// The same by the tools, where every offset of the ranges is copied.
-fn pipeline(topic: &str, copying: &Copying) -> Option<String> {
+fn pipeline(user: &User, topic: &str, copying: &Copying) -> Option<String> {
     let [
         Tally {
             topic: target,
@@ -266,15 +269,16 @@ fn pipeline(topic: &str, copying: &Copying) -> Option<String> {
     else {
         return None;
     };
+    let cluster = views::bootstrap_option(user.client());
     let anew = if copying.repartition { " --repartition" } else { "" };
     let lines = copying.ranges.iter().map(|span| {
         let (Span { partition, from, .. }, size) = (span, span.size());
         let read = format!(
-            "gracchus consume -p {partition} --offset {from} -n {size} -o json -- {}",
+            "gracchus consume -p {partition} --offset {from} -n {size} -o json {cluster} -- {}",
             quoted(topic)
         );
         format!(
-            "{read} | gracchus produce --input json{anew} -- {}",
+            "{read} | gracchus produce --input json{anew} {cluster} -- {}",
             quoted(target)
         )
     });

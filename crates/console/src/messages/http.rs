@@ -38,9 +38,10 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Asked<T> {
             let query = Query::try_from_uri(request.uri()).map(|Query(it)| Asked(it));
             return query.map_err(|error| Refusal::bad_request(error.body_text()));
         }
-        let body = axum::Json::from_request(request, state).await;
-        body.map(|it| Asked(it.0))
-            .map_err(|error| Refusal::new(error.status(), error.body_text()))
+        web::json::check_content_type(request.headers())?;
+        let body = Bytes::from_request(request, state).await;
+        let body = body.map_err(|error| Refusal::new(error.status(), error.body_text()))?;
+        web::json::parse("the request", &web::json::decode(&body)?).map(Asked)
     }
 }
 

@@ -1,12 +1,12 @@
 //! Writes records that somebody typed or edited. All are encoded before the first is sent.
 
 use std::collections::HashMap;
-use std::fmt::Write as _;
 
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use client::{Client, ProducerRecord};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use web::{Costly, Refusal, User};
 
@@ -52,7 +52,7 @@ pub(super) async fn plan(
     let (records, bytes) = prepare(&source, &user, &user.new_client(), &topic, production).await?;
     Ok(Json(WritePlan {
         bytes,
-        command: by_console.unwrap_or_else(|| command(&topic, &records)),
+        command: by_console.unwrap_or_else(|| command(&user, &topic, &records)),
         targets: vec![Tally {
             topic,
             records: records.len() as i64,
@@ -202,10 +202,7 @@ async fn latest_id(source: &Source, user: &User, subject: &str) -> Result<i32, R
     if subject.is_empty() {
         return Err(Refusal::bad_request("choose a subject"));
     }
-    let escaped = subject.bytes().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "%{byte:02X}");
-        text
-    });
+    let escaped = utf8_percent_encode(subject, NON_ALPHANUMERIC);
     let path = format!("/subjects/{escaped}/versions/latest");
     let (status, found) = source.registry.ask(user, "GET", &path, None).await;
     let id = found["id"].as_i64().and_then(|it| i32::try_from(it).ok());
@@ -217,7 +214,7 @@ async fn latest_id(source: &Source, user: &User, subject: &str) -> Result<i32, R
     })
 }
 
-fn command(topic: &str, records: &[ProducerRecord]) -> String {
+fn command(user: &User, topic: &str, records: &[ProducerRecord]) -> String {
     let line = |record: &ProducerRecord| {
         let header = |it: &client::RecordHeader| json!({"key": written(Some(&it.key)), "value": written(it.value.as_deref())});
         let mut line = json!({
@@ -233,7 +230,8 @@ fn command(topic: &str, records: &[ProducerRecord]) -> String {
     };
     let lines: String = records.iter().map(line).collect();
     format!(
-        "gracchus produce --input json -- {} <<'END'\n{lines}END",
+        "gracchus produce --input json {} -- {} <<'END'\n{lines}END",
+        views::bootstrap_option(user.client()),
         quoted(topic)
     )
 }

@@ -200,15 +200,17 @@ exchanged! {
         Same,
     }
 
-    /// A key or value to write.
-    #[serde(default, deny_unknown_fields)]
+    /// A key or value to write. Its `encoding` is required: by default, a text would be written as a tombstone.
     pub(super) struct Input {
         pub(super) encoding: Encoding,
+        #[serde(default)]
         pub(super) text: String,
         /// Whose latest schema is taken, unless one is named by its id.
+        #[serde(default)]
         pub(super) subject: String,
         pub(super) schema_id: Option<i32>,
         /// Of Protobuf; the first when empty.
+        #[serde(default)]
         pub(super) message: String,
     }
 

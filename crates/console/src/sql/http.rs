@@ -36,10 +36,11 @@ pub fn router(engine: Engine, source: Source, time: Duration) -> Router {
         .with_state(Arc::new(Sql { engine, source, time }))
 }
 
-async fn offer(State(sql): State<Arc<Sql>>, _: User) -> Json<Value> {
+async fn offer(State(sql): State<Arc<Sql>>, user: User) -> Json<Value> {
     let missing = sql.engine.find().err().map(|it| it.message);
     Json(json!({
         "installed": missing.is_none(),
+        "bootstrap_option": views::bootstrap_option(user.client()),
         "advice": missing,
         "rows": Limits::default().rows,
         "seconds": sql.time.as_secs(),

@@ -20,6 +20,19 @@ pub fn quoted(word: &str) -> String {
     format!("$'{}'", String::from_iter(word.bytes().map(byte)))
 }
 
+/// `--bootstrap-server` with a broker of this cluster. Without it a pasted command would go to the default address, or to
+/// the one in the user's environment.
+pub fn bootstrap_option(client: &Client) -> String {
+    let known = client
+        .metadata()
+        .brokers
+        .values()
+        .next()
+        .map(client::Broker::address);
+    let address = known.unwrap_or_else(|| client.config().bootstrap_servers.join(","));
+    format!("--bootstrap-server {}", quoted(&address))
+}
+
 /// A call of `gracchus`.
 pub(super) struct Line {
     command: &'static str,
@@ -75,20 +88,8 @@ impl Line {
         values.iter().fold(self, |line, value| line.option(flag, value))
     }
 
-    /// It names a broker, unless the tool would find one by itself: it must not reach another cluster.
     pub(super) fn text(mut self, client: &Client) -> String {
-        let address = client
-            .metadata()
-            .brokers
-            .values()
-            .next()
-            .map(client::Broker::address);
-        let address = address.or_else(|| client.config().bootstrap_servers.first().cloned());
-        if let Some(address) =
-            address.filter(|it| !["localhost:9092", "127.0.0.1:9092"].contains(&it.as_str()))
-        {
-            self = self.option("bootstrap-server", &address);
-        }
+        self.flags.push(bootstrap_option(client));
         let words = match self.has_name_like_flag {
             true => [self.flags, vec!["--".to_owned()], self.names].concat(),
             false => [self.names, self.flags].concat(),

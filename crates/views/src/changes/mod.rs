@@ -19,7 +19,7 @@ use futures_util::future::BoxFuture;
 use crate::asking::refusal;
 use crate::{Applied, Change, Plan, ResetTo, Step};
 pub use basis::Basis;
-pub use line::quoted;
+pub use line::{bootstrap_option, quoted};
 
 type Planned = Result<Plan, ClientError>;
 type Done = Result<Applied, ClientError>;

@@ -6,6 +6,8 @@ use std::cmp::Ordering;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use cel::common::ast::operators as op;
+use jiff::fmt::temporal::DateTimeParser;
+use jiff::tz::TimeZone;
 use serde_json::{Number, Value};
 
 use super::evaluation::{Budget, Failure, because};
@@ -13,7 +15,7 @@ use super::program::Program;
 use crate::bounds::json_weight;
 use crate::messages::record::weight;
 
-pub(super) const NAMES: [&str; 31] = [
+pub(super) const NAMES: [&str; 33] = [
     "size",
     "contains",
     "startsWith",
@@ -42,9 +44,11 @@ pub(super) const NAMES: [&str; 31] = [
     "getDate",
     "getDayOfMonth",
     "getDayOfWeek",
+    "getDayOfYear",
     "getHours",
     "getMinutes",
     "getSeconds",
+    "getMilliseconds",
 ];
 
 type Made = Result<Value, Failure>;
@@ -212,8 +216,10 @@ fn convert(name: &str, value: &Value) -> Option<Value> {
 
 fn part_of_time(name: &str, time: &Number, zone: &[&Value]) -> Option<i64> {
     let zone = match zone {
-        [] => jiff::tz::TimeZone::UTC,
-        [Value::String(name)] => jiff::tz::TimeZone::get(name).ok()?,
+        [] => TimeZone::UTC,
+        [Value::String(name)] => TimeZone::get(name)
+            .or_else(|_| DateTimeParser::new().parse_time_zone(name))
+            .ok()?,
         _ => return None,
     };
     let time = jiff::Timestamp::from_millisecond(time.as_i64()?)
@@ -225,6 +231,8 @@ fn part_of_time(name: &str, time: &Number, zone: &[&Value]) -> Option<i64> {
         "getDate" => time.day().into(),
         "getDayOfMonth" => (time.day() - 1).into(),
         "getDayOfWeek" => time.weekday().to_sunday_zero_offset().into(),
+        "getDayOfYear" => (time.day_of_year() - 1).into(),
+        "getMilliseconds" => time.millisecond().into(),
         "getHours" => time.hour().into(),
         "getMinutes" => time.minute().into(),
         _ => time.second().into(),

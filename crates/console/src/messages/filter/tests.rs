@@ -52,6 +52,8 @@ fn expressions_mean_what_they_mean_in_cel() {
         "value.items.exists(it, it.n == 2) && !value.items.all(it, it.n == 1) && value.items[1].n == 2",
         "value.many.filter(n, n % 2 == 0).map(n, n + 1).size() == 1000 && value.many.exists_one(n, n == 5)",
         "timestamp > timestamp('2027-01-15T09:00:00Z') - duration('1h30m') && timestamp.getFullYear() == 2027",
+        "timestamp('2024-02-01T00:00:00Z').getDayOfYear() == 31 && timestamp.getHours('-02:30') == 5",
+        "timestamp('2024-02-01T00:00:07.250Z').getMilliseconds() == 250",
         "json(value.inner).a == 1 && type(value.name) == string && {'a': [1]}.a == [1.0] && int('4') == 4",
         "(offset > 9 ? 'x' : 'y') + 'z' == 'yz' && 'a,b'.split(',')[1] == 'b' && size('ä') == 1",
     ] {

@@ -1,5 +1,6 @@
 //! Views, plans and rights.
 
+mod bodies;
 mod changes;
 mod rights;
 mod stale;
