@@ -11,6 +11,8 @@ export const compact = (n: Maybe) => (n == null ? NONE : short.format(+n.toFixed
 export const rate = (n: Maybe) => (n == null ? NONE : `${compact(n)}/s`);
 export const byteRate = (n: Maybe) => (n == null ? NONE : `${bytes(n)}/s`);
 export const plural = (n: number, one: string, many = `${one}s`) => `${count(n)} ${n === 1 ? one : many}`;
+/** `id 2` or `ids 2, 3`: a bare id reads as a count. */
+export const ids = (all: number[]) => `${all.length === 1 ? "id" : "ids"} ${all.join(", ")}`;
 export const sum = (numbers: Maybe[]) => numbers.reduce<number>((total, n) => total + (n ?? 0), 0);
 
 export function bytes(n: Maybe): string {

@@ -162,6 +162,8 @@ drive(
     );
     await page.goto("");
     await page.getByText("Needs attention").waitFor();
+    await page.getByText("1 of 3 brokers offline (id 3)").waitFor();
+    await fact(page, "Brokers", "2 of 3 online");
     await page.getByText("with copies out of sync").waitFor();
     await look(page, "attention");
     await page.goto("topics/spread?tab=partitions");

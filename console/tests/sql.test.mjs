@@ -5,7 +5,7 @@ import { change, dialog, drive, follow, look, onCluster, press, row, unique } fr
 
 onCluster();
 
-const OFFER = { installed: true, advice: null, rows: 10_000, seconds: 120 };
+const OFFER = { installed: true, advice: null, bootstrap_option: "--bootstrap-server b:1", rows: 10_000, seconds: 120 };
 
 /** Answers each query with the next list of events, and gives the queries. One without a list is never answered. */
 async function engine(page, offer, ...answers) {
@@ -77,7 +77,7 @@ drive("nothing of a link steers a terminal, and no cell is a formula after a sem
   await page.goto("sql?q=select%1b[201~%03id%0a%7f'");
   await press(page, "Copy as a command");
   await page.getByRole("button", { name: "Copied" }).waitFor();
-  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), "gracchus sql -- 'select [201~ id\n '\\'''");
+  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), "gracchus sql --bootstrap-server b:1 -- 'select [201~ id\n '\\'''");
   await press(page, "Run");
   await row(page, "@b").waitFor();
   assert.equal((await exported(page, "Export CSV"))[1], `"a;'=1;-2;' @b"`);

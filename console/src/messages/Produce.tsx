@@ -4,8 +4,10 @@ import { get, post, useGet } from "../api";
 import type { Account, Detail, Draft, DraftHeader, Encoding, Input, Shown, WritePlan } from "../api/messages";
 import { bytes, count, plural, sum } from "../format";
 import { type Version, versionPath } from "../pages/registry";
-import { type Brief, BriefPlan, Checkbox, Dialog, Field, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
+import { type Brief, BriefPlan, Checkbox, Dialog, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
 import { example } from "./example";
+import { FileField } from "./FileField";
+import { exportedLine, splitWarnings, type Written } from "./lines";
 import { hasFields } from "./Pane";
 import { packed, pretty } from "./text";
 import { messagesOf } from "./view";
@@ -37,22 +39,18 @@ function editable(part: Shown | null): Input {
   return part.hex?.length === part.size * 2 ? input("hex", part.hex) : input("same");
 }
 
-type Written = string | { base64: string } | null | undefined;
-type Line = { key?: Written; value?: Written; headers?: { key: string; value: Written }[] };
-
 /** Lines as the export and `gracchus consume -o json` write them. */
 function imported(text: string, like: Draft): Draft[] {
   const read = (it: Written, like: Input): Input => {
     if (it == null) return input("null");
     if (typeof it === "string") return like.encoding === "schema" ? { ...like, text: it } : input("text", it);
-    if (typeof it.base64 === "string") return input("base64", it.base64);
+    if (typeof it.base64 === "string" && Object.keys(it).length === 1) return input("base64", it.base64);
     throw new Error('a key or value is a text, null, or {"base64": ".."}');
   };
   return text.split("\n").flatMap((source, n) => {
     if (!source.trim()) return [];
     try {
-      const line = JSON.parse(source) as Line;
-      if (line.value === undefined) throw new Error("it has no `value`");
+      const line = exportedLine(source);
       const headers = (line.headers ?? []).map((it) => ({ name: it.key, value: read(it.value, input("text")) }));
       return [
         {
@@ -172,9 +170,10 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
       (it) => `Write ${plural(it.records, "message")} of ${bytes(plan.bytes)} to ${it.topic}.`,
     );
     const isTombstone = draft.value.encoding === "null" && amount !== "export";
+    const ofSplitting = amount === "lines" ? splitWarnings(draft.value.text) : [];
     return {
       steps,
-      warnings: isTombstone ? ["In a compacted topic, a null value deletes its key."] : [],
+      warnings: isTombstone ? ["In a compacted topic, a null value deletes its key."] : ofSplitting,
       command: plan.command,
       apply: async () => accounted(await post<Account>(path, planned)),
     };
@@ -183,6 +182,17 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
   const review = async () => (reviewed.current = await plan());
   const apply = async () => (await reviewed.current?.apply()) ?? "";
   const set = (changes: Partial<Draft>) => setDraft((draft) => ({ ...draft, ...changes }));
+  const fileBytes = useRef<Input>(null);
+  const fillBytes = (base64: string) => {
+    set({ value: (fileBytes.current = input("base64", base64)) });
+    setAmount("one");
+  };
+  // Null would drop the text, and Base64 was not chosen for this file.
+  const fillText = (text: string) =>
+    setDraft(({ value, ...rest }) => ({
+      ...rest,
+      value: value.encoding === "null" || value === fileBytes.current ? input("text", text) : { ...value, text },
+    }));
   // The partition of the original is that of its key in its topic.
   const anew = draft.partition === first.partition ? { partition: null } : {};
   const actions = (
@@ -238,19 +248,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
           />
           {!original && <Select label="Messages" value={amount} onChange={setAmount} options={AMOUNTS} />}
         </div>
-        {!original && (
-          <Field label="Fill the value from a file">
-            {(link) => (
-              <input
-                {...link}
-                type="file"
-                onChange={(event) =>
-                  event.target.files?.[0]?.text().then((text) => set({ value: { ...draft.value, text } }))
-                }
-              />
-            )}
-          </Field>
-        )}
+        {!original && <FileField label="Fill the value from a file" onText={fillText} onBytes={fillBytes} />}
       </Dialog>
       {isPlanning && (
         <PlanDialog

@@ -43,6 +43,7 @@ function ofJson(root: Schema): unknown {
       );
     const said = schema.default ?? schema.const ?? schema.enum?.[0] ?? schema.minimum;
     if (said != null) return said;
+    if (schema.logicalType === "decimal") return "0";
     if (schema.logicalType === "uuid") return "00000000-0000-0000-0000-000000000000";
     if (schema.logicalType === "timestamp-millis") return Date.now();
     const members = schema.fields?.map((it) => [it.name, it] as const) ?? Object.entries(schema.properties ?? {});

@@ -2,7 +2,7 @@
 import { Link } from "wouter";
 import type { Broker, ClusterPage as View, Fact, LogDir, Move, Quorum, QuorumReplica, Throttle } from "../api/views";
 import { Proposes } from "../changes";
-import { ago, byteRate, bytes, count, sum, time } from "../format";
+import { ago, byteRate, bytes, count, sum, time, ids } from "../format";
 import { TopicLink } from "../links";
 import { Badge, type Column, Empty, Facts, Loaded, Page, Section, Table, Tabs, buttons, numbers } from "../ui";
 import { useView } from "../views";
@@ -152,8 +152,8 @@ const DISKS: Column<LogDir>[] = [
 ];
 
 function route({ adding_replicas: adding, removing_replicas: removing, log_dirs }: Move): string {
-  const dirs = log_dirs.map(({ broker, from, to }) => `on ${broker} from ${from} to ${to}`);
-  return [adding.length && `to ${adding.join(", ")}`, removing.length && `off ${removing.join(", ")}`, ...dirs]
+  const dirs = log_dirs.map(({ broker, from, to }) => `on broker ${broker} from ${from} to ${to}`);
+  return [adding.length && `to broker ${ids(adding)}`, removing.length && `off broker ${ids(removing)}`, ...dirs]
     .filter(Boolean)
     .join("; ");
 }

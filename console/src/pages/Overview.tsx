@@ -1,7 +1,7 @@
 // The first page: whether the cluster is well, and this node's last hour.
 import { Link } from "wouter";
-import type { Health } from "../api/views";
-import { count, duration, plural } from "../format";
+import type { Broker, Health } from "../api/views";
+import { count, duration, ids, plural } from "../format";
 import { topicAddress } from "../links";
 import { Badge, Facts, Loaded, Notice, Page, type Tone } from "../ui";
 import { useView } from "../views";
@@ -24,7 +24,7 @@ export function OverviewPage() {
           <>
             <Facts
               facts={{
-                Brokers: <Link href="/cluster">{count(cluster.brokers.length)}</Link>,
+                Brokers: <Link href="/cluster">{online(cluster.brokers)}</Link>,
                 Topics: <Link href="/topics">{count(topics)}</Link>,
                 Partitions: count(health?.partitions),
                 "Under-replicated": count(health?.under_replicated.length),
@@ -34,7 +34,7 @@ export function OverviewPage() {
                 Cluster: cluster.cluster,
               }}
             />
-            {health && <Troubles health={health} />}
+            {health && <Troubles health={health} brokers={cluster.brokers.length} />}
             <Missing parts={left_out} />
           </>
         )}
@@ -61,6 +61,11 @@ export function OverviewPage() {
   );
 }
 
+function online(brokers: Broker[]): string {
+  const up = brokers.filter((broker) => !broker.fenced).length;
+  return up === brokers.length ? count(up) : `${count(up)} of ${count(brokers.length)} online`;
+}
+
 const NAMED = 8;
 
 function Partitions({ names, tone, what }: { names: string[]; tone: Tone; what: string }) {
@@ -81,8 +86,9 @@ function Partitions({ names, tone, what }: { names: string[]; tone: Tone; what: 
   );
 }
 
-function Troubles({ health }: { health: Health }) {
+function Troubles({ health, brokers }: { health: Health; brokers: number }) {
   const { fenced_brokers: fenced, silent_brokers: silent, single_copy_topics: single } = health;
+const ofBrokers = (some: number[]) => `${count(some.length)} of ${plural(brokers, "broker")}`;
   return (
     <>
       {health.without_controller && (
@@ -90,8 +96,8 @@ function Troubles({ health }: { health: Health }) {
           No controller leads: see the <Link href="/cluster?tab=quorum">quorum</Link>.
         </Notice>
       )}
-      {fenced.length > 0 && <Notice tone="bad">Brokers that are registered and not there: {fenced.join(", ")}</Notice>}
-      {silent.length > 0 && <Notice tone="bad">Brokers that do not answer: {silent.join(", ")}</Notice>}
+      {fenced.length > 0 && <Notice tone="bad">{ofBrokers(fenced)} offline ({ids(fenced)})</Notice>}
+      {silent.length > 0 && <Notice tone="bad">{ofBrokers(silent)} not responding ({ids(silent)})</Notice>}
       {health.offline_log_dirs.map(({ broker, path, trouble }) => (
         <Notice key={broker + path} tone="bad">
           {path} of broker {broker} is out of use: {trouble}

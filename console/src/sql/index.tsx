@@ -21,6 +21,7 @@ import { type Result, type Row, csv, isNumber, jsonLine, jsonLines, text, useRes
 interface Offer {
   installed: boolean;
   advice: string | null;
+  bootstrap_option: string;
   rows: number;
   seconds: number;
 }
@@ -41,9 +42,9 @@ const EXAMPLES: Record<string, (from: string) => string> = {
 };
 
 /** A link chooses the query, and control characters in it would steer the terminal that it is pasted into. */
-function commandLine(sql: string): string {
+function commandLine(sql: string, offer: Offer): string {
   const printable = sql.trim().replace(/[^\P{Cc}\n]/gu, " ");
-  return `gracchus sql -- '${printable.replaceAll("'", "'\\''")}'`;
+  return `gracchus sql ${offer.bootstrap_option} -- '${printable.replaceAll("'", "'\\''")}'`;
 }
 
 export function SqlPage() {
@@ -98,7 +99,7 @@ function Workbench({ offer }: { offer: Offer }) {
         <small>
           <kbd>Ctrl</kbd> <kbd>Enter</kbd> runs
         </small>
-        <CopyButton label="Copy as a command" text={commandLine(sql)} />
+        <CopyButton label="Copy as a command" text={commandLine(sql, offer)} />
         <div className="row end" role="group" aria-label="Examples">
           <small>Examples</small>
           {Object.entries(EXAMPLES).map(([name, example]) => (

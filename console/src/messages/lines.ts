@@ -1,0 +1,43 @@
+// Checks of a text that is produced as one message a line.
+
+export type Written = string | { base64: string } | null | undefined;
+type Line = { key?: Written; value?: Written; headers?: { key: string; value: Written }[] };
+
+function checkFields(object: unknown, known: string[]) {
+  const expected = `expected an object with ${known.join(", ")}`;
+  if (typeof object !== "object" || !object || Array.isArray(object)) throw new Error(expected);
+  const unknown = Object.keys(object).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new Error(`unknown field "${unknown}"; ${expected}`);
+}
+
+/** A line of an export. A misspelt field is an error, since the message would lose its key or its headers. */
+export function exportedLine(source: string): Line {
+  if (source.trimStart().startsWith("[")) throw new Error("this is a JSON array; expected one object on each line");
+  const line = JSON.parse(source) as Line;
+  checkFields(line, ["key", "value", "headers", "topic", "partition", "offset", "timestamp"]);
+  if (line.value === undefined) throw new Error("it has no `value`");
+  if (!Array.isArray(line.headers ?? [])) throw new Error("`headers` has to be an array");
+  for (const header of line.headers ?? []) checkFields(header, ["key", "value"]);
+  return line;
+}
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Why the lines of a text may not be the messages that were meant. */
+export function splitWarnings(text: string): string[] {
+  const [first = "", second] = text.trim().split("\n", 2);
+  if ((second !== undefined || first.startsWith("[")) && isJson(text))
+    return ["The value is one JSON document. It is split into lines, not into its elements."];
+  const cells = (line: string, separator: string) => line.replace(/"[^"]*("|$)/g, "").split(separator).length;
+  const isSeparator = (it: string) => cells(first, it) > 1 && cells(first, it) === cells(second ?? "", it);
+  return !isJson(first) && [",", ";", "\t"].some(isSeparator)
+    ? ["The value looks like CSV. A header row becomes a message, and a line break in a quoted cell splits its row."]
+    : [];
+}
