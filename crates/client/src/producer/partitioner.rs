@@ -28,23 +28,9 @@ impl fmt::Debug for dyn Partitioner {
 
 /// The CRC-32 of zlib, by which librdkafka places keys.
 pub(super) fn crc32(key: &[u8]) -> u32 {
-    const TABLE: [u32; 256] = {
-        let mut table = [0; 256];
-        let mut step = 0;
-        while step < 256 * 8 {
-            let crc = if step % 8 == 0 {
-                step as u32 / 8
-            } else {
-                table[step / 8]
-            };
-            table[step / 8] = (crc >> 1) ^ ((crc & 1) * 0xedb8_8320);
-            step += 1;
-        }
-        table
-    };
-    !key.iter().fold(!0, |crc: u32, byte| {
-        TABLE[usize::from(crc as u8 ^ byte)] ^ (crc >> 8)
-    })
+    let mut crc = flate2::Crc::new();
+    crc.update(key);
+    crc.sum()
 }
 
 /// Kafka's murmur2 of a key.

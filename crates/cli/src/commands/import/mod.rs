@@ -13,6 +13,7 @@ use mirror::{Notice, Progress};
 use model::counted;
 use security::Secret;
 use serde_json::json;
+use views::quoted;
 
 use crate::args::{Connect, Format};
 use crate::bar::{Bar, Unit};
@@ -239,16 +240,5 @@ impl ZookeeperArgs {
             .iter()
             .map(|(flag, value)| format!("{flag} {}", quoted(value)));
         format!("gracchus mirror promote {} --no-acls", output::joined(words, " "))
-    }
-}
-
-/// As a shell takes it.
-fn quoted(word: &str) -> String {
-    match word
-        .chars()
-        .all(|it| it.is_ascii_alphanumeric() || "_-.,:/".contains(it))
-    {
-        true => word.to_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
     }
 }
