@@ -118,7 +118,7 @@ impl Client {
     }
 
     /// A client; reads its certificates and keys now, and connects when it is first used.
-    pub fn new(config: ClientConfig) -> Result<Client, ClientError> {
+    pub fn new(mut config: ClientConfig) -> Result<Client, ClientError> {
         if config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty() {
             return Err(ClientError::refused(
                 "bootstrap.servers is empty; name at least one broker as host:port",
@@ -126,15 +126,10 @@ impl Client {
         }
         for address in config
             .bootstrap_servers
-            .iter()
-            .chain(&config.bootstrap_controllers)
+            .iter_mut()
+            .chain(&mut config.bootstrap_controllers)
         {
-            let port = address.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
-            if !matches!(port, Some(Ok(_))) {
-                return Err(ClientError::refused(format!(
-                    "`{address}` is not the address of a broker; expected host:port, such as localhost:9092"
-                )));
-            }
+            *address = crate::bootstrap::host_and_port(address, config.security_protocol)?;
         }
         let options = OpenOptions {
             client_id: config.client_id.clone(),

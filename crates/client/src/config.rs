@@ -12,7 +12,7 @@ use crate::setting::{FromText, SettingError, settings};
 settings! {
     /// What every client needs.
     pub struct ClientConfig {
-        /// Brokers to ask first, each `host:port`. Any one that answers is enough.
+        /// Brokers to ask first, each `host:port`; a prefix such as `PLAINTEXT://` is ignored. Any one that answers is enough.
         bootstrap_servers: Vec<String> = Vec::new(), "bootstrap.servers";
         /// Controllers to ask instead of brokers, for administration alone (KIP-919).
         bootstrap_controllers: Vec<String> = Vec::new(), "bootstrap.controllers";

@@ -5,6 +5,7 @@
 mod admin;
 mod aside;
 mod backoff;
+mod bootstrap;
 mod client;
 mod config;
 mod connection;
