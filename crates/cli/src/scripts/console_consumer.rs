@@ -245,7 +245,7 @@ async fn consume(
             }
         }
         (Some(topic), _, None) => consumer.subscribe(&[topic.to_owned()])?,
-        (None, include, _) => consumer.subscribe_pattern(include.unwrap_or_default())?,
+        (None, include, _) => consumer.subscribe_java_pattern(include.unwrap_or_default())?,
     }
     let outcome = read(&mut consumer, limits, StopSignals::listen()?, |record, out| {
         formatter.write(record, out);

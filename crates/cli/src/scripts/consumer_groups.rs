@@ -149,10 +149,9 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
 }
 
 fn validity(pattern: &str) -> String {
-    match regex::Regex::new(pattern).map_err(|error| error.to_string()) {
+    match text::regex::re2(pattern) {
         Ok(_) => "valid".to_owned(),
-        // The reason stands below a drawing of the place.
-        Err(text) => format!("invalid: {}", text.rsplit("error: ").next().unwrap_or_default()),
+        Err(error) => format!("invalid: {error}"),
     }
 }
 

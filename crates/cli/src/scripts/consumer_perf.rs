@@ -242,7 +242,7 @@ async fn measure(
     let mut consumer = Consumer::new(client, config)?;
     match &task.topics {
         Ok(topic) => consumer.subscribe(std::slice::from_ref(topic))?,
-        Err(pattern) => consumer.subscribe_pattern(pattern)?,
+        Err(pattern) => consumer.subscribe_java_pattern(pattern)?,
     }
     let end = read(&task, &mut consumer, start).await?;
     let found = consumer.metrics();

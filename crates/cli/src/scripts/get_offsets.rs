@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use anyhow::{Context as _, bail};
 use client::{IsolationLevel, OffsetSpec};
 use model::TopicPartition;
-use regex::Regex;
+use text::regex::Pattern;
 
 use super::admin::connect_to;
 use super::java;
@@ -63,7 +63,7 @@ const TIMES: [(&str, OffsetSpec); 6] = [
 ];
 
 /// Some partitions of some topics.
-type Rule = (Regex, RangeInclusive<i32>);
+type Rule = (Pattern, RangeInclusive<i32>);
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let servers = parsed
@@ -84,7 +84,10 @@ async fn lines(parsed: &Parsed, servers: &str) -> anyhow::Result<String> {
         .topics()
         .filter(|topic| !(topic.is_internal && parsed.has("exclude-internal-topics")))
     {
-        for (_, range) in rules.iter().filter(|(names, _)| names.is_match(&topic.name)) {
+        for (names, range) in &rules {
+            if !names.matches(&topic.name)? {
+                continue;
+            }
             let chosen = topic.partitions.iter().filter(|it| range.contains(&it.index));
             wanted.extend(chosen.map(|it| (TopicPartition::new(topic.name.clone(), it.index), time)));
         }

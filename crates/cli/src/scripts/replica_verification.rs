@@ -92,8 +92,12 @@ async fn cursors(client: &Client, parsed: &Parsed) -> anyhow::Result<Vec<Cursor>
         -2 => OffsetSpec::Earliest,
         time => OffsetSpec::Timestamp(time),
     };
-    let mut chosen = selected(client, &[]).await?;
-    chosen.retain(|partition, _| pattern.is_match(&partition.topic));
+    let mut chosen = views::partitions::Described::new();
+    for (partition, state) in selected(client, &[]).await? {
+        if pattern.matches(&partition.topic)? {
+            chosen.insert(partition, state);
+        }
+    }
     if chosen.is_empty() {
         let text = "No topics found. [topics-include] if specified, is either filtering out all topics or there is no topic.";
         return Err(Misuse::plain(text).into());

@@ -8,7 +8,7 @@ use client::{
     TopicDescription,
 };
 use model::{ErrorCode, TopicPartition};
-use regex::Regex;
+use text::regex::Pattern;
 use views::ids;
 use views::moves::{Reassignments, copies, reassignments_if_told};
 use views::topics::PAGE;
@@ -196,7 +196,12 @@ async fn matching(client: &Client, parsed: &Parsed) -> anyhow::Result<Vec<String
         return Ok(names.collect());
     };
     let pattern = topic_pattern(wanted)?;
-    let found: Vec<String> = names.filter(|name| pattern.is_match(name)).collect();
+    let mut found = Vec::new();
+    for name in names {
+        if pattern.matches(&name)? {
+            found.push(name);
+        }
+    }
     if found.is_empty() && !parsed.has("if-exists") && !parsed.has("list") {
         anyhow::bail!("Topic '{wanted}' does not exist as expected");
     }
@@ -204,13 +209,13 @@ async fn matching(client: &Client, parsed: &Parsed) -> anyhow::Result<Vec<String
 }
 
 /// A list of regular expressions, separated by commas, each for a whole name.
-pub(super) fn topic_pattern(text: &str) -> anyhow::Result<Regex> {
+pub(super) fn topic_pattern(text: &str) -> anyhow::Result<Pattern> {
     let alternatives = text
         .trim()
         .trim_matches(['"', '\''])
         .replace(',', "|")
         .replace(' ', "");
-    Regex::new(&format!("^(?:{alternatives})$")).with_context(|| format!("{text} is an invalid regex."))
+    text::regex::java(&alternatives).with_context(|| format!("{text} is an invalid regex."))
 }
 
 async fn list(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
@@ -510,8 +515,8 @@ Topic: t\tTopicId: AQEBAQEBAQEBAQEBAQEBAQ\tPartitionCount: 2\tReplicationFactor:
     #[test]
     fn a_topic_is_a_list_of_expressions_for_whole_names() {
         let pattern = topic_pattern("a.*, b").unwrap();
-        assert!(pattern.is_match("abc") && pattern.is_match("b"));
-        assert!(!pattern.is_match("bc"));
+        assert!(pattern.matches("abc").unwrap() && pattern.matches("b").unwrap());
+        assert!(!pattern.matches("bc").unwrap());
         assert!(topic_pattern("(").is_err());
     }
 }

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{TopicPartition, Uuid};
-use regex::Regex;
 use tokio::time::{Instant, timeout_at};
 
 mod assignor;
@@ -25,6 +24,7 @@ mod gathering;
 mod group;
 mod metrics;
 mod offsets;
+mod pattern;
 mod positions;
 mod protocol;
 mod receiving;
@@ -61,7 +61,7 @@ enum Interest {
     Topics(Vec<Arc<str>>),
     /// Its share of all topics that match.
     Pattern {
-        pattern: Regex,
+        pattern: pattern::TopicPattern,
         matching: Vec<Arc<str>>,
         looked: Option<Instant>,
     },

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::assignor::{Assignor, Assignors, PartitionAssignor};
 use super::commits::{Commits, Identity};
 use super::group::{GroupEvent, Membership, Partitions, Subscription};
+use super::pattern::TopicPattern;
 use super::positions::Positions;
 use super::{Consumer, ConsumerRecord, GroupMetadata, Interest, Offsets, PendingCommit, TopicIds};
 use crate::admin::CommittedOffset;
@@ -153,6 +154,18 @@ impl Consumer {
         let pattern = Regex::new(&format!("^(?:{pattern})$")).map_err(|error| {
             ClientError::refused(format!("`{pattern}` is no regular expression: {error}"))
         })?;
+        self.subscribe_matching(TopicPattern::Rust(pattern))
+    }
+
+    /// As [`Consumer::subscribe_pattern`], in the syntax of `java.util.regex`, which has look-around.
+    pub fn subscribe_java_pattern(&mut self, pattern: &str) -> Result<(), ClientError> {
+        let pattern = text::regex::java(pattern).map_err(|error| {
+            ClientError::refused(format!("invalid regular expression `{pattern}`: {error}"))
+        })?;
+        self.subscribe_matching(TopicPattern::Java(pattern))
+    }
+
+    fn subscribe_matching(&mut self, pattern: TopicPattern) -> Result<(), ClientError> {
         self.take_interest(Interest::Pattern {
             pattern,
             matching: Vec::new(),
@@ -160,7 +173,7 @@ impl Consumer {
         })
     }
 
-    /// The same, but the broker matches, by the syntax of RE2/J, and so finds new topics sooner. Takes
+    /// As [`Consumer::subscribe_pattern`], but the broker matches, by the syntax of RE2/J, and so finds new topics sooner. Takes
     /// `group.protocol=consumer`; of an expression that is none the next polls tell.
     pub fn subscribe_regex(&mut self, regex: &str) -> Result<(), ClientError> {
         if self.is_classic() || regex.is_empty() {
