@@ -6,6 +6,7 @@ use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use model::counted;
+use regex::{Captures, Regex};
 
 /// What [`parse`] takes, for messages.
 pub(crate) const EXPECTED: &str = "-15m, 14:30, 2026-12-17T14:30, with or without a zone such as Z or +01:00, or @SECONDS or @MILLISECONDS since 1970";
@@ -160,7 +161,14 @@ impl fmt::Display for Distance {
 /// A moment as Kafka's scripts take it: `YYYY-MM-DDThh:mm:ss.sss`, in UTC where it names no zone.
 pub(crate) fn parse_kafka_datetime(text: &str) -> Option<Moment> {
     text.contains('T').then_some(())?;
-    parse_date(text)?
+    // Java reads each field as a number of any width, the milliseconds too: `.5` is 5 ms.
+    let fields = Regex::new(r"^(\d+)-(\d+)-(\d+)T(\d+):(\d+):(\d+)(?:\.(\d+))?").ok()?;
+    let padded = fields.replace(text.trim(), |found: &Captures<'_>| {
+        let [year, month, day, hour, minute, second, milli] =
+            std::array::from_fn(|at| found.get(at + 1).map_or("", |it| it.as_str()));
+        format!("{year}-{month:0>2}-{day:0>2}T{hour:0>2}:{minute:0>2}:{second:0>2}.{milli:0>3}")
+    });
+    parse_date(&padded)?
         .or_else(|civil| {
             let utc = civil.to_zoned_datetime(TimeZone::UTC).map_err(|_| ())?;
             Ok::<_, ()>(Moment::of(utc.timestamp()))
@@ -170,12 +178,30 @@ pub(crate) fn parse_kafka_datetime(text: &str) -> Option<Moment> {
 
 /// So long ago, as Kafka's scripts take it: `PnDTnHnMnS`, where a day has 24 hours.
 pub(crate) fn parse_kafka_duration(text: &str) -> Option<Moment> {
-    let days = text.split('T').next()?;
-    if days.contains(['Y', 'M', 'W']) {
-        return None;
+    let then = Timestamp::now()
+        .as_millisecond()
+        .checked_sub(java_duration_ms(text)?)?;
+    // To a broker a negative time means the earliest or the latest offset.
+    Some(Moment(then.max(0)))
+}
+
+/// `java.time.Duration`: in either case, and with a sign before the whole or any part.
+fn java_duration_ms(text: &str) -> Option<i64> {
+    let [days, hours, minutes, seconds] =
+        ['D', 'H', 'M', 'S'].map(|unit| format!(r"(?:([-+]?\d+\.?\d*){unit})?"));
+    let syntax = Regex::new(&format!("^[-+]?P{days}(?:T{hours}{minutes}{seconds})?$")).ok()?;
+    let text = text.to_ascii_uppercase().replace(',', ".");
+    let parts = syntax.captures(&text).filter(|_| !text.ends_with(['P', 'T']))?;
+    let mut total = 0.0;
+    for (part, unit_ms) in parts
+        .iter()
+        .skip(1)
+        .zip([86_400_000.0, 3_600_000.0, 60_000.0, 1000.0])
+    {
+        total += part.map_or("0", |it| it.as_str()).parse::<f64>().ok()? * unit_ms;
     }
-    let now = Timestamp::now().to_zoned_datetime(TimeZone::UTC);
-    text.starts_with('P').then(|| before(text, &now))?
+    let signed = if text.starts_with('-') { -total } else { total };
+    Some(signed.round() as i64)
 }
 
 #[cfg(test)]
@@ -258,7 +284,7 @@ mod tests {
         assert_eq!(parse_kafka_datetime("1970-01-01T00:00:00.000"), Some(Moment(0)));
         assert_eq!(
             parse_kafka_datetime("2024-02-29T12:30:15.5Z"),
-            Some(Moment(1_709_209_815_500))
+            Some(Moment(1_709_209_815_005))
         );
         assert_eq!(
             parse_kafka_datetime("2024-02-29T12:30+01:00"),
@@ -278,7 +304,23 @@ mod tests {
         ] {
             assert_eq!(parse_kafka_datetime(bad), None, "{bad}");
         }
-        assert!(parse_kafka_duration("P1DT2H").is_some());
+        assert_eq!(
+            parse_kafka_datetime("2024-1-1T2:00:00.0"),
+            utc("2024-01-01T02:00:00Z")
+        );
+        assert_eq!(
+            parse_kafka_datetime("2024-1-1T2:3:4.500+01"),
+            utc("2024-01-01T01:03:04.5Z")
+        );
+        for (text, ms) in [
+            ("P1DT2H", 93_600_000),
+            ("pt0.5s", 500),
+            ("+PT1M-0,5S", 59_500),
+            ("-PT1S", -1000),
+        ] {
+            assert_eq!(java_duration_ms(text), Some(ms), "{text}");
+        }
+        assert_eq!(parse_kafka_duration("P99999D"), Some(Moment(0)));
         for bad in ["", "P", "1D", "PT", "P1H", "PT1X", "P1M", "15m"] {
             assert_eq!(parse_kafka_duration(bad), None, "{bad}");
         }

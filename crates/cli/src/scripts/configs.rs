@@ -15,7 +15,7 @@ use views::settings::{self, is_own};
 
 use super::admin::ask;
 use super::java;
-use super::options::{Flag, Misuse, OF_EITHER, Parsed, Script, flag, option};
+use super::options::{Flag, Misuse, OF_EITHER, Parsed, Script, ZOOKEEPER, flag, option};
 use crate::failure::Exit;
 use crate::output;
 
@@ -73,15 +73,11 @@ const FLAGS: &[Flag] = &[
     ),
     flag("user-defaults", "All users without quotas of their own."),
     option(
-        "zookeeper",
-        "String",
-        "Not supported; Kafka has no ZooKeeper any more.",
-    ),
-    option(
         "zk-tls-config-file",
         "String",
         "Not supported; Kafka has no ZooKeeper any more.",
     ),
+    ZOOKEEPER,
 ];
 
 const TYPES: [&str; 8] = [
@@ -294,7 +290,10 @@ fn changes(parsed: &Parsed) -> anyhow::Result<Vec<(String, ConfigChange)>> {
         return Err(Misuse::plain(text).into());
     }
     let deleted = parsed.all("delete-config");
-    let deleted = deleted.iter().flat_map(|text| text.split(',')).map(str::trim);
+    let deleted = deleted
+        .iter()
+        .flat_map(|text| text.trim_end_matches(',').split(','))
+        .map(str::trim);
     let added = added
         .into_iter()
         .map(|(name, value)| (name, ConfigChange::Set(value)));
@@ -307,7 +306,8 @@ fn changes(parsed: &Parsed) -> anyhow::Result<Vec<(String, ConfigChange)>> {
 fn added_configs(text: &str) -> Result<Vec<(String, String)>, Misuse> {
     let mut parts = vec![String::new()];
     let mut depth = 0;
-    for letter in text.chars() {
+    // Java's `split` drops empty items at the end.
+    for letter in text.trim_end_matches(',').chars() {
         match letter {
             '[' => depth = 1,
             ']' => depth = 0,

@@ -8,7 +8,9 @@ use model::TopicPartition;
 
 use super::admin::configured;
 use super::formatter::Formatter;
-use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option};
+use super::options::{
+    BOOTSTRAP_SERVER, Flag, Misuse, NEW_CONSUMER, Parsed, Script, ZOOKEEPER, flag, option, replaced,
+};
 use crate::args::with_runtime;
 use crate::commands::consume::{Ended, Limits, Tally, close, read};
 use crate::failure::Exit;
@@ -115,15 +117,13 @@ const FLAGS: &[Flag] = &[
         "End when no record came for so long.",
     ),
     option(
-        "whitelist",
-        "String",
-        "Not supported since Kafka 4.0; use --include.",
-    ),
-    option(
         "delete-consumer-offsets",
         "String",
         "Not supported since Kafka 4.0.",
     ),
+    replaced("whitelist", "include"),
+    NEW_CONSUMER,
+    ZOOKEEPER,
 ];
 
 /// Old names and their new ones.

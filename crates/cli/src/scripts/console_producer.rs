@@ -8,7 +8,9 @@ use wire::records::RecordHeader;
 
 use super::admin::configured;
 use super::java;
-use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{
+    BOOTSTRAP_SERVER, BROKER_LIST, Flag, Misuse, Parsed, Script, flag, ignored, option, optional,
+};
 use crate::args::with_runtime;
 use crate::commands::produce::lines_of;
 use crate::commands::record_input::find;
@@ -127,12 +129,13 @@ const FLAGS: &[Flag] = &[
         "How long a record waits for others to share its batch (default: 1000).",
     ),
     option("topic", "String: topic", "REQUIRED: the topic to write to."),
-    option(
-        "broker-list",
-        "String",
-        "Not supported since Kafka 4.0; use --bootstrap-server.",
-    ),
-    option("queue-size", "Integer", "Not supported since Kafka 4.0."),
+    BROKER_LIST,
+    ignored(option(
+        "queue-size",
+        "Integer",
+        "Ignored: see --max-memory-bytes.",
+    )),
+    ignored(flag("new-producer", "Ignored: there is only one producer.")),
 ];
 
 /// Flags that stand for settings of the producer, with the script's own defaults.

@@ -11,7 +11,9 @@ use views::groups::{PartitionState, existing, partition_states};
 use super::admin::ask;
 use super::columns::{Align, Table};
 use super::java;
-use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option, optional};
+use super::options::{
+    Flag, Misuse, NEW_CONSUMER, OF_BROKERS, Parsed, Script, ZOOKEEPER, flag, option, optional,
+};
 use crate::commands::reset;
 use crate::output::{self, dash, joined};
 use crate::times;
@@ -101,11 +103,8 @@ const FLAGS: &[Flag] = &[
         "String: regex",
         "Say whether a regular expression for topics is valid.",
     ),
-    option(
-        "zookeeper",
-        "String",
-        "Not supported; Kafka has no ZooKeeper any more.",
-    ),
+    NEW_CONSUMER,
+    ZOOKEEPER,
 ];
 
 const ACTIONS: [&str; 6] = [

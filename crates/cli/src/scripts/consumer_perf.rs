@@ -6,7 +6,10 @@ use std::time::{Duration, SystemTime};
 use client::{Client, ClientConfig, Consumer, ConsumerConfig};
 
 use super::admin::configured;
-use super::options::{BOOTSTRAP_SERVER, Flag, Misuse, Parsed, Script, flag, option, optional};
+use super::options::{
+    BOOTSTRAP_SERVER, BROKER_LIST, Flag, Misuse, NEW_CONSUMER, Parsed, Script, THREADS, ZOOKEEPER, flag,
+    ignored, option, optional,
+};
 use super::perf_output::{self, DatePattern, average};
 use crate::args::{PATIENCE, with_runtime};
 use crate::output;
@@ -88,6 +91,15 @@ const FLAGS: &[Flag] = &[
         "The longest wait for the next records (default: 10000).",
     ),
     option("topic", "String: topic", "The topic to read."),
+    BROKER_LIST,
+    NEW_CONSUMER,
+    THREADS,
+    ZOOKEEPER,
+    ignored(option(
+        "num-fetch-threads",
+        "Integer",
+        "Ignored: the test runs one client.",
+    )),
 ];
 
 const EXTENDED: &str = ", rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec";

@@ -10,7 +10,7 @@ use text::regex::Pattern;
 
 use super::admin::connect_to;
 use super::java;
-use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
+use super::options::{BROKER_LIST, Flag, Misuse, OF_BROKERS, Parsed, Script, flag, ignored, option};
 use super::topics::topic_pattern;
 use crate::args::with_runtime;
 use crate::output;
@@ -23,11 +23,6 @@ pub(super) const SCRIPT: Script = Script {
 };
 
 const FLAGS: &[Flag] = &[
-    option(
-        "broker-list",
-        "String: servers",
-        "The older name of --bootstrap-server.",
-    ),
     flag("exclude-internal-topics", "Leave out the brokers' own topics."),
     option(
         "partitions",
@@ -50,6 +45,17 @@ const FLAGS: &[Flag] = &[
         "String: patterns",
         "Topics with partitions, as a,b:1,c:0-3,d:5-,:-3; the end of a range is left out.",
     ),
+    BROKER_LIST,
+    ignored(option(
+        "offsets",
+        "Integer",
+        "Ignored: each partition has one result.",
+    )),
+    ignored(option(
+        "max-wait-ms",
+        "Integer",
+        "Ignored: brokers answer at once.",
+    )),
 ];
 
 /// The times that have names, from -1 down.
@@ -66,9 +72,7 @@ const TIMES: [(&str, OffsetSpec); 6] = [
 type Rule = (Pattern, RangeInclusive<i32>);
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
-    let servers = parsed
-        .require("bootstrap-server")
-        .or_else(|missing| parsed.get("broker-list").ok_or(missing))?;
+    let servers = parsed.require("bootstrap-server")?;
     with_runtime(async {
         let lines = lines(parsed, servers).await;
         output::text(&lines.map_err(|error| Misuse::plain(format!("Error occurred: {error}")))?)

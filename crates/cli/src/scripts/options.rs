@@ -1,5 +1,5 @@
-//! The flags of scripts, as jopt-simple reads them: `--flag value` or `--flag=value`, repeated where that makes sense, no
-//! abbreviations, in any order.
+//! The flags of scripts, as jopt-simple reads them: `--flag value` or `--flag=value`, also with one dash, repeated where that makes
+//! sense, no abbreviations, in any order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -25,6 +25,16 @@ pub(crate) const COMMAND_CONFIG: Flag = option(
     "String: file",
     "A file with settings of the client.",
 );
+
+/// Flags that Kafka has removed from several scripts, and that tutorials still use.
+pub(crate) const BROKER_LIST: Flag = replaced("broker-list", "bootstrap-server");
+pub(crate) const NEW_CONSUMER: Flag = ignored(flag("new-consumer", "Ignored: there is only one consumer."));
+pub(crate) const THREADS: Flag = ignored(option("threads", "Integer", "Ignored: the test runs one client."));
+pub(crate) const ZOOKEEPER: Flag = ignored(option(
+    "zookeeper",
+    "String",
+    "Ignored: name a broker with --bootstrap-server instead.",
+));
 
 /// Those of scripts that ask brokers.
 pub(crate) const OF_BROKERS: &[Flag] = &[BOOTSTRAP_SERVER, COMMAND_CONFIG];
@@ -61,6 +71,14 @@ pub(crate) struct Flag {
     name: &'static str,
     value: Value,
     help: &'static str,
+    removed: Option<Removed>,
+}
+
+/// What a flag does that Kafka's script no longer has.
+#[derive(Clone, Copy, Debug)]
+enum Removed {
+    ReplacedBy(&'static str),
+    Ignored,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -77,6 +95,7 @@ pub(crate) const fn flag(name: &'static str, help: &'static str) -> Flag {
         name,
         value: Value::None,
         help,
+        removed: None,
     }
 }
 
@@ -86,6 +105,7 @@ pub(crate) const fn option(name: &'static str, what: &'static str, help: &'stati
         name,
         value: Value::Required(what),
         help,
+        removed: None,
     }
 }
 
@@ -95,6 +115,7 @@ pub(crate) const fn optional(name: &'static str, what: &'static str, help: &'sta
         name,
         value: Value::Optional(what),
         help,
+        removed: None,
     }
 }
 
@@ -104,6 +125,32 @@ pub(crate) const fn several(name: &'static str, what: &'static str, help: &'stat
         name,
         value: Value::Several(what),
         help,
+        removed: None,
+    }
+}
+
+/// A removed flag whose value goes to its successor, unless that is given too.
+pub(crate) const fn replaced(name: &'static str, successor: &'static str) -> Flag {
+    Flag {
+        removed: Some(Removed::ReplacedBy(successor)),
+        ..option(name, "String", "")
+    }
+}
+
+/// A removed flag without effect; its help says why.
+pub(crate) const fn ignored(flag: Flag) -> Flag {
+    Flag {
+        removed: Some(Removed::Ignored),
+        ..flag
+    }
+}
+
+impl Flag {
+    fn description(&self) -> String {
+        match self.removed {
+            Some(Removed::ReplacedBy(successor)) => format!("The old name of --{successor}."),
+            _ => self.help.to_owned(),
+        }
     }
 }
 
@@ -148,7 +195,7 @@ impl Script {
         let mut parsed = Parsed::default();
         let mut rest = arguments.iter().peekable();
         while let Some(argument) = rest.next() {
-            let Some(given) = argument.strip_prefix("--") else {
+            let Some(given) = argument.strip_prefix("--").or(argument.strip_prefix('-')) else {
                 return Err(Misuse::with_usage(format!(
                     "Found non-option argument: {argument}"
                 )));
@@ -194,7 +241,20 @@ impl Script {
             };
             parsed.values.entry(flag.name).or_default().push(value);
         }
+        self.apply_removed_flags(&mut parsed);
         Ok(parsed)
+    }
+
+    fn apply_removed_flags(&self, parsed: &mut Parsed) {
+        for flag in self.all_flags().filter(|flag| flag.removed.is_some()) {
+            let Some(values) = parsed.values.get(flag.name).cloned() else {
+                continue;
+            };
+            eprintln!("note: Kafka has removed --{}. {}", flag.name, flag.description());
+            if let Some(Removed::ReplacedBy(successor)) = flag.removed {
+                parsed.values.entry(successor).or_insert(values);
+            }
+        }
     }
 
     /// Its flags as clap describes a command: for listing them, not for parsing.
@@ -238,7 +298,7 @@ impl Script {
                 Value::Required(what) | Value::Several(what) => format!("--{} <{what}>", flag.name),
                 Value::Optional(what) => format!("--{} [{what}]", flag.name),
             };
-            let mut lines = wrapped(flag.help, RIGHT).into_iter();
+            let mut lines = wrapped(&flag.description(), RIGHT).into_iter();
             let first = lines.next().unwrap_or_default();
             if name.len() < LEFT {
                 let _ = writeln!(usage, "{name:LEFT$}{first}");

@@ -8,7 +8,7 @@ use regex::Regex;
 
 use super::admin::configured;
 use super::java;
-use super::options::{Flag, Misuse, Parsed, Script, flag, option, several};
+use super::options::{BROKER_LIST, Flag, Misuse, Parsed, Script, THREADS, flag, option, replaced, several};
 use super::perf_output::{self, average};
 use crate::args::{PATIENCE, with_runtime};
 use crate::commands::produce::make_transactional;
@@ -97,6 +97,11 @@ const FLAGS: &[Flag] = &[
         "A UTF-8 text file with payloads, of which each record has one.",
     ),
     flag("payload-monotonic", "Payloads are numbers that rise."),
+    BROKER_LIST,
+    THREADS,
+    replaced("messages", "num-records"),
+    replaced("message-size", "record-size"),
+    replaced("topics", "topic"),
 ];
 
 /// Old names and their new ones.

@@ -7,7 +7,7 @@ use model::TopicPartition;
 use views::partitions::{offset, offsets, topics_of};
 
 use super::admin::connect_to;
-use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, option};
+use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, option, replaced};
 use super::topics::topic_pattern;
 use crate::args::with_runtime;
 use crate::commands::dev::now_ms;
@@ -56,6 +56,7 @@ const FLAGS: &[Flag] = &[
         "String: Java regex (String)",
         "The topics. (default: .*)",
     ),
+    replaced("topic-white-list", "topics-include"),
 ];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {

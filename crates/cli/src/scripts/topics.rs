@@ -15,7 +15,7 @@ use views::topics::PAGE;
 
 use super::admin::ask;
 use super::java;
-use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
+use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, ZOOKEEPER, flag, option};
 use crate::commands::topic;
 use crate::failure::Exit;
 use crate::output;
@@ -95,11 +95,7 @@ const FLAGS: &[Flag] = &[
         "under-replicated-partitions",
         "Describe only partitions with copies that are not in sync.",
     ),
-    option(
-        "zookeeper",
-        "String",
-        "Not supported; Kafka has no ZooKeeper any more.",
-    ),
+    ZOOKEEPER,
 ];
 
 const ACTIONS: [&str; 5] = ["list", "describe", "create", "alter", "delete"];

@@ -15,7 +15,7 @@ use views::partitions::{Described, described, topics_of};
 use super::admin::ask;
 use super::java;
 use super::log_dirs::joined;
-use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
+use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, ZOOKEEPER, flag, option};
 use crate::commands::moves::places::{disks_of, send_to_dirs};
 use crate::commands::moves::placing::{Placing, Racks};
 use crate::commands::moves::plan::{Plan, items, repeated};
@@ -97,6 +97,7 @@ const FLAGS: &[Flag] = &[
         "verify",
         "Say how far the moves of the file are; clears the throttles once nothing moves.",
     ),
+    ZOOKEEPER,
 ];
 
 /// Each action, the flags that it needs, and those that it takes beside.
@@ -194,6 +195,7 @@ async fn at_present(client: &Client, found: &Described) -> anyhow::Result<Plan> 
 async fn generate(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     let named = parsed
         .require("broker-list")?
+        .trim_end_matches(',')
         .split(',')
         .map(|id| id.trim().parse::<i32>());
     let named: Vec<i32> = named
