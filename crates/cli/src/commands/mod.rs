@@ -7,6 +7,7 @@ pub(crate) mod config;
 pub(crate) mod consume;
 pub(crate) mod consume_shared;
 pub(crate) mod dev;
+pub(crate) mod files;
 pub(crate) mod group;
 pub(crate) mod import;
 pub(crate) mod log;

@@ -11,6 +11,8 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 use storage::{Disk, RealDisk};
 
+use super::files::PLAN_BYTES_MAX;
+
 /// The source that the lines of an input are.
 const LINES: &str = "lines";
 
@@ -265,9 +267,9 @@ impl ProgressFile {
         let path = path.to_owned();
         let file = ProgressFile { path, way };
         let name = file.path.display();
-        let text = match std::fs::read_to_string(&file.path) {
+        let text = match text::read(&file.path, PLAN_BYTES_MAX).map_err(|error| error.cause) {
             Ok(text) => text,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+            Err(text::Error::Io(error)) if error.kind() == std::io::ErrorKind::NotFound => {
                 file.save(&Progress::default())?;
                 return Ok((file, Progress::default()));
             }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::Context as _;
 use client::{Client, ClientConfig, CreateMode, NewTopic, Producer, ProducerConfig};
 use model::{ErrorCode, counted};
 use serde_json::{Map, Value};
 
+use super::files::sample_bytes_max;
 use super::record_input::LineFormat;
 use crate::failure::Usage;
 
@@ -31,7 +31,7 @@ pub(crate) enum Existing {
 impl Seed {
     /// Reads a file of JSON lines; a mistake in it is told before anything starts.
     pub(crate) fn read(path: &Path) -> anyhow::Result<Seed> {
-        let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
+        let text = text::read(path, sample_bytes_max(path))?;
         let seed = Seed::parse(&text).map_err(|mistake| Usage(format!("{}: {mistake}", path.display())))?;
         Ok(seed)
     }

@@ -1,6 +1,6 @@
 //! `gracchus user`: who can log in by SCRAM. A password is never an argument: whoever lists processes would see it.
 
-use std::io::{self, Read as _};
+use std::io;
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 
@@ -20,7 +20,7 @@ use crate::failure::Usage;
 use crate::output;
 
 /// A file that is longer is not meant as a password.
-const PASSWORD_BYTES_MAX: u64 = 4096;
+const PASSWORD_BYTES_MAX: usize = 4096;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
@@ -187,17 +187,24 @@ impl PasswordArgs {
     }
 }
 
-fn read(file: &Path) -> io::Result<String> {
+fn read(file: &Path) -> anyhow::Result<String> {
     let source: Box<dyn io::Read> = match file == Path::new("-") {
         true => Box::new(io::stdin()),
         false => Box::new(std::fs::File::open(file)?),
     };
-    io::read_to_string(source.take(PASSWORD_BYTES_MAX + 1))
+    match text::read_to_limit(source, PASSWORD_BYTES_MAX) {
+        Err(error @ text::Error::TooLarge { .. }) => Err(Usage(format!("the password is {error}")).into()),
+        // The decoder's error would show a byte of the password.
+        bytes => text::decode(&bytes?)
+            .map(String::from)
+            .ok()
+            .context("the password is not valid UTF-8; save the file as UTF-8"),
+    }
 }
 
 fn password_in(text: &str) -> Result<Secret, Usage> {
     let line = text.trim_end_matches(['\r', '\n']);
-    if line.is_empty() || line.contains('\n') || text.len() as u64 > PASSWORD_BYTES_MAX {
+    if line.is_empty() || line.contains('\n') || text.len() > PASSWORD_BYTES_MAX {
         return Err(Usage(format!(
             "a password is one line of 1 to {PASSWORD_BYTES_MAX} bytes"
         )));

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::admin::ask;
 use super::java;
 use super::options::{Flag, Parsed, Script, option};
+use crate::commands::files::Shape;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -40,7 +41,7 @@ const FLAGS: &[Flag] = &[
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     parsed.require("bootstrap-server")?;
-    let wanted = in_json(&parsed.file("offset-json-file")?)?;
+    let wanted = in_json(&parsed.file("offset-json-file", Shape::OFFSETS)?)?;
     output::line("Executing records delete operation")?;
     let deleted = ask(parsed, async |client| Ok(client.delete_records(&wanted).await?))?;
     output::text(&report(&deleted))

@@ -1,5 +1,5 @@
 //! How Java names what a broker answers: the class of the exception, and its words where the broker sends none. Scripts
-//! of users look for both.
+//! of users look for both. Also what Java makes of input that is not plain UTF-8.
 
 use client::{BrokerError, ClientError};
 use model::ErrorCode;
@@ -70,6 +70,17 @@ pub(super) fn exception_of(error: &ClientError) -> String {
         ),
         other => format!("org.apache.kafka.common.KafkaException: {other}"),
     }
+}
+
+/// Warns if Java's way of reading this input, which the scripts follow, damages it. Returns whether it did.
+pub(super) fn warn_about_encoding(input: &[u8]) -> bool {
+    let effect = match str::from_utf8(input) {
+        Err(_) => "is not valid UTF-8, and invalid bytes become U+FFFD",
+        Ok(text) if text.starts_with('\u{feff}') => "has a byte order mark, which becomes part of the record",
+        Ok(_) => return false,
+    };
+    eprintln!("warning: the input {effect}, as in Kafka; `gracchus produce` reads it without damage");
+    true
 }
 
 fn screaming_snake_case(name: &str) -> String {

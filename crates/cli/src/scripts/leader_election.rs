@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
+use crate::commands::files::Shape;
 use crate::failure::Exit;
 use crate::output;
 
@@ -94,7 +95,7 @@ fn check(parsed: &Parsed) -> anyhow::Result<(ElectionKind, Option<Vec<TopicParti
                 partition.ok_or_else(|| Misuse::plain("Missing required option(s): partition"))?;
             Some(vec![TopicPartition::new(parsed.require("topic")?, partition)])
         }
-        "path-to-json-file" => Some(in_json(&parsed.file(target)?)?),
+        "path-to-json-file" => Some(in_json(&parsed.file(target, Shape::ELECTION)?)?),
         _ => None,
     };
     if partitions.is_none() && parsed.has("partition") {
@@ -104,7 +105,8 @@ fn check(parsed: &Parsed) -> anyhow::Result<(ElectionKind, Option<Vec<TopicParti
 }
 
 fn in_json(text: &[u8]) -> Result<Vec<TopicPartition>, Misuse> {
-    let value: Value = serde_json::from_slice(text).unwrap_or_default();
+    let value: Value = serde_json::from_slice(text)
+        .map_err(|error| Misuse::plain(format!("Replica election data is empty: invalid JSON: {error}")))?;
     let Some(items) = value.get("partitions").and_then(Value::as_array) else {
         return Err(Misuse::plain("Replica election data is empty"));
     };
@@ -211,7 +213,12 @@ mod tests {
                 .unwrap_err()
                 .ends_with("duplicate partitions: [t-1]")
         );
-        for nothing in ["{\"partitions\":}", "{}", "{\"partitions\": []}"] {
+        assert!(
+            read("{\"partitions\":}")
+                .unwrap_err()
+                .ends_with("line 1 column 15")
+        );
+        for nothing in ["{}", "{\"partitions\": []}"] {
             assert_eq!(read(nothing).unwrap_err(), "Replica election data is empty");
         }
     }

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::str::FromStr;
 
-use anyhow::Context as _;
+use crate::commands::files::{PLAN_BYTES_MAX, Shape};
 
 /// Flags that every script has.
 const COMMON: [Flag; 2] = [
@@ -387,10 +387,15 @@ impl Parsed {
         keys.iter().filter_map(given).collect()
     }
 
-    /// What is in the file that a flag names.
-    pub(crate) fn file(&self, name: &str) -> anyhow::Result<Vec<u8>> {
+    /// The JSON file that a flag names, as UTF-8. Kafka ignores unknown fields, so they are only warned about.
+    pub(crate) fn file(&self, name: &str, shape: Shape) -> anyhow::Result<Vec<u8>> {
         let path = self.require(name)?;
-        std::fs::read(path).with_context(|| format!("Unable to read file {path}"))
+        let json = text::read(path, PLAN_BYTES_MAX)
+            .map_err(|error| anyhow::anyhow!("Unable to read file {path}: {}", error.cause))?;
+        if let Some(unknown) = shape.unknown_field(&json) {
+            eprintln!("warning: {path}: ignoring {unknown}");
+        }
+        Ok(json.into_bytes())
     }
 
     /// Refuses a flag beside others that it makes no sense with.

@@ -4,13 +4,13 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use client::{Client, ClientConfig, ClientError, Producer, ProducerConfig};
-use regex::Regex;
 
 use super::admin::configured;
 use super::java;
 use super::options::{BROKER_LIST, Flag, Misuse, Parsed, Script, THREADS, flag, option, replaced, several};
 use super::perf_output::{self, average};
 use crate::args::{PATIENCE, with_runtime};
+use crate::commands::files::sample_bytes_max;
 use crate::commands::produce::make_transactional;
 use crate::output;
 use crate::perf::latencies::Latencies;
@@ -306,17 +306,27 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
 fn read_payloads(file: &str, delimiter: &str) -> anyhow::Result<Payload> {
     let path = std::path::absolute(file)?;
     output::line(&format!("Reading payloads from: {}", path.display()))?;
-    let bytes = std::fs::read(&path).unwrap_or_default();
+    let bytes = match path.exists() {
+        true => text::read_bytes(&path, sample_bytes_max(&path))?,
+        false => Vec::new(),
+    };
     if bytes.is_empty() {
         return Err(Misuse::plain("File does not exist or empty file provided.").into());
     }
-    let text = String::from_utf8_lossy(&bytes);
-    let delimiter = Regex::new(delimiter)
+    java::warn_about_encoding(&bytes);
+    // Kafka keeps empty payloads at the end, which `split` would drop without a last character.
+    let text = format!("{}\0", String::from_utf8_lossy(&bytes));
+    let delimiter = text::regex::java(delimiter)
         .map_err(|error| Misuse::plain(format!("--payload-delimiter is no regular expression: {error}")))?;
     let mut values: Vec<Vec<u8>> = delimiter
-        .split(&text)
+        .split(&text)?
+        .into_iter()
         .map(|value| value.as_bytes().to_vec())
         .collect();
+    let Some(last) = values.last_mut() else {
+        return Err(Misuse::plain("--payload-delimiter matches the whole file.").into());
+    };
+    last.pop_if(|byte| *byte == 0);
     // A delimiter at the start or the end separates nothing.
     for end in [values.len() - 1, 0] {
         if values.len() > 1 && values.get(end).is_some_and(Vec::is_empty) {

@@ -14,6 +14,7 @@ use views::partitions::{Described, described, topics_of};
 use super::places::disks_of;
 use super::placing::{Placing, Racks};
 use super::plan::{Assignment, Plan, repeated};
+use crate::commands::files::{PLAN_BYTES_MAX, Shape};
 use crate::commands::partition::{Selected, selected};
 use crate::failure::Usage;
 
@@ -66,8 +67,11 @@ impl Wish {
 
     fn in_file(&self) -> anyhow::Result<Option<Plan>> {
         let Some(file) = &self.plan else { return Ok(None) };
-        let text = std::fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
-        let plan = Plan::parse(&text).and_then(|plan| plan.check().map(|()| plan));
+        let json = text::read(file, PLAN_BYTES_MAX)?;
+        if let Some(unknown) = Shape::REASSIGNMENT.unknown_field(&json) {
+            return Err(Usage(format!("{}: {unknown}", file.display())).into());
+        }
+        let plan = Plan::parse(json.as_bytes()).and_then(|plan| plan.check().map(|()| plan));
         Ok(Some(plan.with_context(|| file.display().to_string())?))
     }
 

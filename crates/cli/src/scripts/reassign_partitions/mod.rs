@@ -16,6 +16,7 @@ use super::admin::ask;
 use super::java;
 use super::log_dirs::joined;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, ZOOKEEPER, flag, option};
+use crate::commands::files::Shape;
 use crate::commands::moves::places::{disks_of, send_to_dirs};
 use crate::commands::moves::placing::{Placing, Racks};
 use crate::commands::moves::plan::{Plan, items, repeated};
@@ -206,7 +207,7 @@ async fn generate(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         twice.is_empty(),
         "Broker list contains duplicate entries: {twice:?}"
     );
-    let listed = items(&parsed.file(TOPICS)?, "topics")?;
+    let listed = items(&parsed.file(TOPICS, Shape::TOPICS)?, "topics")?;
     let topics: Option<Vec<&str>> = listed.iter().map(|it| it.get("topic")?.as_str()).collect();
     let topics = topics.context("each of `topics` must be like {\"topic\": \"foo\"}")?;
     let twice = repeated(&topics).join(", ");
@@ -259,7 +260,7 @@ async fn execute(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
             .map(|rate| rate.filter(|rate| *rate >= 0))
     };
     let (of_brokers, of_dirs, patience) = (rate("throttle")?, rate(DIRS_THROTTLE)?, patience(parsed)?);
-    let plan = Plan::parse(&parsed.file(PLAN)?)?;
+    let plan = Plan::parse(&parsed.file(PLAN, Shape::REASSIGNMENT)?)?;
     plan.check()?;
     let running = client.list_partition_reassignments(None).await?;
     if !running.is_empty() && !parsed.has("additional") {
@@ -360,7 +361,7 @@ async fn move_dirs(client: &Client, mut pending: Dirs, patience: Duration) -> an
 }
 
 async fn verify(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let plan = Plan::parse(&parsed.file(PLAN)?)?;
+    let plan = Plan::parse(&parsed.file(PLAN, Shape::REASSIGNMENT)?)?;
     let running = client.list_partition_reassignments(None).await?;
     let found = described(client, topics_of(&plan.partitions())).await?;
     output::line("Status of partition reassignment:")?;
@@ -427,7 +428,10 @@ fn dir_state(disks: &Disks, broker: i32, partition: &TopicPartition, target: &st
 }
 
 async fn cancel(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
-    let (plan, patience) = (Plan::parse(&parsed.file(PLAN)?)?, patience(parsed)?);
+    let (plan, patience) = (
+        Plan::parse(&parsed.file(PLAN, Shape::REASSIGNMENT)?)?,
+        patience(parsed)?,
+    );
     let running = client
         .list_partition_reassignments(Some(&plan.partitions()))
         .await?;

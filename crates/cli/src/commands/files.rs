@@ -1,0 +1,56 @@
+//! The limits on files that the tools read whole, and the check for unknown fields in JSON plans.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+/// Plans, offset files and progress files: enough for 300,000 partitions.
+pub(crate) const PLAN_BYTES_MAX: usize = 32 << 20;
+/// Seed and payload files.
+const SAMPLE_BYTES_MAX: usize = 256 << 20;
+
+/// The limit for a file of sample records. A pipe has a lower one: it must be read up to the limit to be refused.
+pub(crate) fn sample_bytes_max(path: &Path) -> usize {
+    if path.is_file() {
+        SAMPLE_BYTES_MAX
+    } else {
+        PLAN_BYTES_MAX
+    }
+}
+
+/// The shape of Kafka's JSON files: `{"version": 1, LIST: [{FIELD: ..}]}`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Shape {
+    list: &'static str,
+    fields: &'static [&'static str],
+}
+
+impl Shape {
+    pub(crate) const REASSIGNMENT: Shape =
+        Shape::new("partitions", &["topic", "partition", "replicas", "log_dirs"]);
+    pub(crate) const ELECTION: Shape = Shape::new("partitions", &["topic", "partition"]);
+    pub(crate) const OFFSETS: Shape = Shape::new("partitions", &["topic", "partition", "offset"]);
+    pub(crate) const TOPICS: Shape = Shape::new("topics", &["topic"]);
+
+    const fn new(list: &'static str, fields: &'static [&'static str]) -> Shape {
+        Shape { list, fields }
+    }
+
+    /// Describes the first unknown field. Other mistakes are left to the file's parser.
+    pub(crate) fn unknown_field(self, json: &str) -> Option<String> {
+        let plan: Value = serde_json::from_str(json).ok()?;
+        unknown_field(&plan, &["version", self.list]).or_else(|| {
+            let items = plan.get(self.list)?.as_array()?;
+            items.iter().find_map(|item| unknown_field(item, self.fields))
+        })
+    }
+}
+
+/// Describes the first field of an object that is not among `known`.
+pub(crate) fn unknown_field(object: &Value, known: &[&str]) -> Option<String> {
+    let name = object
+        .as_object()?
+        .keys()
+        .find(|name| !known.contains(&name.as_str()))?;
+    Some(format!("unknown field {name:?}; expected {}", known.join(", ")))
+}
