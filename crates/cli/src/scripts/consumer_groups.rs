@@ -11,6 +11,7 @@ use views::groups::{PartitionState, existing, partition_states};
 use super::admin::ask;
 use super::columns::{Align, Table};
 use super::java;
+use super::offset_file::OffsetFile;
 use super::options::{
     Flag, Misuse, NEW_CONSUMER, OF_BROKERS, Parsed, Script, ZOOKEEPER, flag, option, optional,
 };
@@ -138,7 +139,11 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     // The script says what went wrong, and still ends with 0.
     outcome.or_else(|error| {
         let reason = match &error.downcast::<ClientError>()? {
-            ClientError::Broker { error, .. } if action == "reset-offsets" => java::message(error),
+            whole @ ClientError::Broker { error, .. } if action == "reset-offsets" => {
+                // Java's message does not name the partition.
+                eprintln!("ERROR {whole}");
+                java::message(error)
+            }
             error => java::exception_of(error),
         };
         output::line(&format!(
@@ -520,11 +525,12 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         );
     }
     let groups = groups(client, parsed).await?;
+    let file = OffsetFile::read(parsed, &groups)?;
     let mut moved = Vec::new();
     for group in &groups {
         if can_be_moved(client, group).await? {
             let topics = parsed.all("topic");
-            moved.extend(reset_group(client, parsed, Keeping::Committed, group, &topics).await?);
+            moved.extend(reset_group(client, parsed, Keeping::Committed, group, &topics, &file).await?);
         }
     }
     say_moved(parsed, &moved, groups.len())
@@ -553,14 +559,9 @@ pub(super) fn say_moved(parsed: &Parsed, moved: &[Moved], groups: usize) -> anyh
 /// The same as `--from-file` reads it.
 pub(super) fn exported(moved: &[Moved], groups: usize) -> String {
     let line = |it: &Moved| {
-        let rest = format!(
-            "{},{},{}\n",
-            it.partition.topic, it.partition.partition, it.offset
-        );
-        match groups {
-            1 => rest,
-            _ => format!("{},{rest}", it.group),
-        }
+        let (index, offset) = (it.partition.partition.to_string(), it.offset.to_string());
+        let group = (groups != 1).then_some(it.group.as_str());
+        text::csv::line(group.into_iter().chain([&*it.partition.topic, &index, &offset])) + "\n"
     };
     moved.iter().map(line).collect()
 }
@@ -585,6 +586,7 @@ pub(super) async fn reset_group(
     keeping: Keeping,
     group: &str,
     topics: &[String],
+    file: &OffsetFile,
 ) -> anyhow::Result<Vec<Moved>> {
     let (known, committed) = keeping.offsets(client, group).await?;
     let (partitions, target) = match target(parsed)? {
@@ -595,7 +597,9 @@ pub(super) async fn reset_group(
         }
         Some(target) => (reset::scope(client, topics).await?, target),
         None => {
-            let offsets = read_csv(parsed.get("from-file").unwrap_or_default(), group)?;
+            let Some(offsets) = file.of(group).cloned() else {
+                return Ok(Vec::new());
+            };
             (offsets.keys().cloned().collect(), Target::Each(offsets))
         }
     };
@@ -616,33 +620,6 @@ pub(super) async fn reset_group(
         offset,
     };
     Ok(plan.offsets.into_iter().map(moved).collect())
-}
-
-/// The offsets of a group in a file: lines of `topic,partition,offset`, or of `group,topic,partition,offset`.
-fn read_csv(path: &str, group: &str) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
-    let text = std::fs::read_to_string(path).map_err(|error| Misuse::plain(format!("{path}: {error}")))?;
-    parse_csv(&text, group)
-        .map_err(|line| Misuse::plain(format!("{path}: `{line}` is not topic,partition,offset")).into())
-}
-
-fn parse_csv(text: &str, group: &str) -> Result<BTreeMap<TopicPartition, i64>, String> {
-    let mut offsets = BTreeMap::new();
-    for line in text.lines().filter(|line| !line.trim().is_empty()) {
-        let fields: Vec<&str> = line
-            .split(',')
-            .map(|field| field.trim().trim_matches('"'))
-            .collect();
-        let (topic, partition, offset) = match fields.as_slice() {
-            [topic, partition, offset] => (topic, partition, offset),
-            [of, _, _, _] if *of != group => continue,
-            [_, topic, partition, offset] => (topic, partition, offset),
-            _ => return Err(line.to_owned()),
-        };
-        let partition: i32 = partition.parse().map_err(|_| line.to_owned())?;
-        let offset: i64 = offset.parse().map_err(|_| line.to_owned())?;
-        offsets.insert(TopicPartition::new(*topic, partition), offset);
-    }
-    Ok(offsets)
 }
 
 #[cfg(test)]

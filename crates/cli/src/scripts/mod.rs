@@ -31,6 +31,7 @@ mod leader_election;
 mod log_dirs;
 mod metadata_quorum;
 mod node;
+mod offset_file;
 mod options;
 mod perf_output;
 mod producer_perf;

@@ -13,6 +13,7 @@ use super::consumer_groups::{
     say_deleted, say_moved, target,
 };
 use super::java;
+use super::offset_file::OffsetFile;
 use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use crate::output::{self, dash};
 
@@ -206,6 +207,15 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         Err(error) if error.code() != Some(ErrorCode::GroupIdNotFound) => return Err(error.into()),
         _ => {}
     }
-    let moved = reset_group(client, parsed, Keeping::Shared, group, &parsed.all("topic")).await?;
+    let file = OffsetFile::read(parsed, &[group.to_owned()])?;
+    let moved = reset_group(
+        client,
+        parsed,
+        Keeping::Shared,
+        group,
+        &parsed.all("topic"),
+        &file,
+    )
+    .await?;
     say_moved(parsed, &moved, 1)
 }

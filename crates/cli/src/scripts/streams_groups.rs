@@ -16,6 +16,7 @@ use super::consumer_groups::{
     say_deleted, target, words,
 };
 use super::java;
+use super::offset_file::OffsetFile;
 use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option};
 use crate::output;
 
@@ -258,6 +259,7 @@ async fn input_topics(client: &Client, parsed: &Parsed, group: &str) -> anyhow::
 
 async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     let groups = groups_of(KIND, client, parsed).await?;
+    let file = OffsetFile::read(parsed, &groups)?;
     let mut moved = Vec::new();
     for group in &groups {
         if !can_be_moved(client, group).await? {
@@ -265,7 +267,7 @@ async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         }
         let topics = input_topics(client, parsed, group).await?;
         if !topics.is_empty() || parsed.has("from-file") {
-            moved.extend(reset_group(client, parsed, Keeping::Committed, group, &topics).await?);
+            moved.extend(reset_group(client, parsed, Keeping::Committed, group, &topics, &file).await?);
         }
         if parsed.has("execute") {
             let doomed = match parsed.has("delete-all-internal-topics") {

@@ -142,16 +142,6 @@ g2                               Classic              Stable              $
 }
 
 #[test]
-fn exported_offsets_are_read_back() {
-    let of = |text: &str| parse_csv(text, "g");
-    let expected = BTreeMap::from([(TopicPartition::new("t", 0), 3)]);
-    assert_eq!(of("t,0,3\n\n"), Ok(expected.clone()));
-    assert_eq!(of("\"g\",\"t\",0,3\nother,t,0,9\n"), Ok(expected));
-    assert_eq!(of("t,0"), Err("t,0".to_owned()));
-    assert_eq!(of("t,zero,3"), Err("t,zero,3".to_owned()));
-}
-
-#[test]
 fn flags_that_are_missing_are_named() {
     let message = |line: &str| {
         let arguments: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
