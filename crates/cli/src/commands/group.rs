@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
-use client::{GroupDescription, GroupMember};
+use client::{Client, GroupDescription, GroupMember};
 use model::counted;
 use serde_json::json;
 use views::groups::reset::{Target, of_group};
@@ -233,6 +233,10 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
 async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     let target = reset::parse(&args.to).map_err(Usage)?;
     let client = args.cluster.connect.client().await?;
+    if let Some(active) = active_members(&client, &args.group).await {
+        anyhow::ensure!(!args.execute, active);
+        eprintln!("note: {active}");
+    }
     let keeping = match args.share {
         true => Keeping::Shared,
         false => Keeping::of(&client, &args.group).await?,
@@ -287,13 +291,17 @@ fn confirm(group: &str) -> anyhow::Result<()> {
             "group {group} was not moved, since that can hardly be meant; --yes moves it all the same"
         );
     }
-    eprint!("move group {group} all the same? [y/N] ");
-    let mut answer = String::new();
-    io::stdin().read_line(&mut answer)?;
-    match answer.trim().to_lowercase().as_str() {
-        "y" | "yes" => Ok(()),
-        _ => anyhow::bail!("group {group} was not moved"),
-    }
+    let is_confirmed = super::confirm::ask(&format!("move group {group} all the same?"))?;
+    anyhow::ensure!(is_confirmed, "group {group} was not moved");
+    Ok(())
+}
+
+/// Why the coordinator would refuse a reset, which it reports only as UNKNOWN_MEMBER_ID. Other errors are left to the reset.
+async fn active_members(client: &Client, id: &str) -> Option<String> {
+    let (group, _) = find(client, id).await.ok()?;
+    let members = counted(group.members.len(), "member");
+    (!group.members.is_empty())
+        .then(|| format!("group {id} is {} with {members}; stop them first", group.state))
 }
 
 /// How many partitions a member has, and what is to become of that.

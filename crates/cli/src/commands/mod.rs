@@ -4,6 +4,7 @@ pub(crate) mod acl;
 pub(crate) mod balancing;
 pub(crate) mod cluster;
 pub(crate) mod config;
+mod confirm;
 pub(crate) mod consume;
 pub(crate) mod consume_shared;
 pub(crate) mod dev;

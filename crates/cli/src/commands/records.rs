@@ -7,6 +7,7 @@ use client::{DeletedRecords, RecordsToDelete};
 use model::ErrorCode;
 use serde_json::json;
 
+use super::confirm;
 use super::partition::Chosen;
 use super::topic::ClusterArgs;
 use crate::failure::Exit;
@@ -30,6 +31,9 @@ pub(crate) struct DeleteArgs {
     /// Delete all records that were written so far
     #[arg(long)]
     all: bool,
+    /// Do not ask for confirmation on a terminal
+    #[arg(short, long)]
+    yes: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -40,6 +44,16 @@ pub(crate) async fn run(command: RecordsCommand) -> anyhow::Result<()> {
     let chosen = args.partitions.into_iter().flat_map(|chosen| chosen.0);
     let wanted: BTreeMap<_, _> = chosen.map(|partition| (partition, which)).collect();
     let client = args.cluster.connect.client().await?;
+    if !args.yes {
+        let before = args
+            .before
+            .map(|offset| format!(" before offset {offset}"))
+            .unwrap_or_default();
+        confirm::deletion(&format!(
+            "all records{before} of {}",
+            output::joined(wanted.keys(), ", ")
+        ))?;
+    }
     let deleted = client.delete_records(&wanted).await?;
     output::done(args.cluster.output, &sentence(&deleted), &as_json(&deleted))?;
     anyhow::ensure!(deleted.values().all(Result::is_ok), Exit(exit::FAILED));

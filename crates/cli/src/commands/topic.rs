@@ -10,6 +10,7 @@ use serde_json::json;
 use views::topics::{self, refused};
 use views::{Partition, Topic};
 
+use super::confirm;
 use super::settings::{change, refuse_unknown, topic_hint};
 use crate::args::{Connect, Format, key_value};
 use crate::output;
@@ -97,6 +98,9 @@ pub(crate) struct DeleteArgs {
     /// Succeed when a topic does not exist
     #[arg(long)]
     if_exists: bool,
+    /// Do not ask for confirmation on a terminal
+    #[arg(short, long)]
+    yes: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -238,6 +242,10 @@ async fn alter_command(args: AlterArgs) -> anyhow::Result<()> {
 
 async fn delete_command(args: DeleteArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
+    if !args.yes {
+        let topics = counted(args.names.len(), "topic");
+        confirm::deletion(&format!("{topics} ({}) with all records", args.names.join(", ")))?;
+    }
     let mut deleted = Vec::new();
     let mut failed = None;
     for (name, outcome) in client.delete_topics(&args.names).await? {
