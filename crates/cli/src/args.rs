@@ -13,8 +13,9 @@ use client::{Client, ClientConfig, SettingTarget, apply_settings};
 use crate::commands::balancing::brokers;
 use crate::commands::cluster::servers_here;
 use crate::commands::{
-    acl, cluster, config, consume, dev, group, import, log, migration, mirror, partition, perf, produce,
-    quorum, quota, records, server, sql, storage, token, top, topic, transaction, upgrade, user, web,
+    acl, client_keys, cluster, config, consume, dev, group, import, log, migration, mirror, partition, perf,
+    produce, quorum, quota, records, server, sql, storage, token, top, topic, transaction, upgrade, user,
+    web,
 };
 use crate::{exit, failure, reference};
 
@@ -188,7 +189,9 @@ impl Connect {
             client_id: "gracchus-cli".to_owned(),
             ..ClientConfig::default()
         };
-        for (key, value) in self.in_file()? {
+        let in_file = self.in_file()?;
+        client_keys::check(in_file.iter().map(|(key, _)| key))?;
+        for (key, value) in in_file {
             if config.knows(&key) {
                 config.apply(&key, &value)?;
             } else if target.as_ref().is_some_and(|target| target.knows(&key)) {

@@ -2,6 +2,7 @@
 
 pub(crate) mod acl;
 pub(crate) mod balancing;
+pub(crate) mod client_keys;
 pub(crate) mod cluster;
 pub(crate) mod config;
 mod confirm;

@@ -7,6 +7,7 @@ use client::{Client, ClientConfig, ClientError, SettingTarget, apply_settings};
 use super::java;
 use super::options::Parsed;
 use crate::args::with_runtime;
+use crate::commands::client_keys;
 use crate::failure::{Exit, Usage};
 
 /// Brokers or controllers to ask.
@@ -50,8 +51,7 @@ pub(super) fn apply(
     settings: &[(String, String)],
 ) -> anyhow::Result<()> {
     let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    apply_settings(targets, pairs)?;
-    Ok(())
+    Ok(client_keys::check(&apply_settings(targets, pairs)?)?)
 }
 
 /// What settings make of a client of some name, and of its producer or consumer.

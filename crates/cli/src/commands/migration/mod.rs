@@ -152,7 +152,9 @@ impl Run {
         let mut of_controllers = client.config().clone();
         if let Some(file) = &args.controller_config {
             of_controllers = ClientConfig::default();
-            for (key, value) in broker::config::Given::in_file(file)?.properties() {
+            let settings = broker::config::Given::in_file(file)?.properties();
+            super::client_keys::check(settings.keys())?;
+            for (key, value) in settings {
                 if of_controllers.knows(&key) {
                     of_controllers.apply(&key, &value)?;
                 }
