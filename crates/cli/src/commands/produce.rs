@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Seek as _, SeekFrom};
+use std::io::{self, IsTerminal as _, Seek as _, SeekFrom};
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use broker::format::new_id;
 use bytes::Bytes;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use client::{
     Client, ClientError, CreateMode, Delivery, NewTopic, Producer, ProducerConfig, Sent, Topic, WhenMissing,
 };
@@ -23,6 +23,8 @@ use wire::records::RecordHeader;
 
 use crate::args::{Format, PATIENCE, key_value};
 use crate::bar::follow_file;
+use crate::commands::input_csv;
+use crate::commands::input_lines::{Input, Numbered, Source, read_ahead};
 use crate::commands::produce_transaction::{self, Fate};
 use crate::commands::progress::{Origin, OtherInput, Progress, ProgressFile, Way, fingerprint};
 use crate::commands::record_input::{Line, LineFormat};
@@ -30,7 +32,7 @@ use crate::commands::topic::{self, ClusterArgs};
 use crate::failure::{Exit, Usage};
 use crate::signals::{GRACE, StopSignals};
 
-/// Lines read ahead, and records on their way of which the answer is awaited.
+/// Records on their way of which the answer is awaited.
 const WINDOW: usize = 10_000;
 /// How often the progress is saved while it goes on.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
@@ -54,6 +56,9 @@ pub(crate) struct ProduceArgs {
     /// What stands between key and value in a line; \t is a tab
     #[arg(short = 'K', long, value_name = "TEXT")]
     key_separator: Option<String>,
+    /// The column separator of --input csv; \t is a tab [default: detected in the header row]
+    #[arg(long, value_name = "CHARACTER", value_parser = input_csv::separator)]
+    csv_separator: Option<u8>,
     /// A header of every record; may be given several times. With --input json each record has its own
     #[arg(short = 'H', long, value_name = "KEY=VALUE", value_parser = key_value)]
     header: Vec<(String, String)>,
@@ -63,7 +68,7 @@ pub(crate) struct ProduceArgs {
     /// Choose partitions anew, whatever the input says
     #[arg(long, conflicts_with = "partition")]
     repartition: bool,
-    /// A key or value of this text is null
+    /// A key, value or CSV field of this text is null
     #[arg(long, value_name = "TEXT")]
     null: Option<String>,
     /// Leave out so many lines at the beginning, because they are written
@@ -86,17 +91,8 @@ pub(crate) struct ProduceArgs {
     cluster: ClusterArgs,
 }
 
-/// What a line of the input is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Input {
-    /// A value, or with --key-separator a key and a value
-    #[default]
-    Text,
-    /// A record as `gracchus consume -o json` prints it: with key, headers, timestamp and partition
-    Json,
-}
-
 pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
+    args.check_separators()?;
     let input = args.open()?;
     let is_typed = input.is_terminal();
     let mut config = producer_config(args.acks.as_deref(), args.compression.as_deref())?;
@@ -111,6 +107,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
         );
     }
     let format = args.format(partitions);
+    let source = args.source(&format, &config, &input);
     let (file, progress) = match &args.resume {
         Some(path) => {
             let (file, progress) = ProgressFile::open(path, args.way(&topic))?;
@@ -119,7 +116,14 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
         None => (None, Progress::default()),
     };
     if args.value.is_none() {
-        check_file(&input, &format, args.skip_lines, file.as_ref(), progress.clone())?;
+        check_file(
+            &input,
+            &source,
+            &format,
+            args.skip_lines,
+            file.as_ref(),
+            progress.clone(),
+        )?;
     }
     let producer = Producer::new(client, config);
     if transaction.is_some() {
@@ -129,15 +133,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let mut stop = StopSignals::listen()?;
     let mut writing = Writing::new(&producer, progress, file);
     let shown = follow_file(input.try_clone(), args.cluster.output, "writing");
-    let lines = match &args.value {
-        Some(value) => one_line(value.clone().into_bytes()),
-        None => {
-            if is_typed {
-                eprintln!("each line is a record; Ctrl-D ends");
-            }
-            lines_of(input)
-        }
-    };
+    let lines = args.lines(source, input);
     let all = async {
         let ended = writing.write(lines, &format, args.skip_lines).await;
         // What was sent before a mistake is still to be confirmed.
@@ -175,6 +171,39 @@ impl ProduceArgs {
         Ok(config.transactional_id.clone())
     }
 
+    fn check_separators(&self) -> Result<(), Usage> {
+        match (self.input == Input::Csv, &self.key_separator, self.csv_separator) {
+            (true, Some(_), _) => Err(Usage(
+                "--key-separator cannot be used with --input csv".to_owned(),
+            )),
+            (false, _, Some(_)) => Err(Usage("--csv-separator needs --input csv".to_owned())),
+            _ => Ok(()),
+        }
+    }
+
+    fn source(&self, format: &LineFormat, config: &ProducerConfig, input: &File) -> Source {
+        let extension = self.file.as_ref().and_then(|path| path.extension());
+        Source {
+            input: self.input,
+            max_request_size: config.max_request_size,
+            key_separator: format.key_separator.clone(),
+            csv_separator: self.csv_separator,
+            null: self.null.clone(),
+            has_csv_name: extension.is_some_and(|it| it.eq_ignore_ascii_case("csv")),
+            is_terminal: input.is_terminal(),
+        }
+    }
+
+    fn lines(&self, source: Source, input: File) -> mpsc::Receiver<Numbered> {
+        if let Some(value) = &self.value {
+            return one_line(value.clone().into_bytes());
+        }
+        if source.is_terminal {
+            eprintln!("each line is a record; Ctrl-D ends");
+        }
+        read_ahead(move || source.lines(input, |warning| eprintln!("warning: {warning}")))
+    }
+
     fn open(&self) -> anyhow::Result<File> {
         match self.file.as_ref().filter(|path| path.as_os_str() != "-") {
             Some(path) => File::open(path).with_context(|| {
@@ -209,8 +238,9 @@ impl ProduceArgs {
         // The separator makes other records of the same lines.
         let input = match (self.input, &self.key_separator) {
             (Input::Json, _) => "json".to_owned(),
-            (Input::Text, None) => "text".to_owned(),
-            (Input::Text, Some(separator)) => format!("text with keys before {separator:?}"),
+            (Input::Csv, _) => "csv".to_owned(),
+            (Input::Text | Input::Raw, None) => "text".to_owned(),
+            (Input::Text | Input::Raw, Some(separator)) => format!("text with keys before {separator:?}"),
         };
         Way {
             topic: self.topic.clone(),
@@ -334,6 +364,7 @@ pub(crate) async fn topic_to_write(client: &Client, name: &str) -> anyhow::Resul
 /// Where the input is a file, nothing is written unless every line of it can be.
 fn check_file(
     mut file: &File,
+    source: &Source,
     format: &LineFormat,
     skip: u64,
     kept: Option<&ProgressFile>,
@@ -343,23 +374,23 @@ fn check_file(
         return Ok(());
     }
     let start = file.stream_position()?;
-    let mut reader = BufReader::new(file);
-    let (mut number, mut buffer) = (0, Vec::new());
-    while reader.read_until(b'\n', &mut buffer)? > 0 {
-        number += 1;
-        let line = trimmed(&mut buffer);
-        if number > skip && !format.passes_over(line) {
-            let checked = format.read(line, number);
+    let unwritten = |error| anyhow::anyhow!("{error:#}; nothing was written");
+    let mut number = 0;
+    // The pass that writes gives the warnings.
+    for numbered in source.lines(file, |_| {}).map_err(unwritten)? {
+        let line;
+        (number, line) = numbered.map_err(unwritten)?;
+        if number > skip {
+            let checked = format.read(&line, number);
             let checked =
                 checked.map_err(|error| anyhow::anyhow!("line {number}: {error}; nothing was written"))?;
             if let Some(kept) = kept {
-                let known = progress.has(&checked.origin, fingerprint(line));
+                let known = progress.has(&checked.origin, fingerprint(&line));
                 known.map_err(|OtherInput| {
                     anyhow::anyhow!("line {number}: {}; nothing was written", kept.other_input())
                 })?;
             }
         }
-        buffer.clear();
     }
     check_length(number, kept, &progress)?;
     file.seek(SeekFrom::Start(start))?;
@@ -378,45 +409,10 @@ fn check_length(lines: u64, kept: Option<&ProgressFile>, progress: &Progress) ->
     }
 }
 
-fn one_line(line: Vec<u8>) -> mpsc::Receiver<io::Result<Vec<u8>>> {
+fn one_line(line: Vec<u8>) -> mpsc::Receiver<Numbered> {
     let (lines, reader) = mpsc::channel(1);
-    let _ = lines.try_send(Ok(line));
+    let _ = lines.try_send(Ok((1, line)));
     reader
-}
-
-/// The lines of an input without their ends, read on a thread of their own: a terminal may take its time.
-pub(crate) fn lines_of(input: impl io::Read + Send + 'static) -> mpsc::Receiver<io::Result<Vec<u8>>> {
-    let (lines, reader) = mpsc::channel(WINDOW);
-    std::thread::spawn(move || {
-        let mut input = BufReader::new(input);
-        loop {
-            let mut line = Vec::new();
-            let read = match input.read_until(b'\n', &mut line) {
-                Ok(0) => return,
-                Ok(_) => {
-                    trimmed(&mut line);
-                    Ok(line)
-                }
-                Err(error) => Err(error),
-            };
-            let is_last = read.is_err();
-            if lines.blocking_send(read).is_err() || is_last {
-                return;
-            }
-        }
-    });
-    reader
-}
-
-/// Takes off the end of a line.
-fn trimmed(line: &mut Vec<u8>) -> &[u8] {
-    if line.last() == Some(&b'\n') {
-        line.pop();
-        if line.last() == Some(&b'\r') {
-            line.pop();
-        }
-    }
-    line
 }
 
 /// A record on its way.
@@ -469,20 +465,17 @@ impl<'a> Writing<'a> {
     /// what is on its way is known then.
     async fn write(
         &mut self,
-        mut lines: mpsc::Receiver<io::Result<Vec<u8>>>,
+        mut lines: mpsc::Receiver<Numbered>,
         format: &LineFormat,
         skip: u64,
     ) -> anyhow::Result<()> {
         self.lines = skip;
         let mut number = 0;
         // Deliveries are taken while the input is awaited: who types hears at once that a line was refused.
-        while let Some(line) = self.next_line(&mut lines).await? {
-            number += 1;
+        while let Some(numbered) = self.next_line(&mut lines).await? {
+            let line;
+            (number, line) = numbered?;
             if number <= skip {
-                continue;
-            }
-            let line = line.with_context(|| format!("line {number} cannot be read"))?;
-            if format.passes_over(&line) {
                 continue;
             }
             self.send(&line, number, format).await?;
@@ -499,10 +492,7 @@ impl<'a> Writing<'a> {
     }
 
     /// The next line of the input; `None` at its end, and when a delivery fails before there is one.
-    async fn next_line(
-        &mut self,
-        lines: &mut mpsc::Receiver<io::Result<Vec<u8>>>,
-    ) -> anyhow::Result<Option<io::Result<Vec<u8>>>> {
+    async fn next_line(&mut self, lines: &mut mpsc::Receiver<Numbered>) -> anyhow::Result<Option<Numbered>> {
         loop {
             let first = self.on_their_way.front_mut();
             let answer = async {
@@ -624,18 +614,6 @@ impl<'a> Writing<'a> {
         match self.failure.take() {
             Some((line, error)) => Err(anyhow::Error::from(error).context(format!("line {line}"))),
             None => Ok(()),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn line_ends_of_both_kinds_are_taken_off() {
-        for (line, expected) in [("a\r\n", "a"), ("a\n", "a"), ("a\r", "a\r"), ("\n", "")] {
-            assert_eq!(trimmed(&mut line.as_bytes().to_vec()), expected.as_bytes());
         }
     }
 }

@@ -8,7 +8,11 @@ use client::ProducerRecord;
 use serde_json::{Map, Value};
 use wire::records::RecordHeader;
 
+use super::files::unknown_field;
 use super::progress::Origin;
+
+/// How much of a line an error shows.
+const QUOTED_BYTES_MAX: usize = 200;
 
 /// How lines become records.
 #[derive(Clone, Debug, Default)]
@@ -36,11 +40,6 @@ pub(crate) struct Line {
 }
 
 impl LineFormat {
-    /// Whether a line is no record and no mistake: JSON may have empty lines between its values.
-    pub(crate) fn passes_over(&self, line: &[u8]) -> bool {
-        self.is_json && line.trim_ascii().is_empty()
-    }
-
     /// Reads the line of this number, which counts from 1.
     pub(crate) fn read(&self, line: &[u8], number: u64) -> Result<Line, String> {
         let read = if self.is_json {
@@ -66,7 +65,7 @@ impl LineFormat {
         let (key, value) = match &self.key_separator {
             Some(separator) => {
                 let Some(at) = find(line, separator.as_bytes()) else {
-                    let line = String::from_utf8_lossy(line);
+                    let line = String::from_utf8_lossy(line.get(..QUOTED_BYTES_MAX).unwrap_or(line));
                     return Err(format!("no {separator:?} between key and value in {line:?}"));
                 };
                 let value = line.get(at + separator.len()..).unwrap_or_default();
@@ -99,7 +98,7 @@ impl LineFormat {
             "value",
         ];
         let fields: Map<String, Value> =
-            serde_json::from_slice(line).map_err(|error| format!("not a JSON object: {error}"))?;
+            serde_json::from_slice(line).map_err(|error| not_an_object(line, &error))?;
         if let Some(stranger) = fields.keys().find(|name| !KNOWN.contains(&name.as_str())) {
             return Err(format!(
                 "`{stranger}` is no part of a record; there are {}",
@@ -149,7 +148,22 @@ impl LineFormat {
     }
 }
 
+/// Why a line of JSON Lines is not an object.
+pub(super) fn not_an_object(line: &[u8], error: &serde_json::Error) -> String {
+    let cause = match line.trim_ascii() {
+        _ if str::from_utf8(line).is_err() => "it is not valid UTF-8; save the file as UTF-8",
+        [0xef, 0xbb, 0xbf, ..] => "it starts with a byte order mark",
+        [b'[', ..] => "it starts a JSON array; `jq -c '.[]'` prints one element per line",
+        b"{" => "it continues on the next line; `jq -c .` prints one object per line",
+        _ => &error.to_string(),
+    };
+    format!("not a JSON object: {cause}")
+}
+
 fn read_header(header: &Value) -> Result<RecordHeader, String> {
+    if let Some(unknown) = unknown_field(header, &["key", "value"]) {
+        return Err(format!("a header has the {unknown}"));
+    }
     let key = header.get("key").map(|key| read_bytes("key", key)).transpose()?;
     let key = key.flatten().ok_or("a header needs a `key`")?;
     let value = header.get("value").unwrap_or(&Value::Null);

@@ -8,7 +8,7 @@ use model::{ErrorCode, counted};
 use serde_json::{Map, Value};
 
 use super::files::sample_bytes_max;
-use super::record_input::LineFormat;
+use super::record_input::{LineFormat, not_an_object};
 use crate::failure::Usage;
 
 /// What a file says.
@@ -44,7 +44,7 @@ impl Seed {
             }
             let wrong = |mistake: String| format!("line {number}: {mistake}");
             let fields: Map<String, Value> =
-                serde_json::from_str(line).map_err(|error| wrong(format!("not a JSON object: {error}")))?;
+                serde_json::from_str(line).map_err(|error| wrong(not_an_object(line.as_bytes(), &error)))?;
             let topic = fields.get("topic").and_then(Value::as_str);
             let topic = topic.ok_or_else(|| wrong("a `topic` is missing".to_owned()))?;
             if fields.contains_key("value") {

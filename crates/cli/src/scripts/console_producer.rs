@@ -4,6 +4,9 @@ use std::io::{self, IsTerminal as _, Write as _};
 
 use bytes::Bytes;
 use client::{ClientConfig, ClientError, Producer, ProducerConfig, ProducerRecord, Sent};
+use text::LineEnds;
+use text::regex::Pattern;
+use tokio::sync::mpsc;
 use wire::records::RecordHeader;
 
 use super::admin::configured;
@@ -12,7 +15,8 @@ use super::options::{
     BOOTSTRAP_SERVER, BROKER_LIST, Flag, Misuse, Parsed, Script, flag, ignored, option, optional,
 };
 use crate::args::with_runtime;
-use crate::commands::produce::lines_of;
+use crate::commands::client_keys;
+use crate::commands::input_lines::{Numbered, numbered, read_ahead};
 use crate::commands::record_input::find;
 use crate::failure::Exit;
 use crate::signals::{GRACE, StopSignals};
@@ -150,6 +154,17 @@ const FLAG_SETTINGS: [(&str, &str, Option<&str>); 8] = [
     ("metadata-expiry-ms", "metadata.max.age.ms", None),
 ];
 
+const READER_KEYS: [&str; 8] = [
+    "parse.key",
+    "parse.headers",
+    "ignore.error",
+    "key.separator",
+    "headers.delimiter",
+    "headers.separator",
+    "headers.key.separator",
+    "null.marker",
+];
+
 fn run(parsed: &Parsed) -> anyhow::Result<()> {
     let topic = parsed.require("topic")?.to_owned();
     parsed.require("bootstrap-server")?;
@@ -159,14 +174,17 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
         ("property", "reader-property"),
     ];
     crate::output::text(&parsed.renamed(&renamed, "Warning:")?)?;
-    let reader =
-        LineReader::from_settings(&parsed.settings(&["reader-config"], &["reader-property", "property"])?)?;
+    let settings = parsed.settings(&["reader-config"], &["reader-property", "property"])?;
+    client_keys::check_against(settings.iter().map(|(key, _)| key), &READER_KEYS)?;
+    let reader = LineReader::from_settings(&settings)?;
     let (client_config, producer_config) = configs(parsed)?;
     with_runtime(async {
+        let max_request_size = producer_config.max_request_size;
         let producer = Producer::new(client::Client::new(client_config)?, producer_config);
         let mut stop = StopSignals::listen()?;
+        let lines = read_ahead(move || Ok(numbered(io::stdin().lock(), LineEnds::Any, max_request_size)));
         let all = async {
-            let sent = send(&producer, &reader, &topic, parsed.has("sync")).await;
+            let sent = send(&producer, lines, &reader, &topic, parsed.has("sync")).await;
             producer.flush().await;
             sent
         };
@@ -205,10 +223,15 @@ fn configs(parsed: &Parsed) -> anyhow::Result<(ClientConfig, ProducerConfig)> {
 
 /// Sends a record for each line. What cannot be delivered is reported and left out, as the script does; a line that
 /// cannot be read ends it.
-async fn send(producer: &Producer, reader: &LineReader, topic: &str, is_sync: bool) -> anyhow::Result<()> {
-    let mut lines = lines_of(io::stdin());
+async fn send(
+    producer: &Producer,
+    mut lines: mpsc::Receiver<Numbered>,
+    reader: &LineReader,
+    topic: &str,
+    is_sync: bool,
+) -> anyhow::Result<()> {
     let prompts = io::stdin().is_terminal();
-    let mut number = 0;
+    let mut has_warned = false;
     let mut reports = tokio::task::JoinSet::new();
     loop {
         if prompts {
@@ -218,8 +241,10 @@ async fn send(producer: &Producer, reader: &LineReader, topic: &str, is_sync: bo
         let Some(line) = lines.recv().await else {
             break;
         };
-        number += 1;
-        let record = reader.record(topic, &line?, number).map_err(|message| {
+        let (number, line) = line?;
+        has_warned = has_warned || java::warn_about_encoding(&line);
+        let line = String::from_utf8_lossy(&line);
+        let record = reader.record(topic, line.as_bytes(), number).map_err(|message| {
             eprintln!("org.apache.kafka.common.KafkaException: {message}");
             Exit(1)
         })?;
@@ -274,14 +299,14 @@ impl Described {
 }
 
 /// Takes lines apart: headers, key and value, as far as they are to be parsed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 struct LineReader {
     parses_key: bool,
     parses_headers: bool,
     ignores_errors: bool,
     key_separator: String,
     headers_delimiter: String,
-    headers_separator: String,
+    headers_separator: Pattern,
     header_key_separator: String,
     null_marker: Option<String>,
 }
@@ -294,7 +319,8 @@ impl LineReader {
                 .find(|(known, _)| known == key)
                 .map(|(_, value)| value.as_str())
         };
-        let text = |key: &str, default: &str| get(key).unwrap_or(default).replace("\\t", "\t");
+        let text = |key: &str, default: &str| get(key).unwrap_or(default).to_owned();
+        let headers_separator = text("headers.separator", ",");
         let is_set = |key: &str| get(key).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
         let reader = LineReader {
             parses_key: is_set("parse.key"),
@@ -302,14 +328,25 @@ impl LineReader {
             ignores_errors: is_set("ignore.error"),
             key_separator: text("key.separator", "\t"),
             headers_delimiter: text("headers.delimiter", "\t"),
-            headers_separator: text("headers.separator", ","),
+            headers_separator: text::regex::java(&headers_separator)
+                .map_err(|error| Misuse::plain(format!("headers.separator is an invalid regex: {error}")))?,
             header_key_separator: text("headers.key.separator", ":"),
             null_marker: get("null.marker").map(str::to_owned),
         };
+        let delimiter = ("headers.delimiter", &reader.headers_delimiter);
+        let separator = ("headers.separator", &headers_separator);
+        let of_key = ("headers.key.separator", &reader.header_key_separator);
+        for ((name, value), (other, other_value)) in
+            [(delimiter, separator), (delimiter, of_key), (separator, of_key)]
+        {
+            if reader.parses_headers && value == other_value {
+                return Err(Misuse::plain(format!("{name} and {other} may not be equal")));
+            }
+        }
         for (name, value) in [
-            ("headers.delimiter", &reader.headers_delimiter),
-            ("headers.separator", &reader.headers_separator),
-            ("headers.key.separator", &reader.header_key_separator),
+            delimiter,
+            separator,
+            of_key,
             ("key.separator", &reader.key_separator),
         ] {
             if reader.null_marker.as_ref() == Some(value) {
@@ -379,7 +416,11 @@ impl LineReader {
                 "No header key separator found in pair '{pair}' on line number {number}"
             )),
         };
-        text.split(self.headers_separator.as_str()).map(header).collect()
+        let pairs = self
+            .headers_separator
+            .split(&text)
+            .map_err(|error| format!("headers.separator failed on line number {number}: {error}"))?;
+        pairs.into_iter().map(header).collect()
     }
 }
 

@@ -179,10 +179,7 @@ impl Columns {
         let is_shown = |key: &str, default: bool| {
             get(key).map_or(default, |value| value.trim().eq_ignore_ascii_case("true"))
         };
-        let text = |key: &str, default: &str| {
-            let value = get(key).unwrap_or(default);
-            value.replace("\\t", "\t").replace("\\n", "\n").into_bytes()
-        };
+        let text = |key: &str, default: &str| get(key).unwrap_or(default).as_bytes().to_vec();
         let deserializer = |key: &str| get(key).map_or(Ok(Type::Bytes), Type::of_deserializer);
         Ok(Columns {
             timestamp: is_shown("print.timestamp", false),
@@ -325,7 +322,7 @@ mod tests {
         let mut record = record();
         record.headers = RecordHeaders::default();
         let settings = "print.headers=true key.separator=: line.separator=\\t";
-        assert_eq!(print(None, settings, &record), "NO_HEADERS:null\t");
+        assert_eq!(print(None, settings, &record), "NO_HEADERS:null\\t");
         assert_eq!(
             print(
                 Some("org.apache.kafka.tools.consumer.NoOpMessageFormatter"),
