@@ -9,12 +9,13 @@ use client::{
     Acknowledge, AcquireMode, Client, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset,
     OffsetSpec, ShareConsumerConfig, ShareRecord,
 };
-use model::TopicPartition;
+use model::{TopicPartition, counted};
 use tokio::time::Instant;
 use views::partitions::{offset, offsets};
 
 use crate::args::Format;
 use crate::commands::consume_shared::{self, Repeats, Sharing};
+use crate::commands::filter_report::Seen;
 use crate::commands::record_filter::FilterArgs;
 use crate::commands::record_format::{self, Template};
 use crate::commands::topic::ClusterArgs;
@@ -118,12 +119,14 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
         .transpose()
         .map_err(Usage)?;
     let template = Template::parse(&args.format.clone().unwrap_or_else(|| args.template())).map_err(Usage)?;
-    let filter = args.filter.filter().map_err(Usage)?;
+    let mut filter = args.filter.filter().map_err(Usage)?;
     args.until_time()?;
     let write = |record: &ConsumerRecord, out: &mut Vec<u8>| {
         let fits = filter.fits(record);
         if fits {
             args.write(&template, record, out);
+        } else if filter.seen.records == 1 {
+            args.warn_early(&filter.seen);
         }
         fits
     };
@@ -161,16 +164,28 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
     let outcome = read(&mut consumer, &limits, stop, write).await;
     close(consumer, &outcome).await?;
     let tally = outcome?;
+    report_filter(&filter.seen, &tally)?;
     match tally.ended {
         // Who set no end could reach none.
         Ended::Stopped(code) if limits.max.is_some() || limits.ends.is_some() => Err(Exit(code).into()),
         Ended::Done if !offline.is_empty() => anyhow::bail!("not all was read: {}", offline.join("; ")),
         Ended::Done if tally.records == 0 && limits.ends.is_some() => {
-            args.say_that_nothing_is_there();
+            args.say_that_nothing_is_there(filter.seen.records);
             Ok(())
         }
         _ => Ok(()),
     }
+}
+
+/// Fails if the result is empty because the filter does not apply to the data, unless a signal cut the search short.
+fn report_filter(seen: &Seen, tally: &Tally) -> anyhow::Result<()> {
+    for finding in seen.findings() {
+        if finding.is_error && !matches!(tally.ended, Ended::Stopped(_)) {
+            anyhow::bail!(finding.message);
+        }
+        eprintln!("warning: {}", finding.message);
+    }
+    Ok(())
 }
 
 /// Commits and leaves the group; a tool that was told to stop does not wait long for that.
@@ -325,15 +340,24 @@ impl ConsumeArgs {
         Ok(offline)
     }
 
-    fn say_that_nothing_is_there(&self) {
+    /// A search without an end would wait in silence.
+    fn warn_early(&self, seen: &Seen) {
+        if !self.until_end && self.until.is_none() && self.timeout.is_none() {
+            for finding in seen.findings().iter().filter(|it| it.is_error) {
+                eprintln!("warning: so far, {}", finding.message);
+            }
+        }
+    }
+
+    fn say_that_nothing_is_there(&self, records_read: u64) {
         let topics = self.topics.join(", ");
         let end = self
             .until
             .as_deref()
             .map_or("the end of".to_owned(), |until| format!("{until} in"));
-        match self.filter.is_empty() {
-            true => eprintln!("no records: there is nothing from there to {end} {topics}"),
-            false => eprintln!("no records: nothing from there to {end} {topics} fits"),
+        match records_read {
+            0 => eprintln!("no records: there is nothing from there to {end} {topics}"),
+            _ => eprintln!("0 of {} matched", counted(records_read, "record")),
         }
     }
 

@@ -10,6 +10,7 @@ pub(crate) mod consume;
 pub(crate) mod consume_shared;
 pub(crate) mod dev;
 pub(crate) mod files;
+mod filter_report;
 pub(crate) mod group;
 pub(crate) mod import;
 mod input_csv;

@@ -5,6 +5,8 @@ use client::ConsumerRecord;
 use regex::bytes::{Regex, RegexBuilder};
 use serde_json::Value;
 
+use super::filter_report::{FieldCounts, OPERATORS, Seen};
+
 #[derive(Debug, Default, Args)]
 pub(crate) struct FilterArgs {
     /// Only records with a match of this regular expression in the key, the value or a header
@@ -32,6 +34,7 @@ pub(crate) struct Filter {
     key: Option<Regex>,
     headers: Vec<(String, Option<Regex>)>,
     fields: Vec<Field>,
+    pub(super) seen: Seen,
 }
 
 /// A field of a JSON value.
@@ -65,9 +68,10 @@ impl FilterArgs {
             let built = RegexBuilder::new(text).case_insensitive(self.ignore_case).build();
             built.map_err(|error| format!("`{text}` is no regular expression: {error}"))
         };
+        let exactly = |text: &str| regex(&format!("^{}$", regex::escape(text)));
         let key = |text: &str| match text.strip_prefix('~') {
             Some(pattern) => regex(pattern),
-            None => regex(&format!("^{}$", regex::escape(text))),
+            None => exactly(text),
         };
         let header = |text: &String| {
             let (name, wanted) = match text.split_once('=') {
@@ -79,19 +83,35 @@ impl FilterArgs {
         let field = |text: &String| {
             let end = text.find(['=', '~']).unwrap_or(text.len());
             let (path, rest) = text.split_at(end);
+            if let Some(at) = path
+                .find(['<', '>', '!'])
+                .or(rest.starts_with("==").then_some(end))
+            {
+                let operator: String = text[at..]
+                    .chars()
+                    .take_while(|it| "<>!=~".contains(*it))
+                    .collect();
+                return Err(format!("unknown operator `{operator}` in `{text}`; {OPERATORS}"));
+            }
             let wanted = match rest.split_at_checked(1) {
+                Some(("=", text)) if self.ignore_case && text.contains(char::is_alphabetic) => {
+                    Wanted::Match(exactly(text)?)
+                }
                 Some(("=", text)) => Wanted::Text(text.to_owned()),
                 Some((_, text)) => Wanted::Match(regex(text)?),
                 None => Wanted::Anything,
             };
+            let counts = FieldCounts::new(path, rest);
             let path = steps(path)?;
-            Ok::<_, String>(Field { path, wanted })
+            Ok::<_, String>((Field { path, wanted }, counts))
         };
+        let (fields, counts) = self.fields.iter().map(field).collect::<Result<_, _>>()?;
         Ok(Filter {
             anywhere: self.grep.as_deref().map(regex).transpose()?,
             key: self.key.as_deref().map(key).transpose()?,
             headers: self.header.iter().map(header).collect::<Result<_, _>>()?,
-            fields: self.fields.iter().map(field).collect::<Result<_, _>>()?,
+            fields,
+            seen: Seen::new(counts),
         })
     }
 }
@@ -120,29 +140,30 @@ fn steps(path: &str) -> Result<Vec<Step>, String> {
 }
 
 impl Field {
-    fn fits(&self, value: &Value) -> bool {
+    /// `None` if the value has no such field.
+    fn fits(&self, value: &Value) -> Option<bool> {
         let step = |value, step: &Step| match step {
             Step::Name(name) => Value::get(value, name),
             Step::Index(index) => value.get(index),
         };
-        let Some(found) = self.path.iter().try_fold(value, step) else {
-            return false;
-        };
+        let found = self.path.iter().try_fold(value, step)?;
         let text = match found {
             Value::String(text) => text.clone(),
             other => other.to_string(),
         };
-        match &self.wanted {
+        Some(match &self.wanted {
             Wanted::Anything => true,
+            // Parsing has turned 19.90 into 19.9.
+            Wanted::Text(wanted) if found.is_f64() => found.as_f64() == wanted.parse().ok(),
             Wanted::Text(wanted) => text == *wanted,
             Wanted::Match(regex) => regex.is_match(text.as_bytes()),
-        }
+        })
     }
 }
 
 impl Filter {
     /// Whether a record has all that is asked for.
-    pub(crate) fn fits(&self, record: &ConsumerRecord) -> bool {
+    pub(crate) fn fits(&mut self, record: &ConsumerRecord) -> bool {
         let matches = |regex: &Regex, bytes: Option<&[u8]>| regex.is_match(bytes.unwrap_or_default());
         let is_somewhere = |regex: &Regex| {
             let has = |header: wire::records::RecordHeader| {
@@ -158,17 +179,31 @@ impl Filter {
                 *header.key == *name.as_bytes() && wanted.as_ref().is_none_or(fits)
             })
         };
-        let has_fields = || {
-            let value = record.value.as_deref().unwrap_or_default();
-            let value: Option<Value> = serde_json::from_slice(value).ok();
-            value.is_some_and(|value| self.fields.iter().all(|field| field.fits(&value)))
+        self.seen.records += 1;
+        let has_key = self.key.as_ref().is_none_or(|regex| {
+            let is_match = record.key.as_deref().is_some_and(|key| regex.is_match(key));
+            if !is_match {
+                self.seen.add_rejected_key(record.key.as_deref());
+            }
+            is_match
+        });
+        let fits =
+            has_key && self.anywhere.as_ref().is_none_or(is_somewhere) && self.headers.iter().all(has_header);
+        // Records that other conditions reject still show that a field exists.
+        if self.fields.is_empty() || !(fits || self.seen.lacks_a_field()) {
+            return fits;
+        }
+        let Some(value) = self.seen.parse_value(record.value.as_deref()) else {
+            return false;
         };
-        self.key
-            .as_ref()
-            .is_none_or(|regex| record.key.as_deref().is_some_and(|key| regex.is_match(key)))
-            && self.anywhere.as_ref().is_none_or(is_somewhere)
-            && self.headers.iter().all(has_header)
-            && (self.fields.is_empty() || has_fields())
+        let mut has_fields = true;
+        for (field, counts) in self.fields.iter().zip(&mut self.seen.fields) {
+            let outcome = field.fits(&value);
+            counts.present += u64::from(outcome.is_some());
+            counts.matched += u64::from(outcome == Some(true));
+            has_fields &= outcome == Some(true);
+        }
+        fits && has_fields
     }
 }
 
