@@ -190,7 +190,7 @@ impl Connect {
             ..ClientConfig::default()
         };
         let in_file = self.in_file()?;
-        client_keys::check(in_file.iter().map(|(key, _)| key))?;
+        client_keys::check(in_file.iter().map(|(key, _)| key));
         for (key, value) in in_file {
             if config.knows(&key) {
                 config.apply(&key, &value)?;

@@ -6,10 +6,6 @@ use broker::config::nearest_key;
 use client::{ClientConfig, ConsumerConfig, ProducerConfig, SettingTarget as _, ShareConsumerConfig};
 use model::config::broker_keys;
 
-use crate::failure::Usage;
-
-/// A file with more unknown keys is not a client configuration.
-const UNKNOWN_KEYS_MAX: usize = 1000;
 const WARNINGS_MAX: usize = 20;
 /// No key is longer, and the search for a similar one takes time by the length.
 const KEY_BYTES_MAX: usize = 100;
@@ -31,7 +27,7 @@ const OTHER_PREFIXES: [&str; 5] = [
 ];
 
 /// Warns about the keys that no client has. A node's keys pass, because some tools are given its file.
-pub(crate) fn check<'a>(keys: impl IntoIterator<Item = &'a String>) -> Result<(), Usage> {
+pub(crate) fn check<'a>(keys: impl IntoIterator<Item = &'a String>) {
     let mut known = [
         ClientConfig::KEYS,
         ProducerConfig::KEYS,
@@ -42,19 +38,13 @@ pub(crate) fn check<'a>(keys: impl IntoIterator<Item = &'a String>) -> Result<()
     known.extend(JAVA_KEYS.split(' ').chain(broker_keys().map(|key| key.name)));
     let client = ClientConfig::default();
     let is_in_family = |key: &str| client.knows(key) || OTHER_PREFIXES.iter().any(|it| key.starts_with(it));
-    check_against(keys.into_iter().filter(|key| !is_in_family(key)), &known)
+    check_against(keys.into_iter().filter(|key| !is_in_family(key)), &known);
 }
 
 /// Warns about the keys that are not among `known`.
-pub(crate) fn check_against<'a>(keys: impl Iterator<Item = &'a String>, known: &[&str]) -> Result<(), Usage> {
+pub(crate) fn check_against<'a>(keys: impl Iterator<Item = &'a String>, known: &[&str]) {
     let known: BTreeSet<&str> = known.iter().copied().collect();
     let unknown: Vec<_> = keys.filter(|key| !known.contains(key.as_str())).collect();
-    if unknown.len() > UNKNOWN_KEYS_MAX {
-        return Err(Usage(format!(
-            "the client settings have {} unknown keys; the limit is {UNKNOWN_KEYS_MAX}",
-            unknown.len()
-        )));
-    }
     for key in unknown.iter().take(WARNINGS_MAX) {
         // A stray line of a password or a private key is parsed as a key too.
         let described = describe(key, &known).unwrap_or_else(|| {
@@ -68,7 +58,6 @@ pub(crate) fn check_against<'a>(keys: impl Iterator<Item = &'a String>, known: &
             unknown.len() - WARNINGS_MAX
         );
     }
-    Ok(())
 }
 
 /// `None` for what does not look like a key.

@@ -51,7 +51,8 @@ pub(super) fn apply(
     settings: &[(String, String)],
 ) -> anyhow::Result<()> {
     let pairs = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    Ok(client_keys::check(&apply_settings(targets, pairs)?)?)
+    client_keys::check(&apply_settings(targets, pairs)?);
+    Ok(())
 }
 
 /// What settings make of a client of some name, and of its producer or consumer.

@@ -175,7 +175,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     ];
     crate::output::text(&parsed.renamed(&renamed, "Warning:")?)?;
     let settings = parsed.settings(&["reader-config"], &["reader-property", "property"])?;
-    client_keys::check_against(settings.iter().map(|(key, _)| key), &READER_KEYS)?;
+    client_keys::check_against(settings.iter().map(|(key, _)| key), &READER_KEYS);
     let reader = LineReader::from_settings(&settings)?;
     let (client_config, producer_config) = configs(parsed)?;
     with_runtime(async {

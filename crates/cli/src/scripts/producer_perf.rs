@@ -179,7 +179,11 @@ impl Task {
         let payload = payload(parsed)?;
         let topic = required(parsed, "topic")?.to_owned();
         let records: i64 = number("num-records", required(parsed, "num-records")?, "Long")?;
-        let throughput: f64 = number("throughput", required(parsed, "throughput")?, "Double")?;
+        let throughput: f64 = match parsed.has("messages") && !parsed.has("throughput") {
+            // The script that had --messages had no throttle.
+            true => -1.0,
+            false => number("throughput", required(parsed, "throughput")?, "Double")?,
+        };
         let given = |name, default, kind| match parsed.get(name) {
             Some(text) => number::<i64>(name, text, kind),
             None => Ok(default),

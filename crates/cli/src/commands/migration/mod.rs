@@ -153,7 +153,7 @@ impl Run {
         if let Some(file) = &args.controller_config {
             of_controllers = ClientConfig::default();
             let settings = broker::config::Given::in_file(file)?.properties();
-            super::client_keys::check(settings.keys())?;
+            super::client_keys::check(settings.keys());
             for (key, value) in settings {
                 if of_controllers.knows(&key) {
                     of_controllers.apply(&key, &value)?;
