@@ -247,6 +247,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_byte_order_mark_is_not_part_of_a_password() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for content in [&b"\xef\xbb\xbfpw\r\n"[..], b"\xff\xfep\0w\0\r\0\n\0"] {
+            std::fs::write(&file, content).unwrap();
+            assert_eq!(password_in(&read(file.path()).unwrap()).unwrap().expose(), "pw");
+        }
+    }
+
+    #[test]
     fn a_password_is_one_line_as_it_stands() {
         assert_eq!(password_in(" a b \r\n").unwrap().expose(), " a b ");
         for text in ["", "\n", "one\ntwo\n", "x".repeat(5000).as_str()] {

@@ -389,7 +389,7 @@ fn look_ups_need_no_cluster() {
         ("kafka-consumer-groups --validate-regex a.*", "`a.*` is valid.\n"),
         (
             "kafka-consumer-groups --validate-regex (",
-            "`(` is invalid: unclosed group.\n",
+            "`(` is invalid: missing closing ).\n",
         ),
     ] {
         let out = run(&words(line), "").ok();
