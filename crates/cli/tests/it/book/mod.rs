@@ -41,6 +41,7 @@ followed! {
     configuring_can_be_followed: "docs/operations/configuring.md",
     disks_can_be_followed: "docs/operations/disks.md",
     growing_a_cluster_can_be_followed: "docs/operations/growing-a-cluster.md",
+    input_files_can_be_followed: "docs/operations/input-files.md",
     kafka_scripts_can_be_followed: "docs/operations/kafka-scripts.md",
     lost_majority_can_be_followed: "docs/operations/lost-majority.md",
     metrics_can_be_followed: "docs/operations/metrics.md",
