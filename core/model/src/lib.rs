@@ -21,7 +21,9 @@ mod words;
 pub use error_code::ErrorCode;
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 pub use java_hash::{java_string_hash, partition_for_id};
-pub use properties::{PropertiesError, Property, parse_properties, property_line};
+pub use properties::{
+    PropertiesError, Property, parse_properties, properties_of_bytes, properties_of_text, property_line,
+};
 pub use shared_map::SharedMap;
 pub use topic::{
     CLUSTER_METADATA, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TOPIC_NAME_MAX, TRANSACTION_STATE, TopicNameError,

@@ -37,34 +37,46 @@ pub fn parse_properties(content: &[u8]) -> Result<Vec<Property>, PropertiesError
     if content.starts_with(b"\xff\xfe") || content.starts_with(b"\xfe\xff") {
         return Err(PropertiesError::Utf16);
     }
+    properties_of_bytes(content).collect()
+}
+
+/// The same one at a time, so that a reader can stop at a limit.
+pub fn properties_of_bytes(content: &[u8]) -> impl Iterator<Item = Result<Property, PropertiesError>> {
+    properties(content, |line| line.iter().copied().map(char::from).collect())
+}
+
+/// The settings of a text that is decoded already.
+pub fn properties_of_text(text: &str) -> impl Iterator<Item = Result<Property, PropertiesError>> {
+    properties(text.as_bytes(), |line| String::from_utf8_lossy(line).into_owned())
+}
+
+fn properties(
+    content: &[u8],
+    decode: fn(&[u8]) -> String,
+) -> impl Iterator<Item = Result<Property, PropertiesError>> {
     let mut lines = natural_lines(content).zip(1..);
-    let mut properties = Vec::new();
-    while let Some(((first, mut bytes), line)) = lines.next() {
-        // An editor's mark of UTF-8 would be part of the first key.
-        let mark = "\u{ef}\u{bb}\u{bf}";
-        let first = first.strip_prefix(mark).filter(|_| line == 1).unwrap_or(&first);
-        let first = first.trim_start_matches(is_blank);
-        if first.is_empty() || first.starts_with(['#', '!']) {
-            continue;
-        }
-        let mut whole = first.to_owned();
-        while ends_open(&whole) {
+    std::iter::from_fn(move || {
+        let ((mut piece, mut bytes), line) =
+            lines.find(|((text, _), _)| !matches!(text, [] | [b'#' | b'!', ..]))?;
+        let mut whole = decode(piece);
+        while ends_open(piece) {
             whole.pop();
             let Some(((next, next_bytes), _)) = lines.next() else {
                 break;
             };
-            whole.push_str(next.trim_start_matches(is_blank));
-            bytes.end = next_bytes.end;
+            whole.push_str(&decode(next));
+            (piece, bytes.end) = (next, next_bytes.end);
         }
         let (key, value) = split(&whole);
-        properties.push(Property {
-            key: unescape(key, line)?,
-            value: unescape(value, line)?,
-            line,
-            bytes,
-        });
-    }
-    Ok(properties)
+        Some(unescape(key, line).and_then(|key| {
+            Ok(Property {
+                key,
+                value: unescape(value, line)?,
+                line,
+                bytes,
+            })
+        }))
+    })
 }
 
 /// A setting as a line of a file, its end included.
@@ -110,8 +122,8 @@ fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\u{c}')
 }
 
-/// The lines, without their ends, and the bytes of each with its end: `\n`, `\r` or both.
-fn natural_lines(content: &[u8]) -> impl Iterator<Item = (String, Range<usize>)> {
+/// The lines, without their indentation and ends, and the bytes of each with its end: `\n`, `\r` or both.
+fn natural_lines(content: &[u8]) -> impl Iterator<Item = (&[u8], Range<usize>)> {
     let mut start = 0;
     std::iter::from_fn(move || {
         let rest = content.get(start..).filter(|rest| !rest.is_empty())?;
@@ -125,13 +137,15 @@ fn natural_lines(content: &[u8]) -> impl Iterator<Item = (String, Range<usize>)>
         };
         let bytes = start..start + length + end;
         start = bytes.end;
-        Some((line.iter().map(|byte| char::from(*byte)).collect(), bytes))
+        // A byte order mark would be part of the key. Concatenated files have one in the middle.
+        let line = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(line);
+        Some((line.trim_ascii_start(), bytes))
     })
 }
 
 /// Whether a line goes on in the next one: it ends with a backslash that none before it escapes.
-fn ends_open(line: &str) -> bool {
-    let backslashes = line.chars().rev().take_while(|c| *c == '\\').count();
+fn ends_open(line: &[u8]) -> bool {
+    let backslashes = line.iter().rev().take_while(|byte| **byte == b'\\').count();
     backslashes % 2 == 1
 }
 
@@ -150,6 +164,9 @@ fn split(line: &str) -> (&str, &str) {
 }
 
 fn unescape(text: &str, line: usize) -> Result<String, PropertiesError> {
+    if !text.contains('\\') {
+        return Ok(text.to_owned());
+    }
     let mut units: Vec<u16> = Vec::with_capacity(text.len());
     let mut chars = text.chars();
     while let Some(c) = chars.next() {

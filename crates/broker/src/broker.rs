@@ -184,7 +184,13 @@ impl Broker {
         };
         progress.reached(Step::Serves);
         log_addresses(&node.config, &listeners);
-        // Harnesses of Apache Kafka wait for this very line.
+        // Testcontainers and the harnesses of Apache Kafka wait for these very lines.
+        if node.config.roles.is_broker() {
+            tracing::info!(
+                "[BrokerLifecycleManager id={}] Transitioning from RECOVERY to RUNNING",
+                node.config.node_id.0
+            );
+        }
         tracing::info!(
             "[KafkaRaftServer nodeId={}] Kafka Server started",
             node.config.node_id.0

@@ -18,6 +18,7 @@ use storage::{Disk, MetaProperties, OpenError};
 use crate::config::{NodeConfig, Roles};
 use crate::storage_dirs::{StorageDirsError, is_formatted, open_dir, paths, random_uuid, remedy};
 
+mod container;
 mod recipe;
 mod scram;
 mod secrets;

@@ -316,6 +316,8 @@ mod tests {
         };
         let keys =
             model::config::running_broker_keys().filter(|key| key.is_honoured() && !is_of_topics(key.name));
+        // Providers are read only at the start.
+        let keys = keys.filter(|key| key.name != "config.providers");
         // Listeners and their logins have tests of their own, over sockets.
         let is_of_listeners = |name: &str| {
             ["listener", "sasl.", "principal."]

@@ -6,6 +6,7 @@ mod decoder;
 mod error;
 mod file;
 mod lines;
+pub mod providers;
 pub mod regex;
 
 pub use decoder::{Decoder, decode};

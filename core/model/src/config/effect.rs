@@ -49,10 +49,6 @@ const REASONS: &[(&str, Effect)] = &[
     ),
     ("purgatory", NoSuchPart("waiting requests need no purging")),
     (
-        "config.providers",
-        NoSuchPart("there are no providers, and `${file:...}` is never resolved"),
-    ),
-    (
         ".class security.providers reporters",
         NoSuchPart("no Java classes are loaded"),
     ),

@@ -8,15 +8,19 @@ use std::collections::BTreeMap;
 use model::config::{ConfigError, broker_key};
 use transport::jvm;
 
+use super::container::{CLUSTER_IDS, ROOT};
 use super::listeners::invalid;
 use super::node::NodeConfig;
 use super::review::nearest_key;
 use super::security_keys::{absent_listener, unread};
 
-const ALLOW_PLAINTEXT: &str = "ALLOW_PLAINTEXT_LISTENER";
+pub(super) const ALLOW_PLAINTEXT: &str = "ALLOW_PLAINTEXT_LISTENER";
 
-/// Variables of the apache/kafka image that start with `KAFKA_` and are neither settings nor JVM options.
-const NOT_CONFIGURATION: [&str; 4] = [
+/// Variables of the images that start with `KAFKA_` and are neither settings nor JVM options.
+const NOT_CONFIGURATION: [&str; 7] = [
+    "KAFKA_CLUSTER_ID",
+    "KAFKA_KRAFT_CLUSTER_ID",
+    "KAFKA_MOUNTED_CONF_DIR",
     "KAFKA_VERSION",
     "KAFKA_LOG4J_ROOT_LOGLEVEL",
     "KAFKA_LOG4J_LOGGERS",
@@ -74,7 +78,7 @@ const OF_ACCESS: [&str; 5] = [
 
 /// The key that a variable sets: `KAFKA_` or `KAFKA_CFG_` and the key in capitals, with `_` for a dot, `__` for an
 /// underscore and `___` for a dash.
-fn key_of(variable: &str) -> Option<String> {
+pub(super) fn key_of(variable: &str) -> Option<String> {
     if NOT_CONFIGURATION.contains(&variable) || jvm::OPTION_VARIABLES.contains(&variable) {
         return None;
     }
@@ -86,14 +90,29 @@ fn key_of(variable: &str) -> Option<String> {
 
 /// The variables that concern a node.
 #[derive(Clone, Default)]
-pub(super) struct Environment(BTreeMap<String, String>);
+pub(super) struct Environment(pub(super) BTreeMap<String, String>);
 
 impl Environment {
     pub(super) fn of(variables: impl IntoIterator<Item = (String, String)>) -> Environment {
         let concerns = |name: &str| {
-            name.starts_with("KAFKA_") || name == ALLOW_PLAINTEXT || jvm::OPTION_VARIABLES.contains(&name)
+            name.starts_with("KAFKA_")
+                || [ALLOW_PLAINTEXT, ROOT, CLUSTER_IDS[0]].contains(&name)
+                || jvm::OPTION_VARIABLES.contains(&name)
         };
         Environment(variables.into_iter().filter(|(name, _)| concerns(name)).collect())
+    }
+
+    /// The value of a variable, unless it is empty.
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.0
+            .get(name)
+            .map(String::as_str)
+            .filter(|it| !it.trim().is_empty())
+    }
+
+    /// The same, and removes it.
+    pub(super) fn take(&mut self, name: &str) -> Option<String> {
+        self.0.remove(name).filter(|it| !it.trim().is_empty())
     }
 
     /// The variable, the key and the value of each setting.
@@ -116,7 +135,8 @@ impl Environment {
         let allows_plaintext =
             |value: &String| matches!(&*value.trim().to_lowercase(), "" | "yes" | "true" | "1");
         if !self.0.get(ALLOW_PLAINTEXT).is_none_or(allows_plaintext) {
-            let why = "it is not enforced; check the listeners with `gracchus config check`, and remove it";
+            let why =
+                "it needs TLS or SASL on every client listener, and is read only by a node without a file";
             found.push((ALLOW_PLAINTEXT, why.to_owned()));
         }
         found.extend(config.into_iter().flat_map(|config| self.of_jvm(config)));
@@ -171,7 +191,8 @@ fn ignored(variable: &str, key: &str, config: Option<&NodeConfig>) -> Option<Str
     let is_among = |beginnings: &[&str]| beginnings.iter().any(|it| variable.starts_with(it));
     if let Some((_, instead)) = OF_IMAGES.iter().find(|(beginnings, _)| is_among(beginnings)) {
         return Some(format!(
-            "this security setting is not read; remove it, and use {instead}"
+            "this security setting would have no effect: it applies only to a node without a file, and only where its \
+             protocol is in use; check the listeners, or remove it and use {instead}"
         ));
     }
     if let Some(meant) = nearest_key(key.strip_suffix(".file").unwrap_or(key), OF_ACCESS.into_iter()) {

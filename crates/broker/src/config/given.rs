@@ -2,21 +2,25 @@
 //! setting was given, so that a mistake is told where it stands.
 
 use model::config::ConfigError;
-use model::{PropertiesError, parse_properties};
+use model::{PropertiesError, properties_of_bytes};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::{self, Read as _};
+use std::io;
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
+use super::container::Container;
 use super::environment::Environment;
+use super::references::References;
 use super::security_keys::remove_replaced;
 
 /// Names and values as somebody wrote them.
 pub type Properties = BTreeMap<String, String>;
 
 /// More than a configuration can be: `/dev/zero`, or a log under the wrong name.
-const FILE_MAX: u64 = 16 << 20;
+const FILE_MAX: usize = 16 << 20;
+/// Several times as many as there are keys.
+pub(super) const SETTINGS_MAX: usize = 2_000;
 
 /// Why a properties file cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -71,7 +75,11 @@ impl fmt::Display for Origin {
 pub struct Given {
     settings: BTreeMap<String, (String, Origin)>,
     repeated: Vec<Repeated>,
+    /// The values of the settings that have references.
+    resolved: Properties,
+    pub(super) references: References,
     pub(super) environment: Environment,
+    pub(crate) container: Container,
 }
 
 /// Without values: any may be a secret.
@@ -107,12 +115,18 @@ impl Given {
     /// When the file cannot be opened, or a line cannot be understood.
     pub fn in_file(path: &Path) -> Result<Given, ReadError> {
         let content = read_file(path)?;
-        let properties = parse_properties(&content).map_err(|cause| ReadError::Syntax {
-            path: path.to_owned(),
-            cause,
-        })?;
         let mut given = Given::default();
-        for property in properties {
+        for (count, property) in properties_of_bytes(&content).enumerate() {
+            if count == SETTINGS_MAX {
+                return Err(unreadable(
+                    path,
+                    format!("it has more than the limit of {SETTINGS_MAX} settings"),
+                ));
+            }
+            let property = property.map_err(|cause| ReadError::Syntax {
+                path: path.to_owned(),
+                cause,
+            })?;
             let origin = Origin::File(path.to_owned(), property.line);
             let setting = (property.value, origin.clone());
             if let Some((_, earlier)) = given.settings.insert(property.key.clone(), setting) {
@@ -123,6 +137,7 @@ impl Given {
                 });
             }
         }
+        given.resolve_references();
         Ok(given)
     }
 
@@ -157,6 +172,14 @@ impl Given {
         for (key, value, origin) in settings {
             self.set(&key, value, origin);
         }
+        self.resolve_references();
+    }
+
+    /// Lets [`Given::get`] see through references. One that fails is reported with the node's other mistakes.
+    pub(super) fn resolve_references(&mut self) {
+        self.resolved = self.properties();
+        self.references = References::resolve(&mut self.resolved).0;
+        self.resolved.retain(|key, _| self.references.has(key));
     }
 
     /// Forgets the keys that set the same thing as a setting of a more specific source: inline certificates, for one,
@@ -167,6 +190,7 @@ impl Given {
 
     /// Sets one, whatever was said before.
     pub fn set(&mut self, key: &str, value: impl Into<String>, origin: Origin) {
+        self.resolved.remove(key);
         self.settings.insert(key.to_owned(), (value.into(), origin));
     }
 
@@ -175,12 +199,26 @@ impl Given {
         self.settings.remove(key);
     }
 
-    /// The text of a setting; `None` where nobody gave it.
+    /// The text of a setting, with its references resolved; `None` where nobody gave it.
     pub fn get(&self, key: &str) -> Option<&str> {
-        self.settings.get(key).map(|(value, _)| value.trim())
+        let (written, _) = self.settings.get(key)?;
+        Some(self.resolved.get(key).unwrap_or(written).trim())
     }
 
-    /// Names and values alone.
+    pub(super) fn non_empty(&self, key: &str) -> Option<&str> {
+        self.get(key).filter(|it| !it.is_empty())
+    }
+
+    /// The items of a list.
+    pub(super) fn items(&self, key: &str) -> impl Iterator<Item = &str> + use<'_> {
+        self.get(key)
+            .unwrap_or_default()
+            .split(',')
+            .map(str::trim)
+            .filter(|it| !it.is_empty())
+    }
+
+    /// Names and values alone, as they were written.
     pub fn properties(&self) -> Properties {
         let pairs = self.settings.iter();
         pairs
@@ -202,18 +240,31 @@ impl Given {
     }
 }
 
-/// What a file holds, as long as that can be a configuration.
+/// What a file holds, as long as that can be a configuration. UTF-16 becomes UTF-8; other bytes stay, for Java reads ISO 8859-1.
 pub fn read_file(path: &Path) -> Result<Vec<u8>, ReadError> {
-    let mut content = Vec::new();
-    let file = open(path);
-    file.and_then(|file| file.take(FILE_MAX + 1).read_to_end(&mut content))
-        .map_err(|cause| ReadError::Open {
+    let failed = |error| match error {
+        text::Error::TooLarge { .. } => ReadError::TooLarge(path.to_owned()),
+        text::Error::Io(cause) => ReadError::Open {
             path: path.to_owned(),
             cause,
-        })?;
-    match content.len() as u64 > FILE_MAX {
-        true => Err(ReadError::TooLarge(path.to_owned())),
+        },
+        other => unreadable(path, other.to_string()),
+    };
+    let file = open(path).map_err(|error| failed(error.into()))?;
+    let content = text::read_to_limit(text::Decoder::of_text(file), FILE_MAX).map_err(failed)?;
+    match content.contains(&0) {
+        true => Err(unreadable(
+            path,
+            "it has NUL bytes, so it is not a text file".to_owned(),
+        )),
         false => Ok(content),
+    }
+}
+
+fn unreadable(path: &Path, cause: String) -> ReadError {
+    ReadError::Open {
+        path: path.to_owned(),
+        cause: io::Error::new(io::ErrorKind::InvalidData, cause),
     }
 }
 
@@ -298,7 +349,7 @@ mod tests {
 
     #[test]
     fn what_cannot_be_a_configuration_is_told_in_a_line() {
-        let (_file, utf16) = file(b"\xff\xfea\0=\0");
+        let (_file, utf16) = file(b"\xff\xfea\0=");
         assert!(utf16.unwrap_err().to_string().ends_with("save it as UTF-8"));
         let (_file, escape) = file(b"a=1\nlog.dir=C:\\users");
         assert!(escape.unwrap_err().to_string().contains("line 2 has \\u"));

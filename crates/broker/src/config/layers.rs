@@ -62,13 +62,13 @@ pub struct Layers<'a> {
 }
 
 impl<'a> Layers<'a> {
-    /// As this broker sees them.
+    /// As this broker describes them: free text from a configuration provider appears as its reference.
     pub fn of_broker(image: &'a Image, node: &'a NodeConfig) -> Layers<'a> {
         Layers {
             resource: None,
             broker: image.configs.of(ConfigKind::BROKER, &node.node_id.0.to_string()),
             all_brokers: image.configs.of(ConfigKind::BROKER, ""),
-            file: &node.properties,
+            file: &node.described,
         }
     }
 
@@ -76,6 +76,7 @@ impl<'a> Layers<'a> {
     pub fn of_topic(image: &'a Image, node: &'a NodeConfig, settings: &'a Settings) -> Layers<'a> {
         Layers {
             resource: Some(settings),
+            file: &node.properties,
             ..Layers::of_broker(image, node)
         }
     }
@@ -84,6 +85,7 @@ impl<'a> Layers<'a> {
     pub fn of_resource(image: &'a Image, node: &'a NodeConfig, kind: ConfigKind, name: &str) -> Layers<'a> {
         Layers {
             resource: Some(image.configs.of(kind, name)),
+            file: &node.properties,
             ..Layers::of_broker(image, node)
         }
     }

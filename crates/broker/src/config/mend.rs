@@ -2,21 +2,25 @@
 //!
 //! What somebody relies on for safety is never taken out: an authorizer, TLS. That is told, and for a person to decide.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use model::config::{ConfigError, broker_key};
 use model::{parse_properties, property_line};
 
 use super::given::{Given, Origin, Properties};
+use super::pitfalls::{without_comment, without_quotes};
 use super::review::retired;
 
 /// How the keys begin whose defaults may let in more, or tell of less, than somebody meant.
-const OF_SECURITY: [&str; 6] = [
+const OF_SECURITY: [&str; 9] = [
     "audit.",
+    "console.",
     "delegation.token.",
+    "max.connection",
     "sasl.",
     "security.",
     "ssl.",
+    "web.",
     "zookeeper.",
 ];
 
@@ -43,10 +47,15 @@ impl Given {
         for key in self.properties().keys().filter(|key| retired(key).is_some()) {
             fixes.insert(key.clone(), None);
         }
+        for (key, value) in self.legacy_listeners() {
+            fixes.insert(key.to_owned(), Some(value));
+        }
         for lonely in self.review().lonely {
             fixes.insert(lonely.name.to_owned(), Some("1".to_owned()));
         }
         fixes.retain(|key, _| is_in_reach(key));
+        // Carried over from `host.name` and `port`, it may still lack the controller's listener.
+        let mut settled: BTreeSet<String> = fixes.keys().filter(|key| *key != "listeners").cloned().collect();
         // What is mended can bring up something else, and each key is mended once at most.
         let left = loop {
             let properties = with(self.properties(), &fixes);
@@ -56,13 +65,14 @@ impl Given {
             let found = mistakes.iter().filter_map(|mistake| {
                 let key = mistake
                     .key()
-                    .filter(|key| is_in_reach(key) && !fixes.contains_key(*key))?;
+                    .filter(|key| is_in_reach(key) && !settled.contains(*key) && !self.references.has(key))?;
                 Some((key.to_owned(), fix(mistake, &properties)?))
             });
             let found: BTreeMap<_, _> = found.collect();
             if found.is_empty() {
                 break mistakes.iter().cloned().collect();
             }
+            settled.extend(found.keys().cloned());
             fixes.extend(found);
         };
         Mended {
@@ -92,7 +102,12 @@ fn with(mut properties: Properties, fixes: &BTreeMap<String, Option<String>>) ->
 /// What a key should say instead, `Some(None)` for nothing; `None` where a person must decide.
 fn fix(mistake: &ConfigError, properties: &Properties) -> Option<Option<String>> {
     let key = broker_key(mistake.key()?)?;
+    let written = properties.get(key.name).map_or("", |it| it.trim());
+    let meant = without_quotes(without_comment(written));
     let value = match key.name {
+        _ if meant != written && !key.is_sensitive() && key.parse(meant).is_ok() => meant.to_owned(),
+        // The default may delete records that were meant to stay.
+        name if name.contains("retention.") || name == "log.cleanup.policy" => return None,
         "process.roles" => "broker,controller".to_owned(),
         "node.id" => "1".to_owned(),
         "controller.listener.names" => "CONTROLLER".to_owned(),
@@ -139,7 +154,7 @@ fn with_both_uses(properties: &Properties) -> Option<String> {
     };
     if listeners.iter().all(is_controller) {
         let port = free_port(&listeners, 9092)?;
-        listeners.insert(0, format!("PLAINTEXT://:{port}"));
+        listeners.insert(0, format!("PLAINTEXT://localhost:{port}"));
     }
     for controller in &controllers {
         if !listeners
@@ -169,7 +184,7 @@ pub fn rewrite(content: &[u8], fixes: &Changes, command: &str) -> Vec<u8> {
         mended.extend_from_slice(content.get(copied..property.bytes.start).unwrap_or_default());
         copied = property.bytes.end;
         let lines = content.get(property.bytes).unwrap_or_default();
-        for line in lines.split_inclusive(|byte| *byte == b'\n') {
+        for line in lines.chunk_by(|byte, next| *byte != b'\n' && (*byte != b'\r' || *next == b'\n')) {
             mended.extend_from_slice(b"# ");
             mended.extend_from_slice(line);
         }
@@ -221,7 +236,8 @@ mod tests {
         let expected = "# Mine\nbroker.id=3\n# listeners=PLAINTEXT://:9093\n\
                         listeners=PLAINTEXT://:9093,CONTROLLER://localhost:9094\n\
                         # advertised.host.name=a.\\\n#   org\nlog.dirs=/data\n# num.io.threads=many\n\n\
-                        # Added by `gracchus config check --fix`:\ncontroller.listener.names=CONTROLLER\n\
+                        # Added by `gracchus config check --fix`:\nadvertised.listeners=PLAINTEXT://a.org:9093\n\
+                        controller.listener.names=CONTROLLER\n\
                         offsets.topic.replication.factor=1\nprocess.roles=broker,controller\n";
         let (mended, report) = mend(text);
         assert_eq!(mended, expected);

@@ -1,25 +1,29 @@
 //! The configuration of a node: read from `server.properties` and the environment, checked, and typed.
 //!
 //! Keys, defaults and ranges come from the table in `model::config`; this module knows which key governs what.
-//! Nothing here opens a file of the data directory or a socket.
+//! Nothing here writes a file or opens a socket.
 
 mod access;
 mod cleaner;
 mod cluster;
 mod collector;
 mod consumer_groups;
+mod container;
 mod disks;
 mod environment;
 mod given;
 mod group_overrides;
 mod layers;
+mod legacy_address;
 mod listeners;
 mod log_dir_moves;
 mod mend;
 mod node;
 mod of_listener;
 mod openings;
+mod pitfalls;
 mod reader;
+mod references;
 mod review;
 mod sasl;
 mod scrubber;
@@ -54,7 +58,7 @@ pub use node::{
     Durability, FetchConfig, GroupsConfig, LogsConfig, MetadataLogConfig, NetworkConfig, NodeConfig,
     ProducersConfig, QuotasConfig, TopicsConfig,
 };
-pub(crate) use node::{dir_called, whole_path};
+pub(crate) use node::{PER_IP_LIMITS, check_per_ip_limits, dir_called, whole_path};
 pub use of_listener::ListenerConfig;
 pub use openings::Opening;
 pub use reader::ConfigErrors;

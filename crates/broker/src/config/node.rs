@@ -9,10 +9,11 @@ use super::collector::CollectorConfig;
 use super::consumer_groups::{ConsumerGroupsConfig, consumer_groups};
 use super::disks::DisksConfig;
 use super::given::Properties;
-use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port};
+use super::listeners::{Endpoint, Listener, Listeners, Texts, host_and_port, invalid};
 use super::log_dir_moves::LogDirMovesConfig;
 use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
+use super::references::{References, in_dynamic_secrets};
 use super::sasl::SaslConfig;
 use super::scrubber::ScrubberConfig;
 use super::secured::SecuredConfig;
@@ -26,7 +27,7 @@ use super::web::WebConfig;
 use super::zookeeper;
 use crate::dispatch::Versions;
 use model::BrokerId;
-use model::config::{NOT_ENFORCED, Value};
+use model::config::{ConfigError, NOT_ENFORCED, Value};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -115,8 +116,10 @@ pub struct NodeConfig {
     pub(crate) telemetry_max_bytes: usize,
     /// The metadata log.
     pub(crate) metadata_log: MetadataLogConfig,
-    /// What was given, for the defaults of topics and for DescribeConfigs.
+    /// What was given, for the defaults of topics; references to `config.providers` are resolved.
     pub properties: Properties,
+    /// The same as DescribeConfigs shows it.
+    pub(super) described: Properties,
 }
 
 /// Without what was given: that has the secrets.
@@ -288,7 +291,14 @@ impl NodeConfig {
     ///
     /// # Errors
     /// Every value that is wrong by itself or does not fit the others.
-    pub fn from_properties(mut properties: Properties) -> Result<NodeConfig, ConfigErrors> {
+    pub fn from_properties(properties: Properties) -> Result<NodeConfig, ConfigErrors> {
+        let (config, mistakes) = NodeConfig::with_mistakes(properties);
+        mistakes.or(config)
+    }
+
+    /// The same, with defaults in the place of what is wrong.
+    pub(super) fn with_mistakes(mut properties: Properties) -> (NodeConfig, Mistakes) {
+        let (references, unresolved) = References::resolve(&mut properties);
         let mistakes = Mistakes::default();
         let node_id = {
             let reader = Reader {
@@ -312,8 +322,20 @@ impl NodeConfig {
             .check(&reader, &config.listeners, &config.inter_broker_listener);
         config.check_web(&reader);
         refuse_unread(&reader, &config);
+        if let Err(mistake) =
+            check_per_ip_limits(PER_IP_LIMITS.map(|key| properties.get(key).map(String::as_str)))
+        {
+            mistakes.add(mistake);
+        }
+        let mistakes = mistakes.filter_map(|mistake| {
+            let follows = unresolved.iter().any(|it| it.key() == mistake.key());
+            (!follows).then(|| references.redact(mistake))
+        });
+        unresolved.into_iter().for_each(|mistake| mistakes.add(mistake));
+        config.described = references.described(&properties);
+        config.secured.references = references;
         config.properties = properties;
-        mistakes.or(config)
+        (config, mistakes)
     }
 
     /// The same node with settings that it got while it runs. What only a restart changes is as it was, and so is what the
@@ -335,7 +357,10 @@ impl NodeConfig {
         };
         reader.check_every_value();
         let listeners = running_listeners(&reader, self);
-        let now = NodeConfig {
+        for mistake in in_dynamic_secrets(&self.properties, settings) {
+            mistakes.add(mistake);
+        }
+        let mut now = NodeConfig {
             sasl: self.sasl.read_again(&reader, &listeners),
             listeners,
             cleaner: CleanerConfig::read(&reader),
@@ -355,7 +380,10 @@ impl NodeConfig {
             disks: DisksConfig::read(&reader),
             ..self.clone()
         };
-        mistakes.or(now)
+        now.secured.references = self.secured.references.without(settings);
+        mistakes
+            .filter_map(|it| Some(now.secured.references.redact(it)))
+            .or(now)
     }
 }
 
@@ -425,6 +453,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         telemetry_max_bytes: reader.number("telemetry.max.bytes"),
         metadata_log: metadata_log(reader),
         properties: Properties::default(),
+        described: Properties::default(),
     }
 }
 
@@ -618,6 +647,18 @@ fn http_listener(reader: &Reader<'_>) -> Option<Address> {
         reader.wrong(KEY, &text, "it must be host:port");
     }
     address
+}
+
+/// The limit of connections for each address, and its exceptions.
+pub(crate) const PER_IP_LIMITS: [&str; 2] = ["max.connections.per.ip", "max.connections.per.ip.overrides"];
+
+/// Checks the values of [`PER_IP_LIMITS`] together.
+pub(crate) fn check_per_ip_limits([limit, overrides]: [Option<&str>; 2]) -> Result<(), ConfigError> {
+    if limit.is_some_and(|it| it.trim().parse() == Ok(0)) && overrides.is_none_or(|it| !it.contains(':')) {
+        let expected = "no client could connect; 0 needs addresses in max.connections.per.ip.overrides";
+        return Err(invalid(PER_IP_LIMITS[0], "0", expected));
+    }
+    Ok(())
 }
 
 fn per_ip_overrides(reader: &Reader<'_>) -> Vec<(String, usize)> {

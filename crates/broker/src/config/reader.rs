@@ -5,7 +5,7 @@
 
 use std::cell::RefCell;
 
-use model::config::{ConfigError, Value, broker_key, named_broker_key};
+use model::config::{ConfigError, Value, broker_key};
 
 use super::given::Properties;
 use super::listeners::invalid;
@@ -55,6 +55,13 @@ impl Mistakes {
             all => Err(ConfigErrors(all)),
         }
     }
+
+    /// Replaces each mistake, or drops it.
+    pub(super) fn filter_map(self, change: impl FnMut(ConfigError) -> Option<ConfigError>) -> Mistakes {
+        Mistakes(RefCell::new(
+            self.0.into_inner().into_iter().filter_map(change).collect(),
+        ))
+    }
 }
 
 /// Reads the keys of a node.
@@ -71,25 +78,6 @@ impl Reader<'_> {
         for (name, text) in self.properties {
             if let Some(Err(mistake)) = broker_key(name).map(|key| key.parse(text)) {
                 self.mistakes.add(mistake);
-            }
-        }
-        self.refuse_references_in_secrets();
-    }
-
-    /// Apache Kafka puts a secret in the place of `${file:PATH:KEY}`. Here that text, which is no secret, would be the
-    /// password.
-    fn refuse_references_in_secrets(&self) {
-        let Some(providers) = self.properties.get("config.providers") else {
-            return;
-        };
-        for (name, text) in self.properties {
-            let is_named = |provider: &str| text.contains(&format!("${{{}:", provider.trim()));
-            if named_broker_key(name).is_some_and(|key| key.is_sensitive())
-                && providers.split(',').any(is_named)
-            {
-                let expected = "config.providers are not asked, so the reference would be the secret; give the secret \
-                                itself, in the file or by a KAFKA_ variable";
-                self.wrong(name, text, expected);
             }
         }
     }
@@ -183,32 +171,6 @@ impl Reader<'_> {
         match self.value(name) {
             Some(Value::List(items)) if !items.is_empty() => Some(items),
             _ => None,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::config::NodeConfig;
-
-    #[test]
-    fn a_reference_to_a_secret_does_not_become_the_secret() {
-        let read = |providers: &str, setting: (&str, &str)| {
-            NodeConfig::from_properties(testkit::settings(&[("config.providers", providers), setting]))
-        };
-        for setting in [
-            ("delegation.token.secret.key", "${env:KEY}"),
-            (
-                "listener.name.x.plain.sasl.jaas.config",
-                "M required user_a=\"${env:KEY}\";",
-            ),
-        ] {
-            let told = read("file, env", setting).unwrap_err().to_string();
-            assert!(
-                told.contains("config.providers") && !told.contains("env:KEY"),
-                "{told}"
-            );
-            assert!(read("", setting).is_ok());
         }
     }
 }

@@ -1,11 +1,13 @@
 //! What settings come to: a node or everything that is wrong, and what of them does nothing.
 
-use model::config::{broker_key, broker_keys, listener_setting};
+use model::config::{broker_key, broker_keys, listener_setting, named_broker_key};
 
 use super::cluster::SessionsConfig;
-use super::given::{Given, Origin, Properties};
+use super::given::{Given, Origin, Properties, SETTINGS_MAX};
+use super::listeners::invalid;
 use super::node::NodeConfig;
 use super::reader::ConfigErrors;
+use super::references::References;
 use super::sasl::sasl_setting;
 use super::secured::tls_setting;
 use super::security_keys::absent_listener;
@@ -28,6 +30,9 @@ pub struct Review {
 
 /// So long a name without a dot is no slip for a key, but may be a line of a private key in PEM.
 const PIECE_LETTERS_MIN: usize = 24;
+
+/// Each suggestion takes a comparison with every known key.
+const HINTS_MAX: usize = 100;
 
 /// A key nobody knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,7 +101,25 @@ impl Given {
     /// What these settings come to.
     pub fn review(&self) -> Review {
         let properties = self.properties();
+        if properties.len() > SETTINGS_MAX {
+            let mistake = invalid(
+                "settings",
+                &properties.len().to_string(),
+                format!("the limit is {SETTINGS_MAX}"),
+            );
+            return Review {
+                config: Err(ConfigErrors::of(vec![mistake])),
+                unknown: Vec::new(),
+                idle: Vec::new(),
+                lonely: Vec::new(),
+                doubtful: Vec::new(),
+            };
+        }
         let config = self.node_with(properties.clone());
+        let mut warnings = [self.container.warnings.clone(), self.syntax_warnings()].concat();
+        if let Ok(node) = &config {
+            warnings.extend(doubtful(node).into_iter().chain(self.security_warnings(node)));
+        }
         let is_refused = |name: &str| {
             let mistakes = config.as_ref().err();
             let variable = self.origin(name).map(ToString::to_string);
@@ -110,10 +133,11 @@ impl Given {
         Review {
             unknown: names()
                 .filter(|name| broker_key(name).is_none() && !has_free_name(name) && !is_refused(name))
-                .map(|name| UnknownKey {
+                .enumerate()
+                .map(|(index, name)| UnknownKey {
                     name: name.to_owned(),
                     origin: self.origin(name).cloned(),
-                    hint: hint(name),
+                    hint: (index < HINTS_MAX).then(|| hint(name)).flatten(),
                 })
                 .collect(),
             idle: names()
@@ -122,7 +146,7 @@ impl Given {
                 .map(str::to_owned)
                 .collect(),
             lonely: self.lonely(),
-            doubtful: config.as_ref().map(doubtful).unwrap_or_default(),
+            doubtful: warnings,
             config,
         }
     }
@@ -131,6 +155,7 @@ impl Given {
     pub(super) fn node_with(&self, properties: Properties) -> Result<NodeConfig, ConfigErrors> {
         let config = NodeConfig::from_properties(properties);
         let mut mistakes = self.environment.mistakes(config.as_ref().ok());
+        mistakes.extend(self.container.errors.iter().cloned());
         if mistakes.is_empty() {
             return config;
         }
@@ -138,8 +163,25 @@ impl Given {
         Err(ConfigErrors::of(mistakes))
     }
 
+    /// The node for a tool that only works on its directories, if nothing is wrong but credentials: the JAAS file and the
+    /// variables that hold them may be known to the service alone. It must not be started.
+    pub fn node_for_storage(&self) -> Option<NodeConfig> {
+        let is_credential = |name: &str| {
+            let is_secret = named_broker_key(name).is_some_and(|key| key.is_sensitive());
+            is_secret && (self.non_empty(name).is_none() || self.references.has(name))
+                || name == "zookeeper.set.acl"
+        };
+        let (config, mistakes) = NodeConfig::with_mistakes(self.properties());
+        let others = mistakes.filter_map(|it| (!it.key().is_some_and(is_credential)).then_some(it));
+        others
+            .or(config)
+            .ok()
+            .filter(|config| self.environment.mistakes(Some(config)).is_empty())
+    }
+
     fn lonely(&self) -> Vec<Lonely> {
-        let properties = self.properties();
+        let mut properties = self.properties();
+        References::resolve(&mut properties);
         if !is_alone(&properties) {
             return Vec::new();
         }
@@ -189,6 +231,11 @@ fn doubtful(node: &NodeConfig) -> Vec<String> {
     if node.quorum.zookeeper.is_none() && zookeeper::is_set(&node.properties, zookeeper::CONNECT) {
         doubtful.push("zookeeper.connect is ignored: this node names a quorum of controllers".to_owned());
     }
+    // ZooKeeper does not say how many brokers there will be.
+    const REPLICAS: &str = "offsets.topic.replication.factor";
+    if node.quorum.zookeeper.is_some() && !node.properties.contains_key(REPLICAS) {
+        doubtful.push(format!("{REPLICAS} defaults to 3: consumer groups wait until 3 brokers run; set it to 1 for a single broker"));
+    }
     for name in node.properties.keys() {
         if let Some(listener) = absent_listener(name, node) {
             doubtful.push(format!("{name} has no effect: there is no listener {listener}"));
@@ -199,7 +246,12 @@ fn doubtful(node: &NodeConfig) -> Vec<String> {
 
 fn is_idle(name: &str) -> bool {
     broker_key(name).or_else(|| tls_setting(name)).map_or_else(
-        || has_free_name(name) && listener_setting(name).is_none() && sasl_setting(name).is_none(),
+        || {
+            has_free_name(name)
+                && !text::providers::is_declaration(name)
+                && listener_setting(name).is_none()
+                && sasl_setting(name).is_none()
+        },
         |key| !key.is_honoured(),
     )
 }
@@ -255,6 +307,9 @@ fn hint(name: &str) -> Option<String> {
     if let Some(became) = retired(name) {
         return Some(became.to_owned());
     }
+    if !name.is_ascii() {
+        return Some("it has a character outside ASCII, such as a no-break space".to_owned());
+    }
     nearest_key(name, broker_keys().map(|key| key.name)).map(|nearest| format!("did you mean {nearest}?"))
 }
 
@@ -263,7 +318,9 @@ const ALIKE: f64 = 0.8;
 
 /// The one of some keys that a name is most likely a slip for.
 pub fn nearest_key<'a>(name: &str, keys: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    keys.map(|key| (strsim::normalized_damerau_levenshtein(name, key), key))
+    // The comparison is quadratic, and names of very different lengths cannot be alike.
+    keys.filter(|key| key.len().abs_diff(name.len()) * 4 <= key.len())
+        .map(|key| (strsim::normalized_damerau_levenshtein(name, key), key))
         .filter(|(alike, _)| *alike >= ALIKE)
         .max_by(|(a, _), (b, _)| a.total_cmp(b))
         .map(|(_, nearest)| nearest)

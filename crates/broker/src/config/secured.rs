@@ -9,6 +9,7 @@ use super::given::Properties;
 use super::listeners::{Listener, ListenerUse, SecurityProtocol, invalid};
 use super::node::NodeConfig;
 use super::reader::Reader;
+use super::references::References;
 
 const ENGINE: &str = "ssl.engine.factory.class";
 const JAVAS_OWN_ENGINE: &str = "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory";
@@ -22,6 +23,8 @@ pub struct SecuredConfig {
     pub(crate) controller_protocol: SecurityProtocol,
     /// Handshakes that one address may begin a second, on each listener.
     pub(crate) handshake_rate_per_ip: u32,
+    /// The settings of the node whose values no error may show.
+    pub(super) references: References,
 }
 
 /// The key in `listener.name.NAME.ssl.*`, if it has an effect.
@@ -50,6 +53,7 @@ impl SecuredConfig {
             given,
             controller_protocol,
             handshake_rate_per_ip: reader.number("max.handshake.rate.per.ip"),
+            references: References::default(),
         }
     }
 
@@ -122,7 +126,9 @@ impl SecuredConfig {
             None => error.key.clone(),
         };
         match self.given.get(&key) {
-            Some(path) if key.ends_with(".location") => invalid(&key, path, &error.problem),
+            Some(path) if key.ends_with(".location") => {
+                self.references.redact(invalid(&key, path, &error.problem))
+            }
             Some(_) => invalid(&key, "***", &error.problem),
             None => invalid(&key, "", format!("{} (listener {listener})", error.problem)),
         }

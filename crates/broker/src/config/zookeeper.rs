@@ -74,7 +74,10 @@ pub(super) fn read(reader: &Reader<'_>) -> Option<Settings> {
 fn login(reader: &Reader<'_>) -> Option<(String, String)> {
     let entry = match reader.properties.get(JAAS).filter(|text| !text.trim().is_empty()) {
         Some(text) => Entry::parse(text).ok(),
-        None => Some(transport::jaas_file().ok()?.section("Client")?.first()?.clone()),
+        None => {
+            let file = transport::jaas_file().map_err(|error| reader.wrong(JAAS, "", error.to_string()));
+            Some(file.ok()?.section("Client")?.first()?.clone())
+        }
     };
     let option = |name| Some(entry.as_ref()?.option(name)?.to_owned());
     let login = option("username").zip(option("password"));

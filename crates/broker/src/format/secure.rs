@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use security::Secret;
-use storage::Disk;
+use storage::{Disk, MetaProperties};
 
 use super::secrets::{self, NewSecrets, Shared, failed};
 use super::{
@@ -57,8 +57,9 @@ pub fn secure(
     securing: &Securing,
 ) -> Result<Secured, FormatError> {
     let folder = securing.folder.as_path();
-    let changes = secure_settings::changes(given, config, folder)?;
     let found = Shared::read(folder)?;
+    check_new(&**disk, config, found.as_ref(), folder)?;
+    let changes = secure_settings::changes(given, config, folder)?;
     options.cluster_id = cluster_id(&options, found.as_ref(), folder)?;
     // A node that names no other, and has no secrets of one, is alone.
     let names_none = config.quorum.voters.is_empty() && config.quorum.bootstrap_servers.is_empty();
@@ -75,7 +76,7 @@ pub fn secure(
             (shared, None)
         }
         None => {
-            check_first(config, &quorum, &to_format, folder)?;
+            check_first(config, &quorum, folder)?;
             let controllers = config.advertised_controllers.iter();
             hosts.extend(controllers.map(|endpoint| endpoint.host.to_lowercase()));
             hosts.extend(["localhost", "127.0.0.1"].map(String::from));
@@ -99,6 +100,28 @@ pub fn secure(
         hosts: shared.hosts,
         admin_file: folder.join(secrets::ADMIN_FILE),
     })
+}
+
+/// A node that is formatted must be of the cluster that the secrets were made for.
+fn check_new(
+    disk: &dyn Disk,
+    config: &NodeConfig,
+    found: Option<&Shared>,
+    folder: &Path,
+) -> Result<(), FormatError> {
+    let dir = &config.metadata_log_dir;
+    let content = disk.read(&dir.join("meta.properties")).ok();
+    match content.and_then(|it| MetaProperties::parse(&it).ok()) {
+        Some(own) if found.is_none_or(|it| it.cluster_id != own.cluster_id) => {
+            Err(FormatError::Option(format!(
+                "--secure is for new nodes: {} is formatted already, and {} has no secrets of its cluster; nothing was changed. \
+             See docs/operations/configuring.md#securing-a-cluster-in-use, or name the cluster's secrets with --secrets",
+                dir.display(),
+                folder.display()
+            )))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn cluster_id(options: &FormatOptions, found: Option<&Shared>, folder: &Path) -> Result<String, FormatError> {
@@ -154,12 +177,7 @@ fn check_hosts(shared: &Shared, hosts: &BTreeSet<String>, folder: &Path) -> Resu
 }
 
 /// One node makes the secrets: two that did would never trust each other.
-fn check_first(
-    config: &NodeConfig,
-    quorum: &Quorum,
-    to_format: &[&Path],
-    folder: &Path,
-) -> Result<(), FormatError> {
+fn check_first(config: &NodeConfig, quorum: &Quorum, folder: &Path) -> Result<(), FormatError> {
     let first = match quorum {
         Quorum::Configured => config.quorum.voters.iter().map(|voter| voter.id.0).min(),
         Quorum::Voters(voters) => voters.iter().map(|voter| voter.id).min(),
@@ -171,12 +189,6 @@ fn check_first(
         return Err(FormatError::Option(format!(
             "there are no secrets in {folder}: {maker} makes them when it is formatted with --secure; copy its folder \
              there, or name the copy with --secrets"
-        )));
-    }
-    if !to_format.iter().any(|path| *path == config.metadata_log_dir) {
-        return Err(FormatError::Option(format!(
-            "there are no secrets in {folder}, and this node is formatted already: its cluster would not know the \
-             password of {ADMIN}; name its folder with --secrets, or secure it by hand"
         )));
     }
     Ok(())

@@ -12,7 +12,7 @@ use broker::config::{Given, NodeConfig, Review, read_file};
 use broker::format::Recipe;
 use clap::{Args, Subcommand};
 
-use super::server::given;
+use super::server::{file_or_environment, source_name};
 use super::settings;
 use crate::args::{key_value, with_runtime};
 use crate::failure::Exit;
@@ -34,13 +34,13 @@ pub(crate) enum ConfigCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// The node's server.properties; read as `gracchus server` reads it, with the KAFKA_ variables
-    file: PathBuf,
+    /// The node's server.properties; read as `gracchus server` reads it, with the KAFKA_ variables. Without it, the environment alone
+    file: Option<PathBuf>,
     /// A setting instead of the file's; may be given several times
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = key_value)]
     overrides: Vec<(String, String)>,
     /// Mend the file so that a node starts from it; lines that do not hold any more stay as comments
-    #[arg(long)]
+    #[arg(long, requires = "file")]
     fix: bool,
 }
 
@@ -55,19 +55,20 @@ pub(crate) fn run(command: ConfigCommand) -> anyhow::Result<()> {
 }
 
 fn check(args: &CheckArgs) -> anyhow::Result<()> {
-    let given = given(&args.file, &args.overrides)?;
-    if args.fix {
-        return fix(&args.file, &given);
+    let file = args.file.as_deref();
+    let given = file_or_environment(file, &args.overrides)?;
+    if let Some(file) = file.filter(|_| args.fix) {
+        return fix(file, &given);
     }
     let review = given.review().with_stores();
-    output::text(&report(&args.file, &given, &review))?;
+    output::text(&report(file, &given, &review))?;
     match review.config {
         Ok(config) => Ok(broker::check_logins(&config)?),
         Err(_) => Err(Exit(exit::USAGE).into()),
     }
 }
 
-fn report(path: &Path, given: &Given, review: &Review) -> String {
+fn report(path: Option<&Path>, given: &Given, review: &Review) -> String {
     let mut report = String::new();
     let mut say = |line: String| report += &(line + "\n");
     if let Err(mistakes) = &review.config {
@@ -97,19 +98,21 @@ fn report(path: &Path, given: &Given, review: &Review) -> String {
             say(opening.to_string());
         }
     }
-    let file = path.display();
+    let file = source_name(path);
     say(match &review.config {
         Ok(config) => {
             let dirs = output::joined(config.log_dirs.iter().map(|dir| dir.display()), ", ");
             let (id, told) = (config.node_id, output::joined(&config.advertised, ", "));
             format!("{file} describes node {id}: clients are told {told}, data is in {dirs}")
         }
-        Err(_) if can_mend(path, given) => {
+        Err(_) if path.is_some_and(|path| can_mend(path, given)) => {
             format!("{file} describes no node; --fix mends what can be mended")
         }
         Err(_) => format!("{file} describes no node"),
     });
-    if let Ok(config) = &review.config {
+    if let Ok(config) = &review.config
+        && let Some(path) = path
+    {
         not_formatted(path, config).into_iter().for_each(say);
     }
     report

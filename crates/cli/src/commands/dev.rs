@@ -30,7 +30,12 @@ const FOLDER: &str = "./gracchus-data";
 const VOTERS: &str = "controller.quorum.voters";
 
 /// What `dev` decides, whatever a container's variables say of a cluster: it is one node, and its own controller.
-const DECIDED: [&str; 3] = ["process.roles", VOTERS, "controller.quorum.bootstrap.servers"];
+const DECIDED: [&str; 4] = [
+    "process.roles",
+    VOTERS,
+    "controller.quorum.bootstrap.servers",
+    "zookeeper.connect",
+];
 
 /// Copies, and how many of them must be there: one node holds one.
 pub(super) const COPIES: [&str; 7] = [
@@ -77,6 +82,9 @@ pub(crate) struct DevArgs {
     /// Serve none of those three
     #[arg(long, conflicts_with = "console_port")]
     no_console: bool,
+    /// Serve /metrics and the health probes on this port of --host
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    metrics_port: Option<u16>,
     /// A setting of the node under Kafka's name; may be given several times
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = crate::args::key_value)]
     overrides: Vec<(String, String)>,
@@ -104,15 +112,18 @@ pub(crate) fn run(args: &DevArgs) -> anyhow::Result<()> {
 }
 
 fn serve(args: &DevArgs, seed: Option<Seed>) -> anyhow::Result<()> {
-    let config = args.node(variables())?;
+    let (config, given) = args.node(variables())?;
     if let Err(error) = broker::check_listeners(&config) {
-        return match args.overrides("listeners") {
+        return match args.overrides("listeners")
+            || args.metrics_port.is_some()
+            || matches!(given.origin("listeners"), Some(Origin::Variable(_)))
+        {
             true => Err(error.into()),
             false => Err(args.cannot_serve(error)),
         };
     }
     let ports = args.ports(&config)?;
-    let is_new = format_if_empty(&config)?;
+    let is_new = format_if_empty(&config, &given)?;
     let mut failure = None;
     ended(broker::serve_and(config.clone(), async |broker| {
         let greeting = args.greeting(&config, broker, &ports, is_new);
@@ -145,7 +156,10 @@ impl DevArgs {
     }
 
     /// The node that the flags and the variables describe, and the data that is there already.
-    fn node(&self, variables: impl IntoIterator<Item = (String, String)>) -> anyhow::Result<NodeConfig> {
+    fn node(
+        &self,
+        variables: impl IntoIterator<Item = (String, String)>,
+    ) -> anyhow::Result<(NodeConfig, Given)> {
         let mut given = self.given(variables)?;
         log_what_does_nothing(&given.review());
         let mut node_id = described(&given)?.node_id;
@@ -157,6 +171,12 @@ impl DevArgs {
         // A quorum of one is chosen at the format; for a folder of a quorum that the configuration names it is named.
         given.remove(VOTERS);
         if let Some(own) = own {
+            if let Some(id) = given.cluster_id().filter(|id| *id != own.cluster_id) {
+                tracing::warn!(
+                    "cluster id {id} of the environment is ignored: the data belongs to cluster {}",
+                    own.cluster_id
+                );
+            }
             // A folder of another node, such as one that Apache Kafka left, is served as that node.
             if given.origin("node.id") == Some(&Origin::Chosen) {
                 node_id = own.node_id;
@@ -164,13 +184,26 @@ impl DevArgs {
             }
             given.set(VOTERS, format!("{node_id}@localhost:0"), Origin::Chosen);
         }
-        Ok(given.review().config?)
+        Ok((given.review().config?, given))
     }
 
     /// The settings of a node for one machine, with the least between a client and its first record.
     fn given(&self, variables: impl IntoIterator<Item = (String, String)>) -> Result<Given, Usage> {
         let mut given = Given::default();
-        given.add_variables(variables);
+        given.add_container_variables(variables);
+        if let Some(file) = given.mounted_file() {
+            return Err(Usage(format!(
+                "`gracchus dev` would ignore the mounted {}; run `gracchus server`",
+                file.display()
+            )));
+        }
+        if let Some(port) = self.metrics_port {
+            given.set(
+                "http.listener",
+                format!("{}:{port}", self.bracketed_host()),
+                Origin::Flag("--metrics-port"),
+            );
+        }
         DECIDED.iter().for_each(|key| given.remove(key));
         let roles = self.overrides.iter().rfind(|(key, _)| key == "process.roles");
         if let Some((_, role @ ("broker" | "controller"))) = roles.map(|(key, role)| (key, role.trim())) {
@@ -212,6 +245,7 @@ impl DevArgs {
         }
         add_controller(&mut given);
         add_advertised(&mut given);
+        given.apply_container_security();
         Ok(given)
     }
 
@@ -228,6 +262,12 @@ impl DevArgs {
             ))),
             Some(folder) => {
                 let folder = folder.display().to_string();
+                if let Some(origin) = given
+                    .origin("log.dirs")
+                    .filter(|_| given.get("log.dirs") != Some(&folder))
+                {
+                    tracing::warn!("{origin} is ignored: the command line puts the data in {folder}");
+                }
                 given.set("log.dirs", folder, Origin::Flag("--data-dir"));
                 Ok(())
             }
@@ -259,11 +299,13 @@ impl DevArgs {
             )));
         }
         if flag.is_some() || given.get("listeners").is_none() {
-            let (host, port) = (self.host(), self.port.unwrap_or(PORT));
-            let listener = match host.contains(':') && !host.starts_with('[') {
-                true => format!("PLAINTEXT://[{host}]:{port}"),
-                false => format!("PLAINTEXT://{host}:{port}"),
-            };
+            let (host, port) = (self.bracketed_host(), self.port.unwrap_or(PORT));
+            // One PLAINTEXT listener keeps its port, whichever port of the host is mapped to it.
+            let needs_more =
+                |all: &String| all.contains(',') || !all.to_uppercase().starts_with("PLAINTEXT://");
+            let derived = given.advertised_listeners_on(&host).filter(needs_more);
+            let derived = derived.filter(|_| self.port.is_none() && given.get("listeners").is_none());
+            let listener = derived.unwrap_or_else(|| format!("PLAINTEXT://{host}:{port}"));
             given.set("listeners", listener, flag.map_or(Origin::Chosen, Origin::Flag));
         }
         Ok(())
@@ -289,7 +331,14 @@ impl DevArgs {
         let served = config.web_callers().ok().filter(|_| config.web.is_insecure);
         let host = served.map_or(HOST, |listener| &listener.endpoint.host);
         let host = if host.is_empty() { "0.0.0.0" } else { host }.to_owned();
-        let takes_any = self.port == Some(0) || self.needs_console_port(config);
+        let is_taken = DevArgs::needs_console_port(config);
+        if is_taken && self.console_port.is_none() {
+            tracing::warn!(
+                "the node listens on port {}, so the console takes a free one; see --console-port and --metrics-port",
+                super::web::PORT
+            );
+        }
+        let takes_any = self.port == Some(0) || is_taken;
         let port = self.console_port.or(takes_any.then_some(0));
         let address = web::Address {
             has_tls: false,
@@ -303,9 +352,9 @@ impl DevArgs {
     }
 
     /// Whether the node itself is to listen where the console usually does. It binds later, and would find that taken.
-    fn needs_console_port(&self, config: &NodeConfig) -> bool {
-        let given = self.given(variables()).unwrap_or_default();
-        let probes = given
+    fn needs_console_port(config: &NodeConfig) -> bool {
+        let probes = config
+            .properties
             .get("http.listener")
             .and_then(|it| it.rsplit(':').next()?.trim().parse().ok());
         let mut ports = config.listeners.iter().map(|it| it.endpoint.port).chain(probes);
@@ -314,6 +363,13 @@ impl DevArgs {
 
     fn host(&self) -> &str {
         self.host.as_deref().unwrap_or(HOST)
+    }
+
+    fn bracketed_host(&self) -> String {
+        match self.host() {
+            host if host.contains(':') && !host.starts_with('[') => format!("[{host}]"),
+            host => host.to_owned(),
+        }
     }
 
     /// Why `--host` and `--port` cannot be served, in their terms.
@@ -378,7 +434,17 @@ impl DevArgs {
             }
         }
         let dirs = joined(config.log_dirs.iter().map(|dir| dir.display()), ", ");
-        let web: String = ports.lines().into_iter().map(|line| line + "\n").collect();
+        let metrics = config
+            .properties
+            .get("http.listener")
+            .filter(|_| self.metrics_port.is_some());
+        let metrics = metrics.map(|address| format!("metrics at http://{address}/metrics"));
+        let web: String = ports
+            .lines()
+            .into_iter()
+            .chain(metrics)
+            .map(|line| line + "\n")
+            .collect();
         let did = if is_new { "made and formatted" } else { "opened" };
         let flag = match server == format!("{HOST}:{PORT}") {
             true => String::new(),
@@ -406,8 +472,13 @@ fn secured_listener(given: &Given) -> Option<String> {
     let mut secured = names
         .filter(is_of_clients)
         .filter(|name| protocol(name).is_some_and(|it| it != SecurityProtocol::Plaintext));
+    let has_own_settings = |name: &str| {
+        let prefix = format!("listener.name.{}.", name.to_lowercase());
+        !name.eq_ignore_ascii_case("PLAINTEXT")
+            && given.properties().keys().any(|key| key.starts_with(&prefix))
+    };
     secured
-        .find(|name| protocol(name) != protocol("PLAINTEXT"))
+        .find(|name| protocol(name) != protocol("PLAINTEXT") || has_own_settings(name))
         .map(str::to_owned)
 }
 
@@ -459,7 +530,7 @@ pub(super) fn identity(folder: &Path) -> Option<MetaProperties> {
 }
 
 /// Formats the folders that are not formatted yet; whether the node is new. What belongs to somebody else is left alone.
-fn format_if_empty(config: &NodeConfig) -> anyhow::Result<bool> {
+fn format_if_empty(config: &NodeConfig, given: &Given) -> anyhow::Result<bool> {
     let is_formatted = |folder: &&PathBuf| folder.join("meta.properties").exists();
     let mut folders: Vec<&PathBuf> = config.log_dirs.iter().collect();
     if !folders.contains(&&config.metadata_log_dir) {
@@ -483,7 +554,7 @@ fn format_if_empty(config: &NodeConfig) -> anyhow::Result<bool> {
     }
     let cluster_id = match identity(&config.metadata_log_dir) {
         Some(own) => own.cluster_id,
-        None => new_id()?.to_string(),
+        None => given.cluster_id().map_or(new_id()?.to_string(), str::to_owned),
     };
     let options = FormatOptions {
         if_formatted: IfFormatted::Skip,
@@ -492,6 +563,7 @@ fn format_if_empty(config: &NodeConfig) -> anyhow::Result<bool> {
             true => InitialControllers::Standalone,
             false => InitialControllers::Configured,
         },
+        scram: given.scram_credentials()?,
         ..FormatOptions::standalone(cluster_id)
     };
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
@@ -541,7 +613,11 @@ mod tests {
         let args = Line::parse_from([&["dev"], line].concat()).args;
         let owned = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
         let node = args.node(variables.iter().map(owned));
-        node.map_err(|error| error.to_string())
+        node.map(|(config, _)| config).map_err(|error| error.to_string())
+    }
+
+    fn format_if_empty(config: &NodeConfig) -> anyhow::Result<bool> {
+        super::format_if_empty(config, &Given::default())
     }
 
     /// What is bound, and what clients are told.
@@ -559,9 +635,8 @@ mod tests {
             (&["--port", "8080"], true),
             (&["--override", "http.listener=localhost:18080"], false),
         ] {
-            let args = Line::parse_from([&["dev"], line].concat()).args;
             assert_eq!(
-                args.needs_console_port(&node(line, &[]).unwrap()),
+                DevArgs::needs_console_port(&node(line, &[]).unwrap()),
                 yields,
                 "{line:?}"
             );

@@ -1,5 +1,6 @@
-//! `gracchus server`: run a node from a server.properties file.
+//! `gracchus server`: run a node from a server.properties file, or from the environment.
 
+use std::ffi::OsString;
 use std::io::IsTerminal as _;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -23,8 +24,8 @@ use crate::log_line::OneLine;
 
 #[derive(Debug, Args)]
 pub(crate) struct ServerArgs {
-    /// The node's settings, in Kafka's server.properties format; with --join, what it lacks is added
-    #[arg(required_unless_present_any = ["data_dir", "join"])]
+    /// The node's settings, in Kafka's server.properties format; with --join, what it lacks is added. Without a file, --data-dir
+    /// or --join, the node is configured and formatted from the variables of the Apache, Confluent and Bitnami images
     file: Option<PathBuf>,
     /// A setting instead of the file's; may be given several times
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = key_value)]
@@ -33,12 +34,25 @@ pub(crate) struct ServerArgs {
     setup: SetupArgs,
 }
 
+impl ServerArgs {
+    pub(crate) fn has_file(&self) -> bool {
+        self.file.is_some() || self.setup.writes_file()
+    }
+}
+
 pub(crate) fn run(args: &ServerArgs) -> anyhow::Result<()> {
     log_to_stdout("info");
-    let file = args.setup.prepare(args.file.as_deref(), &args.overrides)?;
-    let given = given(&file, &args.overrides)?;
-    let config = node_of(&file, &given)?;
-    log_what_is_open(&file, &given.openings(&config));
+    let file = args
+        .has_file()
+        .then(|| args.setup.prepare(args.file.as_deref(), &args.overrides))
+        .transpose()?;
+    let file = file.as_deref();
+    let given = file_or_environment(file, &args.overrides)?;
+    let config = node_of(file, &given)?;
+    if file.is_none() {
+        args.setup.format_from_environment(&given, &config)?;
+    }
+    log_what_is_open(file, &given.openings(&config));
     let (ports, mut failure) = (Ports::of(&config.web)?, None);
     let mut exit = broker::serve_and(config, async |broker| {
         let lines = ports.lines();
@@ -53,8 +67,10 @@ pub(crate) fn run(args: &ServerArgs) -> anyhow::Result<()> {
             }
         }
     });
-    if let Err(StartError::Directories(error)) = &mut exit {
-        error.name_file(&file);
+    if let Err(StartError::Directories(error)) = &mut exit
+        && let Some(file) = file
+    {
+        error.name_file(file);
     }
     ended(exit)?;
     failure.map_or(Ok(()), Err)
@@ -69,13 +85,42 @@ pub(crate) fn given(file: &Path, overrides: &[(String, String)]) -> anyhow::Resu
     Ok(given)
 }
 
+/// The same, or without a file what the container images make of the environment.
+pub(super) fn file_or_environment(
+    file: Option<&Path>,
+    overrides: &[(String, String)],
+) -> anyhow::Result<Given> {
+    match file {
+        Some(file) => given(file, overrides),
+        None => Ok(Given::in_container(variables(), overrides)?),
+    }
+}
+
+/// What messages call the source of a configuration.
+pub(super) fn source_name(file: Option<&Path>) -> String {
+    file.map_or_else(|| "the environment".to_owned(), |file| file.display().to_string())
+}
+
+/// A value that is not UTF-8 is read as ISO 8859-1, as Kafka would: dropping it might drop a security setting.
 pub(super) fn variables() -> impl Iterator<Item = (String, String)> {
-    std::env::vars_os().filter_map(|(key, value)| Some((key.into_string().ok()?, value.into_string().ok()?)))
+    let latin1 = |value: OsString| value.into_encoded_bytes().into_iter().map(char::from).collect();
+    std::env::vars_os().filter_map(move |(key, value)| {
+        Some((
+            key.into_string().ok()?,
+            value.into_string().unwrap_or_else(latin1),
+        ))
+    })
+}
+
+/// As [`node_config`] for a tool that does not start the node, and so needs none of its credentials.
+pub(super) fn storage_config(path: &Path) -> anyhow::Result<NodeConfig> {
+    let given = given(path, &[])?;
+    node_of(Some(path), &given).or_else(|error| given.node_for_storage().ok_or(error))
 }
 
 /// The node that a file describes, with the environment and the command line; settings that do nothing are logged.
 pub(crate) fn node_config(path: &Path, overrides: &[(String, String)]) -> anyhow::Result<NodeConfig> {
-    node_of(path, &given(path, overrides)?)
+    node_of(Some(path), &given(path, overrides)?)
 }
 
 /// The node that settings describe, or each mistake in them behind its place.
@@ -86,16 +131,21 @@ pub(super) fn described(given: &Given) -> Result<NodeConfig, Usage> {
     })
 }
 
-fn node_of(path: &Path, given: &Given) -> anyhow::Result<NodeConfig> {
-    let review = given.review();
+fn node_of(path: Option<&Path>, given: &Given) -> anyhow::Result<NodeConfig> {
+    // Without a file a format may follow, which must not happen for a node that cannot start.
+    let review = if path.is_some() {
+        given.review()
+    } else {
+        given.review().with_stores()
+    };
     log_what_does_nothing(&review);
     let config = review.config.map_err(|mistakes| {
-        let file = path.display();
+        let file = source_name(path);
         let mut text = format!("{file} describes no node:");
         for mistake in mistakes.iter() {
             text += &format!("\n  {}", given.located(mistake));
         }
-        if super::config::can_mend(path, given) {
+        if path.is_some_and(|path| super::config::can_mend(path, given)) {
             text += &format!("\n  hint: `gracchus config check --fix {file}` mends what can be mended");
         }
         Usage(text)
@@ -104,9 +154,6 @@ fn node_of(path: &Path, given: &Given) -> anyhow::Result<NodeConfig> {
         .log_dirs
         .iter()
         .any(|dir| dir.join("__consumer_offsets-0").exists());
-    for doubtful in &review.doubtful {
-        tracing::warn!("{doubtful}");
-    }
     for lonely in &review.lonely {
         // It says how many copies the topic of the groups is made with, and nothing of one that is there.
         if !(has_groups && lonely.name == "offsets.topic.replication.factor") {
@@ -117,12 +164,13 @@ fn node_of(path: &Path, given: &Given) -> anyhow::Result<NodeConfig> {
 }
 
 /// Names in one line where the node is open; a warning where that is so to other machines.
-fn log_what_is_open(file: &Path, openings: &[Opening]) {
+fn log_what_is_open(file: Option<&Path>, openings: &[Opening]) {
     let all: Vec<_> = openings.iter().map(|opening| opening.what.as_str()).collect();
     let line = format!(
-        "{}; `gracchus config check {}` says more",
+        "{}; `gracchus config check{}` says more",
         all.join("; "),
-        file.display()
+        file.map(|file| format!(" {}", file.display()))
+            .unwrap_or_default()
     );
     if openings.iter().any(|opening| !opening.is_local) {
         tracing::warn!("open: {line}");
@@ -143,7 +191,10 @@ pub(super) fn log_what_does_nothing(review: &Review) {
     let foreign: Vec<_> = foreign.iter().filter_map(|key| key.origin.as_ref()).collect();
     if !foreign.is_empty() {
         let names: Vec<_> = foreign.iter().map(ToString::to_string).collect();
-        tracing::info!("variables that name no setting are ignored: {}", names.join(", "));
+        tracing::warn!("variables that name no setting are ignored: {}", names.join(", "));
+    }
+    for doubtful in &review.doubtful {
+        tracing::warn!("{doubtful}");
     }
     if !review.idle.is_empty() {
         tracing::warn!(
@@ -193,10 +244,25 @@ fn is_choice(choice: &str) -> bool {
         || !choice.contains('=') && choice.parse::<LevelFilter>().is_ok()
 }
 
+/// The filter for the images' `KAFKA_LOG4J_ROOT_LOGLEVEL`. As there, the lines that announce the start are always logged.
+fn log4j_level() -> Option<String> {
+    const VARIABLE: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
+    let level = std::env::var(VARIABLE).ok()?.trim().to_lowercase();
+    match &*level.replace("fatal", "error").replace("all", "trace") {
+        level @ ("off" | "error" | "warn") => Some(format!("{level},broker::broker=info")),
+        level @ ("info" | "debug" | "trace") => Some(level.to_owned()),
+        "" => None,
+        _ => {
+            eprintln!("ignoring {VARIABLE}={level}: expected OFF, FATAL, ERROR, WARN, INFO, DEBUG or TRACE");
+            None
+        }
+    }
+}
+
 /// What a server does goes to the standard output, as with Kafka; `GRACCHUS_LOG` chooses what instead of `level`
 /// (`debug`, `broker=trace`), and clients change that while it runs.
 pub(crate) fn log_to_stdout(level: &str) {
-    let filter = log_filter(level);
+    let filter = log_filter(&log4j_level().unwrap_or_else(|| level.to_owned()));
     let (levels, handle) = reload::Layer::new(env_filter(&filter));
     let log = tracing_subscriber::registry().with(levels);
     if log_json::is_chosen() {

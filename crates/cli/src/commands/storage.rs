@@ -12,7 +12,7 @@ use security::Secret;
 use storage::{Disk, MetaProperties, RealDisk, Shutdown, has_journal, is_left_in_order};
 
 use super::dev::now_ms;
-use super::server::node_config;
+use super::server::{node_config, storage_config};
 use crate::exit::LEFT_TO_SEE_TO;
 use crate::failure::{Exit, Usage};
 use crate::output;
@@ -107,7 +107,10 @@ pub(crate) fn run(command: StorageCommand) -> anyhow::Result<()> {
 }
 
 fn run_format(args: FormatArgs) -> anyhow::Result<()> {
-    let config = node_config(&args.config, &[])?;
+    let config = match args.secure {
+        true => node_config(&args.config, &[])?,
+        false => storage_config(&args.config)?,
+    };
     let options = FormatOptions {
         cluster_id: args.cluster_id.unwrap_or_default(),
         if_formatted: if args.ignore_formatted {
@@ -202,7 +205,7 @@ fn report(repairs: &Repairs) -> String {
 }
 
 fn run_info(args: &InfoArgs) -> anyhow::Result<()> {
-    let config = node_config(&args.config, &[])?;
+    let config = storage_config(&args.config)?;
     let mut dirs: Vec<&PathBuf> = config.log_dirs.iter().collect();
     if !dirs.contains(&&config.metadata_log_dir) {
         dirs.push(&config.metadata_log_dir);

@@ -86,6 +86,9 @@ pub(super) fn server_start(arguments: &[String]) -> ExitCode {
         };
     }
     match parse::<ServerStart>(rest) {
+        Ok(script) if !script.args.has_file() => failure::exit_code_of_script(Err(anyhow::anyhow!(
+            "usage: kafka-server-start [-daemon] server.properties [--override KEY=VALUE]..."
+        ))),
         Ok(_) if is_daemon => failure::exit_code_of_script(start_daemon(rest)),
         Ok(script) => failure::exit_code_of_script(server::run(&script.args)),
         Err(code) => code,

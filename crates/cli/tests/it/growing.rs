@@ -129,7 +129,7 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
     scripts_move_and_compare(&site);
 
     terminate(&third.0);
-    until(|| site.shows("cluster health", "brokers that are not there: 3"));
+    until(|| site.shows("cluster health", "brokers offline (id 3)"));
     drop(third);
     a_move_that_cannot_end_says_why_and_is_cancelled(&site);
     // The same command again, of a node that asks nobody any more.

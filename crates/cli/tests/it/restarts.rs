@@ -169,7 +169,7 @@ fn a_cluster_goes_on_without_its_majority_which_is_told_so_when_it_comes_back() 
     let no = nodes.ask_until(2, "cluster can-restart 2", |done| done.code != 1);
     assert!(no.starts_with("no") && no.contains("node 1"), "{no}");
     nodes.ask_until(2, "cluster health", |done| {
-        done.out.contains("brokers that are not there: 1")
+        done.out.contains("brokers offline (id 1)")
     });
     nodes.ask_until(
         2,

@@ -45,7 +45,8 @@ broker_keys! {
         "Connections taken a second, on the average of ten; past that they wait to be accepted, and none is refused.";
     "max.connections" Int "2147483647", at_least(0), ClusterWide,
         "Connections this broker takes at one time. Of several advertised listeners the one between brokers is exempt from this and from max.connection.creation.rate.";
-    "max.connections.per.ip" Int "2147483647", at_least(0), ClusterWide, "Connections one address may hold.";
+    "max.connections.per.ip" Int "2147483647", at_least(0), ClusterWide,
+        "Connections one address may hold; 0 only together with max.connections.per.ip.overrides.";
     "max.connections.per.ip.overrides" String "", ANY, ClusterWide,
         "Exceptions to max.connections.per.ip, as address:number separated by commas.";
     "max.incremental.fetch.session.cache.slots" Int "1000", at_least(0), ReadOnly,

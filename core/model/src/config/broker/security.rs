@@ -13,7 +13,8 @@ broker_keys! {
         "How many former files of the audit log are kept. Gracchus's own.";
     "authorizer.class.name" String "", ANY, ReadOnly,
         "With `org.apache.kafka.metadata.authorizer.StandardAuthorizer` ACLs are enforced; empty allows everybody everything. No other class is taken. See `super.users` and `allow.everyone.if.no.acl.found`.";
-    "config.providers" List "", ANY, ClusterWide, LATER;
+    "config.providers" List "", ANY, ClusterWide,
+        "The names of the providers that resolve `${NAME:PATH:KEY}` in the node's file and environment at its start. `config.providers.NAME.class` is Kafka's FileConfigProvider, DirectoryConfigProvider or EnvVarConfigProvider. A dynamic value has no effect, and dynamic settings are never resolved.";
     "connection.failed.authentication.delay.ms" Int "100", at_least(0), ReadOnly,
         "How long the refusal of a login is held back.";
     "connections.max.reauth.ms" Long "0", ANY, ReadOnly,

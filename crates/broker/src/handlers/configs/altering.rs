@@ -18,7 +18,7 @@ use wire::messages::alter_configs::AlterConfigsResourceResponse as Answered;
 
 use super::{BROKER_LOGGER, authorize, wrong};
 use crate::cluster::{cordons_known, forward_rest};
-use crate::config::{ListenerUse, check_dynamic_key, replaces};
+use crate::config::{ListenerUse, PER_IP_LIMITS, check_dynamic_key, check_per_ip_limits, replaces};
 use crate::dispatch::{Handler, Keeps, Node, Reply, RequestContext};
 use crate::handlers::Refusal;
 use crate::handlers::deciding::{mode, submit};
@@ -239,6 +239,7 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
     let exchanged = exchanged(&image, change, &wanted);
     check_one_source(&image, change, &wanted, &exchanged)?;
     wanted.extend(exchanged.into_iter().map(|name| (name, "")));
+    check_connection_limits(node, &image, change, &wanted)?;
     let then = node.running.check(&image, &wanted, reach).map_err(wrong)?;
     for (name, _) in &wanted {
         check_dynamic_key(name, &then.listeners).map_err(|mistake| wrong(mistake.told()))?;
@@ -252,18 +253,58 @@ fn check_broker(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The stores that a change deletes while it sets them under another key, so that the two do not conflict.
-fn exchanged<'a>(image: &'a Image, change: &AlterConfigs, wanted: &[(&str, &str)]) -> Vec<&'a str> {
-    let is_deleted = |name: &str| match &change.change {
+/// Refuses a change after which no address could connect.
+fn check_connection_limits(
+    node: &Node,
+    image: &Image,
+    change: &AlterConfigs,
+    wanted: &[(&str, &str)],
+) -> Result<(), Refusal> {
+    let new = |key: &str| {
+        wanted
+            .iter()
+            .find(|(name, _)| *name == key)
+            .map(|(_, value)| *value)
+    };
+    let is_changed = |key: &str| new(key).is_some() || is_deleted(change, wanted, key);
+    if !PER_IP_LIMITS.into_iter().any(is_changed) {
+        return Ok(());
+    }
+    let own = node.config.node_id.0.to_string();
+    let values = PER_IP_LIMITS.map(|key| {
+        let dynamic =
+            [&*own, ""]
+                .into_iter()
+                .find_map(|broker| match *broker == *change.name && is_changed(key) {
+                    true => new(key),
+                    false => image
+                        .configs
+                        .of(ConfigKind::BROKER, broker)
+                        .get(key)
+                        .map(|it| &**it),
+                });
+        dynamic.or(node.config.properties.get(key).map(String::as_str))
+    });
+    check_per_ip_limits(values).map_err(|mistake| wrong(mistake.told()))
+}
+
+fn is_deleted(change: &AlterConfigs, wanted: &[(&str, &str)], name: &str) -> bool {
+    match &change.change {
         ConfigChange::Replace(_) => wanted.iter().all(|(kept, _)| *kept != name),
         ConfigChange::Amend(amendments) => amendments
             .iter()
             .any(|it| *it.name == *name && matches!(it.operation, ConfigOperation::Delete)),
-    };
+    }
+}
+
+/// The stores that a change deletes while it sets them under another key, so that the two do not conflict.
+fn exchanged<'a>(image: &'a Image, change: &AlterConfigs, wanted: &[(&str, &str)]) -> Vec<&'a str> {
     let stored = image.configs.of(ConfigKind::BROKER, &change.name).keys();
     stored
         .map(|name| &**name)
-        .filter(|name| is_deleted(name) && wanted.iter().any(|(other, _)| replaces(other, name)))
+        .filter(|name| {
+            is_deleted(change, wanted, name) && wanted.iter().any(|(other, _)| replaces(other, name))
+        })
         .collect()
 }
 

@@ -95,13 +95,21 @@ fn report(health: &Health) -> String {
         report += "  no controller answers: nothing can be changed, and brokers that are not there may not be named\n";
         report += "  start the controllers that are down; if most are gone for good, see `gracchus quorum recover --help`\n";
     }
-    if !health.fenced_brokers.is_empty() {
-        let ids = output::joined(&health.fenced_brokers, ", ");
-        report += &format!("  brokers that are not there: {ids}\n");
-    }
-    if !health.silent_brokers.is_empty() {
-        let ids = output::joined(&health.silent_brokers, ", ");
-        report += &format!("  brokers that do not answer, and are not fenced so far: {ids}\n");
+    for (ids, state) in [
+        (&health.fenced_brokers, "offline"),
+        (&health.silent_brokers, "not responding, not yet fenced"),
+    ] {
+        if !ids.is_empty() {
+            let (all, label) = (
+                counted(health.brokers, "broker"),
+                if ids.len() == 1 { "id" } else { "ids" },
+            );
+            report += &format!(
+                "  {} of {all} {state} ({label} {})\n",
+                ids.len(),
+                output::joined(ids, ", ")
+            );
+        }
     }
     for dir in &health.offline_log_dirs {
         report += &format!(
@@ -111,7 +119,11 @@ fn report(health: &Health) -> String {
     }
     for (what, names) in partition_lists(health) {
         if !names.is_empty() {
-            report += &format!("  {} {what}: {}\n", names.len(), some_of(names));
+            report += &format!(
+                "  {} {what}: {}\n",
+                counted(names.len(), "partition"),
+                some_of(names)
+            );
         }
     }
     if health.moving > 0 {
@@ -203,9 +215,9 @@ mod tests {
         assert_eq!(health.without_leader, ["t-3"]);
         assert!(!health.is_well());
         let report = report(&health);
-        assert!(report.contains("brokers that are not there: 3\n"), "{report}");
+        assert!(report.contains("1 of 3 brokers offline (id 3)\n"), "{report}");
         assert!(
-            report.contains("2 under min.insync.replicas, acks=all is refused: t-2, t-3\n"),
+            report.contains("2 partitions under min.insync.replicas, acks=all is refused: t-2, t-3\n"),
             "{report}"
         );
     }
@@ -277,7 +289,10 @@ mod tests {
         assert!(health.is_well());
         health.note_answer(2, Some(Err(ClientError::Unreachable("refused".into()))));
         health.note_answer(3, None);
-        assert!(!health.is_well() && report(&health).contains("not fenced so far: 2, 3\n"));
+        assert!(
+            !health.is_well()
+                && report(&health).contains("2 of 3 brokers not responding, not yet fenced (ids 2, 3)\n")
+        );
         assert_eq!(json!(health)["silent_brokers"], json!([2, 3]));
     }
 

@@ -4,6 +4,7 @@
 //! The file comes first, then the format, whose last step marks the node as made: what is cut short is done again by the
 //! same command. A node that is made asks nobody, so that a whole cluster can start at one time.
 
+mod container;
 mod joined;
 mod mounts;
 mod settings;
@@ -38,7 +39,7 @@ pub(crate) struct SetupArgs {
     #[arg(short, long, value_name = "FOLDER")]
     data_dir: Option<PathBuf>,
     /// Format an empty folder even though its disk does not seem to be mounted
-    #[arg(long, requires = "setup")]
+    #[arg(long)]
     ignore_unmounted: bool,
     /// Become a broker of the cluster that this broker is of. Only the first start asks it
     #[arg(long, value_name = "HOST:PORT")]
@@ -73,7 +74,7 @@ impl SetupArgs {
         file: Option<&Path>,
         overrides: &[(String, String)],
     ) -> anyhow::Result<PathBuf> {
-        if let Some(file) = file.filter(|_| self.join.is_none() && self.data_dir.is_none()) {
+        if let Some(file) = file.filter(|_| !self.writes_file()) {
             return Ok(file.to_owned());
         }
         let folder = std::path::absolute(self.data_dir.as_deref().unwrap_or(Path::new(FOLDER)))?;
@@ -110,6 +111,7 @@ impl SetupArgs {
         if own_id.is_some() && changes.is_empty() {
             return Ok(file);
         }
+        let cluster_id = given.cluster_id().map(str::to_owned);
         let config = changed(given, &changes)?;
         broker::check_listeners(&config)?;
         // It cannot be undone, so it comes when nothing else speaks against this node.
@@ -119,17 +121,26 @@ impl SetupArgs {
         }
         write(&file, &changes).with_context(|| format!("{} cannot be written", file.display()))?;
         if own_id.is_none() {
-            self.format(&file, &config, joined)?;
+            self.format(&file, &config, joined, cluster_id)?;
             machine.remember(&metadata_dir);
         }
         Ok(file)
     }
 
-    fn format(&self, file: &Path, config: &NodeConfig, joined: Option<Joined>) -> anyhow::Result<()> {
+    fn format(
+        &self,
+        file: &Path,
+        config: &NodeConfig,
+        joined: Option<Joined>,
+        cluster_id: Option<String>,
+    ) -> anyhow::Result<()> {
         let (cluster_id, initial_controllers) = match joined {
             Some(joined) if config.quorum.voters.is_empty() => (joined.cluster_id, InitialControllers::None),
             Some(joined) => (joined.cluster_id, InitialControllers::Configured),
-            None => (new_id()?.to_string(), InitialControllers::Standalone),
+            None => (
+                cluster_id.unwrap_or(new_id()?.to_string()),
+                InitialControllers::Standalone,
+            ),
         };
         let options = FormatOptions {
             if_formatted: IfFormatted::Skip,

@@ -40,6 +40,7 @@ followed! {
     balancing_can_be_followed: "docs/operations/balancing.md",
     configuring_can_be_followed: "docs/operations/configuring.md",
     disks_can_be_followed: "docs/operations/disks.md",
+    environment_can_be_followed: "docs/operations/environment.md",
     growing_a_cluster_can_be_followed: "docs/operations/growing-a-cluster.md",
     input_files_can_be_followed: "docs/operations/input-files.md",
     kafka_scripts_can_be_followed: "docs/operations/kafka-scripts.md",

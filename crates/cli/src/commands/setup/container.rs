@@ -1,0 +1,68 @@
+//! The first start of `gracchus server` without a file: formats empty directories, and never others.
+
+use std::sync::Arc;
+
+use broker::config::{Given, NodeConfig};
+use broker::format::{InitialControllers, format};
+use storage::{Disk, RealDisk};
+
+use super::mounts::Machine;
+use super::{SetupArgs, check_none_was_used};
+use crate::commands::dev::{identity, now_ms};
+use crate::commands::storage::not_formatted;
+use crate::failure::Usage;
+
+impl SetupArgs {
+    /// Whether the node writes a file of its own.
+    pub(crate) fn writes_file(&self) -> bool {
+        self.data_dir.is_some() || self.join.is_some()
+    }
+
+    pub(crate) fn format_from_environment(&self, given: &Given, config: &NodeConfig) -> anyhow::Result<()> {
+        let (dir, machine) = (&config.metadata_log_dir, Machine::read());
+        if let Some(own) = identity(dir) {
+            // ZooKeeper has the last word on the id of its cluster.
+            if let Some(id) = given
+                .cluster_id()
+                .filter(|id| *id != own.cluster_id && config.quorum.zookeeper.is_none())
+            {
+                return Err(Usage(format!(
+                    "{} belongs to cluster {}, but the environment names cluster {id}; correct CLUSTER_ID, or mount another volume",
+                    dir.display(),
+                    own.cluster_id
+                ))
+                .into());
+            }
+            if !given.scram_credentials()?.is_empty() {
+                tracing::warn!(
+                    "SCRAM users come from the environment only at the first start; change them with `gracchus user`"
+                );
+            }
+            return Ok(());
+        }
+        check_none_was_used(given)?;
+        if !self.ignore_unmounted {
+            machine.check_mounted(dir)?;
+        }
+        broker::check_listeners(config)?;
+        let Some(options) = given.format_options(config)? else {
+            return Ok(());
+        };
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+        format(&disk, config, &options, now_ms()).map_err(not_formatted)?;
+        machine.remember(dir);
+        tracing::info!(
+            "formatted {} for node {} of cluster {}",
+            dir.display(),
+            config.node_id,
+            options.cluster_id
+        );
+        if options.initial_controllers == InitialControllers::None {
+            tracing::warn!(
+                "this controller joins an existing quorum; a new one needs KAFKA_CONTROLLER_QUORUM_VOTERS or \
+                 KAFKA_INITIAL_CONTROLLERS, and empty directories"
+            );
+        }
+        Ok(())
+    }
+}
