@@ -8,6 +8,7 @@ pub mod credential;
 pub mod der;
 mod exchange;
 pub mod jaas;
+pub mod jvm;
 pub mod mapping;
 pub mod plain;
 mod protocol;
