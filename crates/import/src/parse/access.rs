@@ -98,19 +98,23 @@ fn credential(text: &str) -> Option<Credential> {
 
 /// A name that was encoded as for a form of the web.
 fn decoded(name: &str) -> Parsed<String> {
-    const WRONG: &str = "a name is not URL-encoded UTF-8";
-    let (mut bytes, mut rest) = (Vec::new(), name.bytes());
-    while let Some(byte) = rest.next() {
-        let mut digit = || {
-            rest.next()
-                .and_then(|it| char::from(it).to_digit(16))
-                .ok_or(WRONG)
-        };
-        bytes.push(match byte {
-            b'+' => b' ',
-            b'%' => u8::try_from(digit()? * 16 + digit()?).map_err(|_| WRONG)?,
-            _ => byte,
-        });
+    // The library would keep a malformed escape as it is, and so import another name.
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    match percent_encoding::percent_decode_str(&name.replace('+', " ")).decode_utf8() {
+        Ok(text) if name.split('%').skip(1).all(is_escape) => Ok(text.into_owned()),
+        _ => Err("a name is not URL-encoded UTF-8".to_owned()),
     }
-    String::from_utf8(bytes).map_err(|_| WRONG.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::decoded;
+
+    #[test]
+    fn a_name_is_decoded_strictly() {
+        assert_eq!(decoded("CN%3dM%C3%BCller+%2B1").unwrap(), "CN=Müller +1");
+        for name in ["a%", "a%4", "%zz", "%FC"] {
+            assert!(decoded(name).is_err(), "{name}");
+        }
+    }
 }

@@ -139,9 +139,13 @@ fn the_url_that_answers_is_found_and_kept() {
         Server::start(|_| reply(500, &json!({}))),
         Server::start(|_| a_long()),
     );
+    let refusing = tokio::net::TcpSocket::new_v4().unwrap();
+    refusing.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let urls = format!(
-        "http://127.0.0.1:1, http://{},http://{}/under/",
-        failing.address, good.address
+        "http://{}, http://{},http://{}/under/",
+        refusing.local_addr().unwrap(),
+        failing.address,
+        good.address
     );
     let registry = Registry::of(&urls).unwrap();
     assert!(read(&registry, 1).is_ok() && read(&registry, 2).is_ok());
@@ -174,7 +178,7 @@ fn logins_are_sent_and_chunks_are_read() {
                 .pop()
                 .unwrap()
                 .head
-                .contains(&format!("\r\nAuthorization: {header}\r\n"))
+                .contains(&format!("\r\nauthorization: {header}\r\n"))
         );
     }
     assert!(Registry::new(server.config().bearer_auth_token("a\r\nb: c")).is_err());
@@ -191,6 +195,19 @@ fn logins_are_sent_and_chunks_are_read() {
             "{url}"
         );
     }
+}
+
+#[test]
+fn a_lookup_follows_a_redirect_without_its_credentials() {
+    let target = Server::start(|_| a_long());
+    let moved = format!(
+        "HTTP/1.1 308 Moved\r\nLocation: http://{}/new\r\n\r\n",
+        target.address
+    );
+    let server = Server::start(move |_| moved.clone());
+    let registry = Registry::new(server.config().bearer_auth_token("sesame")).unwrap();
+    assert_eq!(read(&registry, 1).unwrap(), 1);
+    assert!(!target.asked()[0].head.contains("sesame"));
 }
 
 #[test]

@@ -83,10 +83,14 @@ fn serve(stream: impl Read + Write, answer: impl Fn(Asked) -> String) -> io::Res
     while stream.read_line(&mut head)? > 2 {}
     let length = head
         .lines()
-        .find_map(|line| line.strip_prefix("Content-Length: "));
-    let mut body = vec![0; length.ok_or(io::ErrorKind::InvalidData)?.parse().unwrap()];
+        .find_map(|line| line.strip_prefix("content-length: "));
+    let mut body = vec![0; length.map_or(0, |it| it.parse().unwrap())];
     stream.read_exact(&mut body)?;
-    let line = head.split_once(" HTTP/").unwrap().0.to_owned();
+    let line = head
+        .split_once(" HTTP/")
+        .ok_or(io::ErrorKind::InvalidData)?
+        .0
+        .to_owned();
     let said = answer(Asked {
         line,
         head,
