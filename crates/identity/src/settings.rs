@@ -45,12 +45,5 @@ pub(crate) fn window(settings: Settings<'_>, key: &str) -> Result<f64, SettingEr
 
 /// What Apache Kafka takes from a system property of Java: here a key of that name, or `-Dname=value` in `KAFKA_OPTS`.
 pub(crate) fn property(settings: Settings<'_>, name: &str) -> Option<String> {
-    text(settings, name).or_else(|| {
-        let (options, prefix) = (std::env::var("KAFKA_OPTS").ok()?, format!("-D{name}="));
-        options
-            .split_whitespace()
-            .rev()
-            .find_map(|it| it.strip_prefix(&prefix))
-            .map(str::to_owned)
-    })
+    text(settings, name).or_else(|| security::jvm::property(&|variable| std::env::var(variable).ok(), name))
 }

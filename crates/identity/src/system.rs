@@ -1,6 +1,5 @@
 //! What is asked of the machine: time, entropy, files and connections, each within a bound.
 
-use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::path::Path;
@@ -30,21 +29,22 @@ pub(crate) fn random<const N: usize>() -> [u8; N] {
 
 /// The error names the file, and nothing that is in it.
 pub(crate) fn read_file(path: &Path) -> Result<Vec<u8>, String> {
-    let read = || {
-        // Opening a pipe would wait for ever.
-        if !path.metadata()?.is_file() {
-            return Err(io::Error::other("it is no regular file"));
+    text::read_bytes(regular(path)?, BYTES_MAX).map_err(|error| error.to_string())
+}
+
+/// The same for a text file.
+pub(crate) fn read_text(path: &Path) -> Result<String, String> {
+    text::read(regular(path)?, BYTES_MAX).map_err(|error| error.to_string())
+}
+
+/// Opening a pipe would wait for ever.
+fn regular(path: &Path) -> Result<&Path, String> {
+    match path.metadata() {
+        Ok(found) if !found.is_file() => {
+            Err(format!("cannot read {}: it is no regular file", path.display()))
         }
-        let mut bytes = Vec::new();
-        File::open(path)?
-            .take(BYTES_MAX as u64 + 1)
-            .read_to_end(&mut bytes)?;
-        if bytes.len() > BYTES_MAX {
-            return Err(io::Error::other("it has more than 1 MiB"));
-        }
-        Ok(bytes)
-    };
-    read().map_err(|error| format!("cannot read {}: {error}", path.display()))
+        _ => Ok(path),
+    }
 }
 
 /// A connection with one deadline for all that is said on it: a peer that drips bytes gains nothing.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use http_client::Headers;
 use parking_lot::Mutex;
 use security::{ClientExchange, Refusal, Secret};
 use serde_json::Value;
@@ -15,8 +16,8 @@ use super::jwt::stated_end_ms;
 use super::{check_class, is_token, pair};
 use crate::LoginError;
 use crate::held::Held;
-use crate::settings::{SettingError, Settings, is_true, list, text, window, wrong};
-use crate::system::{now_ms, read_file};
+use crate::settings::{JAAS, SettingError, Settings, is_true, list, text, window, wrong};
+use crate::system::{now_ms, read_text};
 
 const URL: &str = "sasl.oauthbearer.token.endpoint.url";
 /// Of this project: a token that somebody has shown to a service, which logs in for them.
@@ -35,12 +36,11 @@ pub struct Client {
 enum Source {
     Given(Secret),
     File(PathBuf),
-    Provider(Box<Grant>),
+    Provider(Grant),
 }
 
 struct Grant {
-    web: Web,
-    authorization: Secret,
+    web: Box<Web>,
     form: String,
 }
 
@@ -57,12 +57,13 @@ impl Client {
             "FileJwtRetriever",
         ];
         check_class(settings, "sasl.oauthbearer.jwt.retriever.class", &retrievers)?;
+        let headers = || authorization(settings, jaas_option);
         let source = match (text(settings, GIVEN), text(settings, URL)) {
             (Some(token), _) if is_token(&token) => Source::Given(Secret::new(token)),
             (Some(_), _) => return Err(wrong(GIVEN, "it has letters that no token has")),
-            (None, Some(url)) => match Endpoint::read(URL, &url, settings, https)? {
+            (None, Some(url)) => match Endpoint::read(URL, &url, settings, https, headers)? {
                 Endpoint::File(path) => Source::File(path),
-                Endpoint::Web(web) => Source::Provider(Box::new(Grant::read(web, settings, jaas_option)?)),
+                Endpoint::Web(web) => Source::Provider(Grant::read(web, settings, jaas_option)),
             },
             (None, None) => {
                 let problem = "set it to where tokens are given out, https:, or to a file: that holds one";
@@ -85,6 +86,36 @@ impl Client {
             window: window(settings, "sasl.login.refresh.window.factor")?,
             token: Mutex::new(None),
         })
+    }
+
+    /// Adds the `extension_NAME` options of a JAAS entry as SASL extensions (KIP-342). Other options are ignored.
+    pub fn with_extensions<'a>(
+        mut self,
+        jaas_options: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Result<Client, SettingError> {
+        for (option, value) in jaas_options {
+            let Some(name) = option.strip_prefix("extension_") else {
+                continue;
+            };
+            let invalid = |problem: &str| Err(wrong(JAAS, format!("option {option} {problem}")));
+            let extension = format!("{name}={value}");
+            if name == "auth" || value.is_empty() || pair(&extension) != Some((name, value)) {
+                return invalid(
+                    "must have a name of letters other than `auth`, and a value of printable ASCII",
+                );
+            }
+            match self
+                .extensions
+                .split('\x01')
+                .filter_map(pair)
+                .find(|it| it.0 == name)
+            {
+                None => self.extensions.extend([&extension, "\x01"]),
+                Some((_, other)) if other == value => {}
+                Some(_) => return invalid(&format!("conflicts with {EXTENSIONS}; remove one of them")),
+            }
+        }
+        Ok(self)
     }
 
     /// One authentication; the token is the same for every host. Waits for the provider when a new one is due.
@@ -112,8 +143,8 @@ impl fmt::Debug for Client {
 
 /// Only a JWT leaves the machine, whichever file the URL names.
 fn token_in(path: &Path) -> Result<(Secret, i64), LoginError> {
-    let bytes = read_file(path).map_err(LoginError::Refused)?;
-    let token = str::from_utf8(&bytes).unwrap_or_default().trim();
+    let content = read_text(path).map_err(LoginError::Refused)?;
+    let token = content.trim();
     match stated_end_ms(token) {
         Some(ends_ms) if is_token(token) => Ok((Secret::new(token), ends_ms)),
         _ => Err(LoginError::Refused(format!(
@@ -124,12 +155,7 @@ fn token_in(path: &Path) -> Result<(Secret, i64), LoginError> {
 }
 
 fn form_encoded(text: &str) -> String {
-    let encoded = |byte: u8| match byte {
-        b' ' => "+".to_owned(),
-        _ if byte.is_ascii_alphanumeric() || b"-._*".contains(&byte) => char::from(byte).to_string(),
-        _ => format!("%{byte:02X}"),
-    };
-    text.bytes().map(encoded).collect()
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
 /// The short word that an error of OAuth has; anything else might be a token that is sent back.
@@ -143,44 +169,40 @@ fn error_word(json: &Value) -> String {
         .to_owned()
 }
 
+fn authorization(settings: Settings<'_>, jaas_option: Settings<'_>) -> Result<Headers, SettingError> {
+    let credential = |part: &str, option: &str| -> Result<String, SettingError> {
+        let key = format!("sasl.oauthbearer.client.credentials.client.{part}");
+        let value = text(settings, &key)
+            .or_else(|| text(settings, &format!("sasl.oauthbearer.client.{part}")))
+            .or_else(|| text(jaas_option, option))
+            .ok_or_else(|| wrong(&key, "the provider needs it; assertions cannot take its place"))?;
+        let is_encoded = is_true(settings, "sasl.oauthbearer.header.urlencode");
+        Ok(if is_encoded { form_encoded(&value) } else { value })
+    };
+    let both = format!(
+        "{}:{}",
+        credential("id", "clientId")?,
+        credential("secret", "clientSecret")?
+    );
+    let header = ("Authorization", format!("Basic {}", STANDARD.encode(both)));
+    Ok(Headers::new([header]).expect("base64 is a valid header value"))
+}
+
 impl Grant {
-    fn read(web: Web, settings: Settings<'_>, jaas_option: Settings<'_>) -> Result<Grant, SettingError> {
-        let credential = |part: &str, option: &str| -> Result<String, SettingError> {
-            let key = format!("sasl.oauthbearer.client.credentials.client.{part}");
-            let value = text(settings, &key)
-                .or_else(|| text(settings, &format!("sasl.oauthbearer.client.{part}")))
-                .or_else(|| text(jaas_option, option))
-                .ok_or_else(|| wrong(&key, "the provider needs it; assertions cannot take its place"))?;
-            let is_encoded = is_true(settings, "sasl.oauthbearer.header.urlencode");
-            Ok(if is_encoded { form_encoded(&value) } else { value })
-        };
-        let both = format!(
-            "{}:{}",
-            credential("id", "clientId")?,
-            credential("secret", "clientSecret")?
-        );
+    fn read(web: Box<Web>, settings: Settings<'_>, jaas_option: Settings<'_>) -> Grant {
         let scope = text(settings, "sasl.oauthbearer.scope").or_else(|| text(jaas_option, "scope"));
         let scope = scope
             .map(|it| format!("&scope={}", form_encoded(&it)))
             .unwrap_or_default();
-        Ok(Grant {
+        Grant {
             web,
-            authorization: Secret::new(STANDARD.encode(both)),
             form: format!("grant_type=client_credentials{scope}"),
-        })
+        }
     }
 
     fn ask(&self) -> Result<(Secret, i64), LoginError> {
-        let headers = format!(
-            "Authorization: Basic {}\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n",
-            self.authorization.expose(),
-            self.form.len()
-        );
         let asked_ms = now_ms();
-        let answer = self
-            .web
-            .ask("POST", &headers, &self.form)
-            .map_err(LoginError::Unreachable)?;
+        let answer = self.web.ask("POST", Some(&self.form))?;
         let json: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let (address, status) = (self.web.address(), answer.status);
         if !matches!(status, 200 | 201) {

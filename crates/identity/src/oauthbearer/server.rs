@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
+use http_client::Headers;
 use security::{Refusal, ServerExchange, ServerStep};
 
 use super::endpoint::{Endpoint, Https};
@@ -12,7 +13,7 @@ use super::jwt::{Expected, verified_claims};
 use super::{check_class, is_token, pair};
 use crate::fresh::{Fresh, Keeper, Pace};
 use crate::settings::{SettingError, Settings, millis, text, wrong};
-use crate::system::read_file;
+use crate::system::read_text;
 
 const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
@@ -43,7 +44,7 @@ impl Server {
             )
         })?;
         let expected = Arc::new(Expected::read(settings)?);
-        let endpoint = Endpoint::read(URL, &url, settings, https)?;
+        let endpoint = Endpoint::read(URL, &url, settings, https, || Ok(Headers::default()))?;
         let pace = match endpoint {
             Endpoint::File(_) => Pace::FILE,
             Endpoint::Web(_) => Pace {
@@ -80,11 +81,13 @@ impl fmt::Debug for Server {
 
 fn fetch(endpoint: &Endpoint) -> Result<Vec<u8>, String> {
     match endpoint {
-        Endpoint::File(path) => read_file(path),
+        Endpoint::File(path) => read_text(path).map(String::into_bytes),
         Endpoint::Web(web) => {
-            let answer = web.ask("GET", "", "")?;
+            let answer = web.ask("GET", None).map_err(|error| error.to_string())?;
             match answer.status {
-                200 => Ok(answer.body),
+                200 => text::decode(&answer.body)
+                    .map(|it| it.into_owned().into_bytes())
+                    .map_err(|error| format!("cannot read the keys from {}: {error}", web.address())),
                 status => Err(format!(
                     "{} answers the request for keys with status {status}",
                     web.address()

@@ -218,8 +218,13 @@ fn cve_2025_27817_a_url_reveals_no_file_and_leads_nowhere_else() {
         Provider::start("http", &key_set("one")),
     );
     let problem = |url: &str, more: &[(&str, &str)]| server(url, more).unwrap_err().problem;
-    assert!(problem("http://192.0.2.1/keys", &[]).contains("use https"));
-    assert!(!problem("https://user:hunter2@localhost/keys", &[]).contains("hunter2"));
+    let plain = Client::read(
+        &settings(&[(TOKENS, "http://192.0.2.1/token")]),
+        &|_| None,
+        &trust,
+    );
+    assert!(plain.unwrap_err().problem.contains("use https"));
+    assert!(!problem(&provider.url.replace("//", "//user:hunter2@"), &[]).contains("hunter2"));
     assert!(
         problem(
             &provider.url,
@@ -288,7 +293,8 @@ fn an_unknown_key_brings_the_next_load_forward_but_not_each_time() {
     until("the new key is known", || show(&server, &new).is_ok());
     assert!((0..200).all(|_| show(&server, &old).is_err()));
     assert!(provider.asked().len() < 20);
-    assert!(provider.asked()[0].starts_with("GET /path?query HTTP/1.1\r\nHost: localhost:"));
+    assert!(provider.asked()[0].starts_with("GET /path?query HTTP/1.1\r\n"));
+    assert!(provider.asked()[0].contains("\r\nhost: localhost:"));
 }
 
 #[test]
@@ -358,7 +364,7 @@ fn a_client_keeps_its_token_until_it_is_refused() {
     );
     let asked = provider.asked();
     assert_eq!(asked.len(), 2);
-    assert!(asked[0].contains("Authorization: Basic aWQ6c2VjcmV0\r\n"));
+    assert!(asked[0].contains("authorization: Basic aWQ6c2VjcmV0\r\n"));
     assert!(asked[0].ends_with("\r\n\r\ngrant_type=client_credentials&scope=a+b%26c"));
 
     provider.answer("401 No", r#"{"error":"invalid_client"}"#);
@@ -367,4 +373,40 @@ fn a_client_keeps_its_token_until_it_is_refused() {
     );
     provider.answer("503 Down", "");
     assert!(matches!(client().exchange("h"), Err(LoginError::Unreachable(_))));
+}
+
+#[test]
+fn keys_are_fetched_through_a_redirect_and_interim_responses_but_a_secret_is_not_redirected() {
+    let (provider, target) = (Provider::start("https", ""), Provider::start("https", ""));
+    provider.answer(&format!("301 Moved\r\nLocation: {}", target.url), "");
+    target.answer("103 Early Hints\r\n\r\nHTTP/1.1 200 OK", &key_set("one"));
+    let server = server(&provider.url, &[]).unwrap();
+    assert_eq!(show(&server, &token("one", &claims())).unwrap().name, "alice");
+
+    let jaas = settings(&[("clientId", "id"), ("clientSecret", "secret")]);
+    let client = Client::read(&settings(&[(TOKENS, &provider.url)]), &jaas, &trust).unwrap();
+    assert!(matches!(client.exchange("h"), Err(LoginError::Refused(why)) if why.contains("only GET")));
+    assert_eq!(target.asked().len(), 1);
+}
+
+#[test]
+fn key_and_token_files_are_read_as_windows_saves_them() {
+    let encodings: [fn(String) -> Vec<u8>; 2] = [String::into_bytes, |text| {
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+    }];
+    for encoding in encodings {
+        let dir = tempfile::tempdir().unwrap();
+        let [keys, token] =
+            [("keys", key_set("one")), ("token", token("one", &claims()))].map(|(name, text)| {
+                let path = dir.path().join(name);
+                std::fs::write(&path, encoding(format!("\u{feff}{text}\r\n"))).unwrap();
+                format!("file:{}", path.display())
+            });
+        let client = Client::read(&settings(&[(TOKENS, &token)]), &|_| None, &trust).unwrap();
+        let who = converse(
+            client.exchange("h").unwrap(),
+            server(&keys, &[]).unwrap().exchange(),
+        );
+        assert_eq!(who.unwrap().name, "alice");
+    }
 }

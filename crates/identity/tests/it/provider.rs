@@ -119,7 +119,7 @@ fn serve(stream: impl Read + Write, desk: &Mutex<Desk>) -> io::Result<()> {
     while !request.ends_with("\r\n\r\n") && stream.read_line(&mut request)? > 0 {}
     let length = request
         .lines()
-        .find_map(|it| it.strip_prefix("Content-Length: ")?.parse().ok());
+        .find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
     stream
         .by_ref()
         .take(length.unwrap_or(0))
