@@ -16,7 +16,7 @@ use super::messages::{
 };
 use super::realms::Realms;
 use super::token::{self, Context, NO_LAYER, Sender};
-use super::{files, kdc, service_name};
+use super::{files, hosts, kdc, service_name};
 use crate::LoginError;
 use crate::held::Held;
 use crate::settings::{JAAS, SettingError, Settings, text, window, wrong};
@@ -79,19 +79,20 @@ impl Client {
     }
 
     fn ticket_for(&self, host: &str) -> Result<Ticket, LoginError> {
-        let server = |client: &Principal| {
-            Principal::service(
-                &self.service,
-                host,
-                self.realms.of_host(host).unwrap_or(&client.realm),
-            )
+        let names = hosts::candidates(host, &self.realms, hosts::resolve);
+        let servers = |client: &Principal| -> Vec<Principal> {
+            let realm = |name: &str| self.realms.of_host(name).unwrap_or(&client.realm);
+            names
+                .iter()
+                .map(|name| Principal::service(&self.service, name, realm(name)))
+                .collect()
         };
         match &self.source {
             Source::Keytab(path, client) => {
                 let obtain =
                     || kdc::first_ticket(&self.realms, client, &keys_of(path, client)?).map(with_end);
                 let granting = Held::current(&mut self.granting.lock(), self.window, obtain)?;
-                self.by_granting(&granting.value, &server(client))
+                self.first_granted(&granting.value, &servers(client))
                     .inspect_err(|_| granting.doubt())
             }
             Source::Cache(path, owner) => {
@@ -100,16 +101,16 @@ impl Client {
                 };
                 let mut tickets = files::cache(path).map_err(advice)?;
                 tickets.retain(|it| {
-                    it.ends_ms > now_ms() && owner.as_ref().is_none_or(|owner| it.client == *owner)
+                    it.ends_ms > now_ms() && owner.as_ref().is_none_or(|owner| it.client.matches(owner))
                 });
                 let is_granting = |it: &&Ticket| {
                     it.server == Principal::service("krbtgt", &it.client.realm, &it.client.realm)
                 };
                 match tickets.iter().rfind(is_granting) {
-                    Some(granting) => self.by_granting(granting, &server(&granting.client)),
+                    Some(granting) => self.first_granted(granting, &servers(&granting.client)),
                     None => tickets
                         .into_iter()
-                        .rfind(|it| it.server == server(&it.client))
+                        .rfind(|it| servers(&it.client).iter().any(|server| it.server.matches(server)))
                         .ok_or_else(|| {
                             advice(format!(
                                 "{} has no ticket of this client that is still valid",
@@ -119,6 +120,19 @@ impl Client {
                 }
             }
         }
+    }
+
+    /// A ticket for the first of a broker's possible principals that the KDC does not refuse.
+    fn first_granted(&self, granting: &Ticket, servers: &[Principal]) -> Result<Ticket, LoginError> {
+        let mut refusals = Vec::new();
+        for server in servers {
+            match self.by_granting(granting, server) {
+                Err(LoginError::Refused(why)) => refusals.push(why),
+                outcome => return outcome,
+            }
+        }
+        refusals.dedup();
+        Err(LoginError::Refused(refusals.join("; ")))
     }
 
     /// Another realm has to trust the client's directly.
@@ -179,12 +193,9 @@ fn with_end(ticket: Ticket) -> (Ticket, i64) {
 }
 
 fn keys_of(keytab: &Path, client: &Principal) -> Result<Vec<Key>, LoginError> {
-    let entries = files::keytab(keytab).map_err(LoginError::Refused)?;
-    let keys: Vec<Key> = entries
-        .into_iter()
-        .filter(|it| it.principal == *client)
-        .map(|it| it.key)
-        .collect();
+    let mut entries = files::keytab(keytab).map_err(LoginError::Refused)?;
+    files::retain_principal(&mut entries, client);
+    let keys: Vec<Key> = entries.into_iter().map(|it| it.key).collect();
     if keys.is_empty() {
         return Err(LoginError::Refused(format!(
             "{} has no key of AES for {client}",

@@ -54,6 +54,14 @@ pub(super) fn keytab(path: &Path) -> Result<Vec<Entry>, String> {
     entries(&read_file(path)?).ok_or_else(|| format!("{} is no keytab, or it is cut short", path.display()))
 }
 
+/// Keeps the entries of a principal. Another case counts only if the exact name is missing: to MIT's KDC it is another principal.
+pub(super) fn retain_principal(entries: &mut Vec<Entry>, principal: &Principal) {
+    match entries.iter().any(|it| it.principal == *principal) {
+        true => entries.retain(|it| it.principal == *principal),
+        false => entries.retain(|it| it.principal.matches(principal)),
+    }
+}
+
 fn entries(bytes: &[u8]) -> Option<Vec<Entry>> {
     let (mut file, mut entries) = (Cursor(bytes.strip_prefix(&[5, 2])?), Vec::new());
     while !file.0.is_empty() {

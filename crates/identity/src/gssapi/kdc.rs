@@ -130,7 +130,8 @@ impl Request<'_> {
         ];
         let (message, realm) = (der::message(self.tag, &members), &self.server.realm);
         let mut error = LoginError::Refused(format!(
-            "krb5.conf names no kdc under [realms] for {realm}; KRB5_CONFIG says where that file is"
+            "krb5.conf names no kdc under [realms] for {realm}, and DNS SRV records are not queried; add \
+             `kdc = HOST` to the file that KRB5_CONFIG or -Djava.security.krb5.conf names, or to /etc/krb5.conf"
         ));
         for kdc in realms.kdcs(realm) {
             match call(&kdc, &message) {
@@ -155,8 +156,11 @@ impl Request<'_> {
             .and_then(|sealed| keys.iter().find_map(|key| unseal(key, usage, &sealed)));
         let plain =
             plain.ok_or_else(|| refused("the KDC has another key for it; is the keytab out of date?"))?;
-        self.granted(&reply, &plain)
-            .ok_or_else(|| refused("the KDC's answer is not to this request"))
+        self.granted(&reply, &plain).ok_or_else(|| {
+            refused(
+                "the KDC's answer is a referral or is not to this request; check [domain_realm] in krb5.conf",
+            )
+        })
     }
 
     fn granted(&self, reply: &Fields<'_>, plain: &[u8]) -> Option<Ticket> {
@@ -183,18 +187,24 @@ fn error_code(answer: &[u8]) -> Option<i64> {
 fn meaning(code: i64) -> &'static str {
     match code {
         6 => "the KDC does not know the client",
-        7 => "the KDC does not know the service; its host is the broker's name as it was dialled",
+        7 => "the KDC does not know the service; connect by the broker's own name, not by an alias",
         14 => "the KDC has no key of AES for one of them",
         18 => "the client is locked out",
         23 => "the client's key has expired",
         24 | 31 => "the KDC has another key for it; is the keytab out of date?",
         32 => "the ticket has expired",
         37 => "this machine's clock is too far from the KDC's",
+        68 => "it is in another realm, and referrals are not followed; check [domain_realm] in krb5.conf",
         _ => "the KDC refuses",
     }
 }
 
 fn call(kdc: &str, message: &[u8]) -> io::Result<Vec<u8>> {
+    if kdc.contains("://") {
+        return Err(io::Error::other(
+            "KDC proxies are not supported; name the KDC as HOST[:PORT]",
+        ));
+    }
     let mut call = Call::open(kdc, TO_CONNECT, TO_TALK)?;
     call.write_all(&[&(message.len() as u32).to_be_bytes(), message].concat())?;
     let mut length = [0; 4];

@@ -76,6 +76,18 @@ impl Principal {
         }
     }
 
+    /// Whether both are the same but for case, which Active Directory ignores, and Java too when it looks for keys.
+    pub(super) fn matches(&self, other: &Principal) -> bool {
+        let folded = |it: &Principal| {
+            it.parts
+                .iter()
+                .chain([&it.realm])
+                .map(|part| part.to_lowercase())
+                .collect::<Vec<_>>()
+        };
+        self.parts.len() == other.parts.len() && folded(self) == folded(other)
+    }
+
     /// In every message the name follows its realm.
     pub(super) fn read(fields: &Fields<'_>, realm_at: usize) -> Option<Principal> {
         let parts = der::items(fields.fields(realm_at + 1)?.raw(1)?)?;

@@ -6,6 +6,7 @@ mod cipher;
 mod client;
 mod der;
 mod files;
+mod hosts;
 mod kdc;
 mod messages;
 mod realms;
@@ -15,6 +16,7 @@ mod server;
 #[cfg(test)]
 mod tests;
 mod token;
+mod transit;
 
 pub use client::Client;
 pub use server::Server;

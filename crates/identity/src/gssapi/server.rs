@@ -16,8 +16,8 @@ use super::messages::{
 use super::realms::Realms;
 use super::replay::Seen;
 use super::rules::Rules;
-use super::service_name;
 use super::token::{self, Context, NO_LAYER, Sender};
+use super::{service_name, transit};
 use crate::fresh::{Fresh, Keeper, Pace};
 use crate::settings::{JAAS, SettingError, Settings, list, text, wrong};
 
@@ -48,6 +48,7 @@ pub struct Server {
 struct Policy {
     rules: Rules,
     skew_seconds: i64,
+    realms: Realms,
 }
 
 impl Server {
@@ -71,10 +72,11 @@ impl Server {
         let missing = format!("{} has no key of AES for {wanted}", path.display());
         let load = move || {
             let mut entries = files::keytab(&path)?;
-            entries.retain(|entry| match &principal {
-                Some(principal) => entry.principal == *principal,
-                None => entry.principal.parts.first() == Some(&service),
-            });
+            let is_service = |name: &String| name.eq_ignore_ascii_case(&service);
+            match &principal {
+                Some(principal) => files::retain_principal(&mut entries, principal),
+                None => entries.retain(|it| it.principal.parts.first().is_some_and(is_service)),
+            }
             Ok(entries)
         };
         let first = load().map_err(in_jaas)?;
@@ -88,6 +90,7 @@ impl Server {
             policy: Arc::new(Policy {
                 rules,
                 skew_seconds: realms.skew_seconds(),
+                realms,
             }),
         })
     }
@@ -113,7 +116,7 @@ struct Vouched {
     flags: u32,
     key: Key,
     client: Principal,
-    has_crossed_realms: bool,
+    transited: String,
     begins: i64,
     ends: i64,
 }
@@ -125,7 +128,7 @@ impl Vouched {
             flags: part.flags(0)?,
             key: read_key(&part, 1)?,
             client: Principal::read(&part, 2)?,
-            has_crossed_realms: !part.fields(4)?.octets(1)?.is_empty(),
+            transited: String::from_utf8_lossy(part.fields(4)?.octets(1)?).into_owned(),
             begins: part.optional(6, Fields::time)?.or(part.time(5))?,
             ends: part.time(7)?,
         })
@@ -140,10 +143,6 @@ impl Vouched {
             (
                 self.flags & (INVALID | ANONYMOUS) != 0,
                 "the ticket is anonymous, or marked as invalid",
-            ),
-            (
-                self.has_crossed_realms && self.flags & PATH_CHECKED == 0,
-                "the KDC has not checked the realms that the ticket came through",
             ),
             (self.begins > now + skew, "the ticket is not valid yet"),
             (self.ends < now - skew, "the ticket has expired"),
@@ -211,19 +210,35 @@ impl Exchange {
             .zip(ticket.fields(3))
             .ok_or(MALFORMED)?;
         let (entries, kind) = (self.keys.get(), sealed.integer(0).ok_or(MALFORMED)?);
-        let keys = entries
+        let mut keys: Vec<&Entry> = entries
             .iter()
-            .filter(|it| it.principal == server && it.key.kind.number == kind);
-        let Some(plain) = keys
+            .filter(|it| it.key.kind.number == kind && it.principal.matches(&server))
+            .collect();
+        keys.sort_by_key(|it| it.principal != server);
+        let Some((plain, realm)) = keys
+            .into_iter()
             .take(TRIES_MAX)
-            .find_map(|it| unseal(&it.key, usage::TICKET, &sealed))
+            .find_map(|it| Some((unseal(&it.key, usage::TICKET, &sealed)?, &it.principal.realm)))
         else {
             self.keys.hurry();
             return Err(format!(
                 "no key of this listener opens the ticket for {server} with encryption type {kind}"
             ));
         };
-        Ok(Vouched::read(&plain).ok_or(MALFORMED)?)
+        let ticket = Vouched::read(&plain).ok_or(MALFORMED)?;
+        let Vouched {
+            client, transited, ..
+        } = &ticket;
+        if ticket.flags & PATH_CHECKED == 0
+            && let Some(through) =
+                transit::first_untrusted(transited, &client.realm, realm, &self.policy.realms)
+        {
+            return Err(format!(
+                "{client}: the ticket came through the realm {through:?}; if that path is trusted, add it to \
+                 [capaths] in krb5.conf"
+            ));
+        }
+        Ok(ticket)
     }
 
     fn accept(&self, message: &[u8], now: i64) -> Result<(State, ServerStep), String> {

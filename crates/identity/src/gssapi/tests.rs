@@ -15,6 +15,10 @@ struct Service {
 }
 
 fn service() -> Service {
+    service_with("*", "")
+}
+
+fn service_with(principal: &str, krb5_conf: &str) -> Service {
     let (folder, key) = (tempfile::tempdir().unwrap(), Key::random(&KINDS[0]));
     let entry = [
         b"\0\x02\0\x01R\0\x05kafka\0\x01h\0\0\0\x01\0\0\0\0\x01\0\x12\0\x20",
@@ -27,10 +31,14 @@ fn service() -> Service {
         [&[5, 2, 0, 0, 0, entry.len() as u8], &entry[..]].concat(),
     )
     .unwrap();
-    std::fs::write(&conf, "").unwrap();
+    std::fs::write(&conf, krb5_conf).unwrap();
     let server = Server::read(
         &|key| (key == "java.security.krb5.conf").then(|| conf.display().to_string()),
-        &|option| (option == "keyTab").then(|| keytab.display().to_string()),
+        &|option| match option {
+            "keyTab" => Some(keytab.display().to_string()),
+            "principal" => Some(principal.to_owned()),
+            _ => None,
+        },
     );
     Service {
         server: server.unwrap(),
@@ -256,4 +264,34 @@ fn a_token_may_be_sealed_and_rotated() {
         context.unwrap(Sender::Initiator, &token),
         Some((9, b"text".to_vec()))
     );
+}
+
+#[test]
+fn the_case_of_the_service_principal_may_differ_from_the_keytab() {
+    let service = service_with("kafka/H@R", "");
+    let draft = Draft {
+        server: Principal::service("KAFKA", "h", "R"),
+        ..Draft::new(&service)
+    };
+    let done = last_step(&service, &[&draft.message(), &draft.choice(&NO_LAYER)]);
+    assert!(matches!(done, Ok(ServerStep::Done(_, who)) if who.name == "alice"));
+}
+
+#[test]
+fn the_server_checks_a_path_that_the_kdc_has_not() {
+    let service = service_with("*", "[libdefaults]\ndefault_realm = A.B.R");
+    for (path, flags, is_accepted) in [(b"B.R", 0, true), (b"C.R", 0, false), (b"C.R", flag(12), true)] {
+        let mut draft = Draft {
+            path,
+            flags,
+            ..Draft::new(&service)
+        };
+        draft.client.realm = "A.B.R".to_owned();
+        draft.authenticator.client = draft.client.clone();
+        assert_eq!(
+            last_step(&service, &[&draft.message()]).is_ok(),
+            is_accepted,
+            "{path:?}"
+        );
+    }
 }

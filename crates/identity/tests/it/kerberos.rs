@@ -81,8 +81,9 @@ impl Kdc {
         };
         let text = format!(
             "[libdefaults]\ndefault_realm = HOME\nudp_preference_limit = 1\ndns_canonicalize_hostname = false\n\
+             dns_lookup_kdc = false\ndns_lookup_realm = false\nqualify_shortname = corp.test\n\
              [kdcdefaults]\nkdc_listen = {address}\nkdc_tcp_listen = {address}\n[logging]\ndefault = FILE:{}\n\
-             [realms]\n{}{}[domain_realm]\n.abroad = ABROAD\n",
+             [realms]\n{}{}[domain_realm]\n.abroad = ABROAD\n.unlisted = UNLISTED\n",
             self.path("log"),
             realm("HOME"),
             realm("ABROAD"),
@@ -273,4 +274,34 @@ fn tickets_are_kept_and_keys_can_be_replaced() {
         client.exchange("other"),
         Err(LoginError::Unreachable(_))
     ));
+}
+
+#[test]
+fn a_short_host_name_and_a_keytab_in_another_case_log_in() {
+    let Some(kdc) = Kdc::start() else { return };
+    kdc.add("alice@HOME", "+requires_preauth", KINDS[0], "clients");
+    kdc.add(
+        "kafka/broker1.corp.test@HOME",
+        "-requires_preauth",
+        KINDS[0],
+        "servers",
+    );
+    for (keytab, name) in [("clients", &b"alice"[..]), ("servers", b"broker1")] {
+        let mut bytes = std::fs::read(kdc.path(keytab)).unwrap();
+        let at = bytes.windows(name.len()).position(|it| it == name).unwrap();
+        bytes[at..at + name.len()].make_ascii_uppercase();
+        std::fs::write(kdc.path(keytab), bytes).unwrap();
+    }
+    let (client, server) = (
+        kdc.client("alice", "keyTab", "clients"),
+        kdc.server("kafka/broker1.corp.test"),
+    );
+    assert_eq!(log_in(&client, "broker1", &server).as_deref(), Ok("alice"));
+
+    kdc.admin("HOME", "addprinc -randkey krbtgt/UNLISTED@HOME");
+    let error = log_in(&client, "host.unlisted", &server).unwrap_err();
+    assert!(
+        error.contains("UNLISTED, and DNS SRV records are not queried"),
+        "{error}"
+    );
 }
