@@ -3,18 +3,7 @@
 use crate::security::Settings;
 
 /// The variables that Kafka's scripts, or the JVM itself, add to its command line.
-pub const OPTION_VARIABLES: [&str; 10] = [
-    "KAFKA_OPTS",
-    "KAFKA_HEAP_OPTS",
-    "KAFKA_JVM_PERFORMANCE_OPTS",
-    "KAFKA_GC_LOG_OPTS",
-    "KAFKA_JMX_OPTS",
-    "KAFKA_LOG4J_OPTS",
-    "EXTRA_ARGS",
-    "JAVA_TOOL_OPTIONS",
-    "JDK_JAVA_OPTIONS",
-    "_JAVA_OPTIONS",
-];
+pub const OPTION_VARIABLES: [&str; 10] = security::jvm::OPTION_VARIABLES;
 
 /// The first variable that turns on revocation checks.
 pub fn checks_revocation(environment: Settings<'_>) -> Option<&'static str> {

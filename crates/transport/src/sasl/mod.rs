@@ -80,7 +80,8 @@ impl Login {
             ("OAUTHBEARER", _) => {
                 let tls = |key: &str| option(key).or_else(|| provider_ca(settings, key));
                 let client = oauthbearer::Client::read(settings, &option, &|| provider_tls(&tls));
-                Mechanism::OauthBearer(Box::new(client?))
+                let options = entry.iter().flat_map(Entry::options);
+                Mechanism::OauthBearer(Box::new(client?.with_extensions(options)?))
             }
             ("GSSAPI", _) => {
                 let client = gssapi::Client::read(settings, &option);
@@ -119,9 +120,10 @@ impl Login {
 }
 
 /// The TLS to a provider of tokens. As in Apache Kafka its `ssl.*` keys are options of the entry of JAAS: who is trusted for
-/// brokers is another question.
+/// brokers is another question. Without a trust store among them, `-Djavax.net.ssl.trustStore` counts.
 pub fn provider_tls(jaas_option: Settings<'_>) -> Result<Arc<rustls::ClientConfig>, String> {
-    let connector = Connector::read(jaas_option).map_err(|error| error.to_string())?;
+    let connector = Connector::for_https(jaas_option, &|name| std::env::var(name).ok())
+        .map_err(|error| error.to_string())?;
     Ok(connector.client_config())
 }
 
@@ -202,10 +204,20 @@ fn name_and_password(
     match (of("username"), of("password")) {
         (Some(name), Some(password)) => Ok((name, Secret::new(password))),
         _ => {
-            let problem = format!(
+            let mut problem = format!(
                 "it must be `{module} required username=\"NAME\" password=\"PASSWORD\";`, unless sasl.username and \
                  sasl.password are set"
             );
+            if let Some(path) = jaas_path().filter(|_| {
+                [JAAS, "sasl.username"]
+                    .iter()
+                    .all(|key| given(settings, key).is_none())
+            }) {
+                problem = format!(
+                    "{problem}; the JAAS file {} has no such entry in a section {SECTION}",
+                    path.display()
+                );
+            }
             Err(wrong(JAAS, problem))
         }
     }

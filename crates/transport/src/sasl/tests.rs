@@ -7,6 +7,10 @@ fn read(settings: &[(&str, &str)], file: &str) -> Result<Login, SettingError> {
     Login::read_with(&value, || Ok(Sections::parse(file).unwrap()))
 }
 
+fn named_in(options: &str) -> Result<Sections, SettingError> {
+    jaas_file::named_in(&|name| (name == "KAFKA_OPTS").then(|| options.to_owned()))
+}
+
 fn first_message(login: Result<Login, SettingError>) -> String {
     let login = login.unwrap();
     assert!(!format!("{login:?}").contains("sesame"));
@@ -76,14 +80,9 @@ fn the_file_is_the_last_that_the_options_of_java_name() {
         "{gone} -Djava.security.auth.login.config={} -Xmx1g",
         path.display()
     );
-    assert!(jaas_file::named_in(&options).unwrap().section(SECTION).is_some());
-    assert_eq!(jaas_file::named_in("-Xmx1g"), Ok(Sections::default()));
-    assert!(
-        jaas_file::named_in(gone)
-            .unwrap_err()
-            .problem
-            .contains("/nowhere/jaas.conf")
-    );
+    assert!(named_in(&options).unwrap().section(SECTION).is_some());
+    assert_eq!(named_in("-Xmx1g"), Ok(Sections::default()));
+    assert!(named_in(gone).unwrap_err().problem.contains("/nowhere/jaas.conf"));
 }
 
 #[test]
@@ -118,4 +117,76 @@ fn the_ca_of_the_token_endpoint_is_read_under_librdkafkas_name() {
     let told = with("/no/such/file").unwrap_err().to_string();
     assert!(told.contains("cannot be read"), "{told}");
     assert!(with("probe").is_ok());
+}
+
+#[test]
+fn a_jaas_file_is_read_however_it_was_saved() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let options = format!("-Djava.security.auth.login.config=\"{}\"", file.path().display());
+    let login = |bytes: &[u8]| {
+        std::fs::write(&file, bytes).unwrap();
+        Login::read_with(
+            &|key| (key == MECHANISM).then(|| "SCRAM-SHA-256".to_owned()),
+            || named_in(&options),
+        )
+    };
+    let text = "\u{feff}KafkaClient {\n  org.apache.kafka.common.security.scram.ScramLoginModule required\n  \
+                username=\"alice\"\n  password=\"example\";\n};\n";
+    let utf16: Vec<u8> = text
+        .replace('\n', "\r\n")
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect();
+    for bytes in [
+        text.as_bytes(),
+        &utf16,
+        format!("Client {{}};\r{text}").as_bytes(),
+    ] {
+        assert!(first_message(login(bytes)).starts_with("n,,n=alice,r="));
+    }
+    assert!(
+        login(b"\n\xe9")
+            .unwrap_err()
+            .problem
+            .contains("line 2 is not valid UTF-8")
+    );
+    file.as_file().set_len(2 << 30).unwrap();
+    assert!(
+        named_in(&options)
+            .unwrap_err()
+            .problem
+            .contains("limit of 16 MiB")
+    );
+}
+
+#[test]
+fn extension_options_of_the_jaas_entry_are_sent() {
+    let with = |options: &str| {
+        let entry = format!("{} required {options};", jaas::OAUTHBEARER_MODULE);
+        let (token, extensions) = (
+            ("sasl.oauthbearer.token", "t"),
+            ("sasl.oauthbearer.extensions", "cluster=c"),
+        );
+        read(
+            &[(MECHANISM, "OAUTHBEARER"), (JAAS, &entry), token, extensions],
+            "",
+        )
+    };
+    assert_eq!(
+        first_message(with("extension_cluster=c extension_poolId='p1,p2' scope=s")),
+        "n,,\x01auth=Bearer t\x01cluster=c\x01poolId=p1,p2\x01\x01"
+    );
+    for (name, value) in [
+        ("auth", "x"),
+        ("a1", "x"),
+        ("a", "\\1"),
+        ("a", ""),
+        ("cluster", "other"),
+    ] {
+        let error = with(&format!("extension_{name}='{value}'")).unwrap_err();
+        assert!(
+            error.problem.starts_with(&format!("option extension_{name} ")),
+            "{error}"
+        );
+    }
 }

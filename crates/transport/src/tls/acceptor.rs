@@ -16,6 +16,7 @@ use super::connector::Connector;
 use super::handshake::{HandshakeError, Session, shake_hands};
 use super::revocation::Crls;
 use super::settings::{Identity, identity, offer, trusted};
+use super::stores::Peer;
 use super::trust::{OfClients, Trust, Trusted};
 use crate::security::{SettingError, Settings};
 
@@ -118,8 +119,15 @@ impl Acceptor {
 
 fn clients(settings: Settings<'_>) -> Result<Option<Arc<OfClients>>, SettingError> {
     const KEY: &str = "ssl.client.auth";
-    let (trusted, crls) = (trusted(settings)?, Crls::read(settings)?);
-    let is_required = match text(settings, KEY).map(|it| it.to_lowercase()).as_deref() {
+    let client_auth = text(settings, KEY).map(|it| it.to_lowercase());
+    // Without client authentication, the store serves only for connections to other nodes.
+    let peer = if client_auth.as_ref().is_none_or(|it| it == "none") {
+        Peer::Server
+    } else {
+        Peer::Client
+    };
+    let (trusted, crls) = (trusted(settings, peer)?, Crls::read(settings)?);
+    let is_required = match client_auth.as_deref() {
         None | Some("none") => return Ok(None),
         Some("requested") => false,
         Some("required") => true,

@@ -7,13 +7,17 @@ use rustls::ClientConfig;
 use rustls::client::{Resumption, UnbufferedClientConnection};
 use rustls::pki_types::ServerName;
 use rustls::sign::SingleCertAndKey;
-use security::settings::wrong;
+use security::jvm;
+use security::settings::{text, wrong};
 use tokio::net::TcpStream;
 
 use super::handshake::{HandshakeError, Session, shake_hands};
 use super::revocation::Crls;
-use super::settings::{Identity, identity, offer, system_roots, trusted};
+use super::roots;
+use super::settings::{Identity, identity, offer, trusted};
+use super::stores::Peer;
 use super::trust::{HostCheck, OfServers, Trust, Trusted};
+use crate::keys::TRUSTED;
 use crate::security::{SettingError, Settings};
 
 /// Whom a client trusts, and who it is.
@@ -28,7 +32,7 @@ impl Connector {
     pub fn read(settings: Settings<'_>) -> Result<Connector, SettingError> {
         const HOSTS: &str = "ssl.endpoint.identification.algorithm";
         let (provider, versions) = offer(settings)?;
-        let (trusted, identity) = (trusted(settings)?, identity(settings)?);
+        let (trusted, identity) = (trusted(settings, Peer::Server)?, identity(settings)?);
         let hosts = match settings(HOSTS).map(|it| it.trim().to_lowercase()).as_deref() {
             Some("" | "none") => HostCheck::None,
             None | Some("https") if trusted.is_some() => HostCheck::OrCommonName,
@@ -40,8 +44,9 @@ impl Connector {
                 ));
             }
         };
+        let trusted = trusted.map_or_else(|| roots::of_system(&|name| std::env::var(name).ok()), Ok)?;
         let servers = Arc::new(OfServers {
-            trust: Trust::new(trusted.unwrap_or_else(system_roots), Crls::read(settings)?),
+            trust: Trust::new(trusted, Crls::read(settings)?),
             hosts,
         });
         let builder = ClientConfig::builder_with_provider(provider)
@@ -59,6 +64,26 @@ impl Connector {
             config: Arc::new(config),
             servers,
             identity,
+        })
+    }
+
+    /// The same for HTTPS, where Java falls back on the JVM's trust store.
+    pub(crate) fn for_https(
+        settings: Settings<'_>,
+        environment: Settings<'_>,
+    ) -> Result<Connector, SettingError> {
+        const LOCATION: &str = "ssl.truststore.location";
+        if TRUSTED.iter().any(|key| text(settings, key).is_some()) {
+            return Connector::read(settings);
+        }
+        let read = Connector::read(&|key| match key {
+            LOCATION => jvm::property(environment, "javax.net.ssl.trustStore"),
+            "ssl.truststore.password" => jvm::property(environment, "javax.net.ssl.trustStorePassword"),
+            _ => settings(key),
+        });
+        read.map_err(|error| match &*error.key {
+            LOCATION => wrong("-Djavax.net.ssl.trustStore", error.problem),
+            _ => error,
         })
     }
 

@@ -5,14 +5,19 @@
 mod acceptor;
 mod certificate;
 mod connector;
+#[cfg(any(test, feature = "fuzzing"))]
+#[doc(hidden)]
+pub mod fuzzing;
 mod handshake;
 mod incoming;
 mod outgoing;
 mod records;
 mod revocation;
+mod roots;
 mod self_made;
 mod settings;
 pub mod stores;
+mod suites;
 #[cfg(test)]
 mod tests;
 mod trust;

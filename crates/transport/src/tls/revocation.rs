@@ -16,7 +16,6 @@ use webpki::{
 
 use super::certificate::Certificate;
 use super::settings::read_file;
-use super::stores::STORE_BYTES_MAX;
 use super::trust::has_issued;
 
 const KEY: &str = "ssl.crl.location";
@@ -82,9 +81,6 @@ impl Crls {
     }
 
     fn parse(bytes: Vec<u8>) -> Result<Crls, String> {
-        if bytes.len() > STORE_BYTES_MAX {
-            return Err(format!("the file is larger than {} MiB", STORE_BYTES_MAX >> 20));
-        }
         // Every CRL in DER has the tag of an integer or an OID, and no text has those bytes.
         let is_binary = bytes.iter().any(|byte| (1..=8).contains(byte));
         let is_one_element = Der(&bytes)

@@ -1,30 +1,23 @@
 //! The `ssl.*` keys that both sides have, under the names of Apache Kafka and of librdkafka, and the files that they name.
 
 use std::cmp::Reverse;
-use std::io::{self, Read};
+use std::path::Path;
 use std::sync::Arc;
 
+use rustls::SupportedProtocolVersion;
 use rustls::crypto::CryptoProvider;
-use rustls::crypto::ring::{cipher_suite, sign::any_supported_type};
+use rustls::crypto::ring::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SigningKey};
 use rustls::version::{TLS12, TLS13};
-use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 use security::der::{BITS, Der, OCTETS, SEQUENCE, TAGGED, element};
 use security::settings::{SettingError, Settings, text, wrong};
 
 use super::certificate::Certificate;
-use super::stores::{Passwords, STORE_BYTES_MAX, Store, read_store};
+use super::stores::{Passwords, Peer, STORE_BYTES_MAX, Store, read_store_for};
 use super::trust::{CHAIN_MAX, has_issued, public_key};
+use super::{roots, suites};
 use crate::keys::{CHAIN, KEYSTORE, PRIVATE_KEY, TRUSTED, conflict};
-
-/// Where systems keep the authorities they trust.
-const SYSTEM_ROOTS: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
 
 /// Among so many certificates of a keystore that of its key is looked for: it may hold all authorities of a system too.
 const CANDIDATES_MAX: usize = 1024;
@@ -45,29 +38,6 @@ fn list(settings: Settings<'_>, key: &str) -> Option<Vec<String>> {
 )]
 pub fn provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
-}
-
-/// The suites there are, the fastest first.
-fn suites() -> [SupportedCipherSuite; 9] {
-    [
-        cipher_suite::TLS13_AES_128_GCM_SHA256,
-        cipher_suite::TLS13_AES_256_GCM_SHA384,
-        cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
-        cipher_suite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
-        cipher_suite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
-        cipher_suite::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
-        cipher_suite::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
-        cipher_suite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
-        cipher_suite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
-    ]
-}
-
-fn java_name(suite: &SupportedCipherSuite) -> String {
-    suite
-        .suite()
-        .as_str()
-        .unwrap_or_default()
-        .replace("TLS13_", "TLS_")
 }
 
 /// Those of the wanted suites and versions that can be had. Lists that were written for Java name older ones too.
@@ -91,15 +61,14 @@ pub(super) fn offer(
             "it must have TLSv1.3 or TLSv1.2; nothing older is spoken",
         ));
     }
-    let named = |name: &String| suites().into_iter().find(|suite| java_name(suite) == *name);
-    let mut cipher_suites: Vec<_> = match list(settings, "ssl.cipher.suites") {
-        Some(names) => names.iter().filter_map(named).collect(),
-        None => suites().to_vec(),
+    let mut cipher_suites = match text(settings, "ssl.cipher.suites") {
+        Some(list) => suites::select(&list),
+        None => suites::all().to_vec(),
     };
     cipher_suites.retain(|suite| versions.contains(&suite.version()));
     versions.retain(|version| cipher_suites.iter().any(|suite| suite.version() == *version));
     if versions.is_empty() {
-        let all = suites().each_ref().map(java_name).join(", ");
+        let all = suites::all().each_ref().map(suites::java_name).join(", ");
         return Err(wrong(
             "ssl.cipher.suites",
             format!("it must have one for an enabled protocol among {all}"),
@@ -114,24 +83,19 @@ pub(super) fn offer(
     ))
 }
 
-/// A pipe or a device would never end.
-pub(super) fn read_file(path: &str) -> io::Result<Vec<u8>> {
-    if !std::fs::metadata(path)?.is_file() {
-        return Err(io::Error::other("it is not a file"));
+/// A pipe or a device would never end. The error omits the path, which may be a key that was set in the wrong place.
+pub(super) fn read_file(path: impl AsRef<Path>) -> Result<Vec<u8>, String> {
+    if path.as_ref().metadata().is_ok_and(|it| !it.is_file()) {
+        return Err("it is not a file".to_owned());
     }
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)?
-        .take(STORE_BYTES_MAX as u64 + 1)
-        .read_to_end(&mut bytes)?;
-    Ok(bytes)
+    text::read_bytes(path, STORE_BYTES_MAX).map_err(|error| error.cause.to_string())
 }
 
-/// The store of the one of these keys that is set, and that key. It names a file, or is PEM itself.
-fn store(
+/// The one of these keys that is set, and its value.
+fn source(
     settings: Settings<'_>,
     keys: &[&'static str],
-    passwords: Passwords<'_>,
-) -> Result<Option<(&'static str, Store)>, SettingError> {
+) -> Result<Option<(&'static str, String)>, SettingError> {
     let mut given = keys.iter().filter_map(|key| Some((*key, text(settings, key)?)));
     let Some((key, value)) = given.next() else {
         return Ok(None);
@@ -139,12 +103,27 @@ fn store(
     if let Some((other, _)) = given.find(|(_, other)| *other != value) {
         return Err(conflict(key, other));
     }
+    Ok(Some((key, value)))
+}
+
+/// The store of the one of these keys that is set, and that key.
+fn store(
+    settings: Settings<'_>,
+    keys: &[&'static str],
+    passwords: Passwords<'_>,
+) -> Result<Option<(&'static str, Store)>, SettingError> {
+    let loaded =
+        source(settings, keys)?.map(|(key, value)| Ok((key, load(key, value, passwords, Peer::Server)?)));
+    loaded.transpose()
+}
+
+/// The value names a file, or is PEM itself.
+fn load(key: &str, value: String, passwords: Passwords<'_>, peer: Peer) -> Result<Store, SettingError> {
     let bytes = match key.ends_with(".location") {
         true => read_file(&value).map_err(|error| wrong(key, format!("the file cannot be read: {error}")))?,
         false => value.into_bytes(),
     };
-    let store = read_store(&bytes, passwords).map_err(|error| wrong(key, error.to_string()))?;
-    Ok(Some((key, store)))
+    read_store_for(&bytes, passwords, peer).map_err(|error| wrong(key, error.to_string()))
 }
 
 /// The content tells which of them it is, as it does in Java between the last two.
@@ -156,34 +135,31 @@ fn check_type(settings: Settings<'_>, key: &str) -> Result<(), SettingError> {
 }
 
 /// The certificates of the truststore, if one is named.
-pub(super) fn trusted(settings: Settings<'_>) -> Result<Option<Vec<CertificateDer<'static>>>, SettingError> {
+pub(super) fn trusted(
+    settings: Settings<'_>,
+    peer: Peer,
+) -> Result<Option<Vec<CertificateDer<'static>>>, SettingError> {
     check_type(settings, "ssl.truststore.type")?;
     let password = text(settings, "ssl.truststore.password");
-    match store(
-        settings,
-        &TRUSTED,
-        Passwords {
-            store: password.as_deref(),
-            keys: None,
-        },
-    )? {
-        Some((key, store)) if !store.trusted.iter().any(|der| Certificate::parse(der).is_some()) => {
-            Err(wrong(key, "it has no certificate to trust"))
+    let passwords = Passwords {
+        store: password.as_deref(),
+        keys: None,
+    };
+    let Some((key, value)) = source(settings, &TRUSTED)? else {
+        return Ok(None);
+    };
+    let trusted = match key {
+        // librdkafka's word for the system's CAs.
+        "ssl.ca.location" if value == "probe" => return Ok(None),
+        "ssl.ca.location" if Path::new(&value).is_dir() => {
+            roots::of_directory(Path::new(&value), peer).map_err(|problem| wrong(key, problem))?
         }
-        found => Ok(found.map(|(_, store)| store.trusted)),
+        _ => load(key, value, passwords, peer)?.trusted,
+    };
+    match trusted.iter().any(|der| Certificate::parse(der).is_some()) {
+        true => Ok(Some(trusted)),
+        false => Err(wrong(key, "it has no certificate to trust")),
     }
-}
-
-/// The authorities of the system; none where it has none.
-pub(super) fn system_roots() -> Vec<CertificateDer<'static>> {
-    let chosen = std::env::var("SSL_CERT_FILE").ok();
-    let bytes = chosen
-        .as_deref()
-        .into_iter()
-        .chain(SYSTEM_ROOTS)
-        .find_map(|path| read_file(path).ok());
-    let store = bytes.and_then(|bytes| read_store(&bytes, Passwords::default()).ok());
-    store.unwrap_or_default().trusted
 }
 
 /// Who this side is.

@@ -1,6 +1,8 @@
 //! Stores that keytool and openssl have made (`tests/stores/make.sh`), who believes whom, and our records against rustls's.
 
+mod records;
 mod revocation;
+mod sources;
 
 use std::io::{Read, Write};
 use std::os::fd::BorrowedFd;

@@ -8,11 +8,13 @@ mod pem;
 mod pkcs12;
 
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use security::der::Der;
 
 pub use self::jks::read_jks;
 pub use self::pem::read_pem;
-pub(super) use self::pem::write_pem;
+pub(super) use self::pem::{read_pem_for, write_pem};
 pub use self::pkcs12::read_pkcs12;
+use super::Certificate;
 
 /// The largest store: twenty times the authorities that a system has.
 pub const STORE_BYTES_MAX: usize = 4 << 20;
@@ -39,6 +41,13 @@ pub struct Passwords<'a> {
     pub keys: Option<&'a str>,
 }
 
+/// Whose certificates a trust store verifies. OpenSSL's PEM can restrict a CA to one of them.
+#[derive(Clone, Copy)]
+pub(super) enum Peer {
+    Server,
+    Client,
+}
+
 /// Why a store cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
@@ -61,11 +70,25 @@ pub enum StoreError {
 
 /// Reads a store of any of the formats.
 pub fn read_store(bytes: &[u8], passwords: Passwords<'_>) -> Result<Store, StoreError> {
+    read_store_for(bytes, passwords, Peer::Server)
+}
+
+pub(super) fn read_store_for(
+    bytes: &[u8],
+    passwords: Passwords<'_>,
+    peer: Peer,
+) -> Result<Store, StoreError> {
+    let is_one_element = || Der(bytes).any().is_some_and(|it| it.whole.len() == bytes.len());
     match bytes {
+        // One certificate in DER, as Windows and keytool export it.
+        [0x30, ..] if is_one_element() && Certificate::parse(bytes).is_some() => {
+            let mut store = Store::for_bytes(bytes)?;
+            store.add_certificate(bytes, true).map(|()| store)
+        }
         [0xfe, 0xed, 0xfe, 0xed, ..] => read_jks(bytes, passwords),
         [0xce, 0xce, 0xce, 0xce, ..] => Err(StoreError::Unsupported("JCEKS".to_owned())),
         [0x30, 0x80..=0x84, ..] | [0x30, _, 0x02, ..] => read_pkcs12(bytes, passwords),
-        _ => read_pem(bytes, passwords),
+        _ => read_pem_for(bytes, passwords, peer),
     }
 }
 
