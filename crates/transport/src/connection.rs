@@ -91,7 +91,11 @@ impl FramedConnection {
 
     /// Reads once what the socket has. Ready with the number of bytes; an error at the end of the stream.
     pub fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<usize, ConnectionError>> {
-        match ready!(self.received.poll_read(&mut self.socket, context)) {
+        let read = self.received.poll_read(&mut self.socket, context);
+        if let Some(tls) = &mut self.sending.tls {
+            tls.decline_renegotiation(&self.socket);
+        }
+        match ready!(read) {
             Ok(0) => Poll::Ready(Err(self.end_of_stream())),
             Ok(count) => Poll::Ready(Ok(count)),
             Err(error) => Poll::Ready(Err(error.into())),

@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 
 use super::records::{
-    ALERT, BATCH, BATCH_BYTES, DATA, HANDSHAKE, KEY_UPDATE, Keys, RECORD_MAX, Shared, record_length,
+    ALERT, BATCH, BATCH_BYTES, DATA, HANDSHAKE, KEY_UPDATE, Keys, RECORD_MAX, Shared, WARNING, record_length,
 };
 
 /// Records in a row that bring no data: they would keep a thread busy past every quota.
@@ -21,6 +21,8 @@ const EMPTY_MAX: u32 = 32;
 /// data, and a few times ahead of that.
 const BYTES_A_KEY: usize = 1024;
 const CREDIT_MAX: usize = 32 * BYTES_A_KEY;
+const HELLO_REQUEST: u8 = 0;
+const CLIENT_HELLO: u8 = 1;
 const NEW_SESSION_TICKET: u8 = 4;
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
@@ -116,13 +118,13 @@ impl Incoming {
             let record;
             (record, bytes) = std::mem::take(&mut bytes).split_at_mut(length);
             match self.keys.open(record) {
-                Some((DATA, content)) if !content.is_empty() && self.message.is_empty() => {
+                Ok((DATA, content)) if !content.is_empty() && self.message.is_empty() => {
                     take(content);
                     (count, self.empty) = (count + content.len(), 0);
                     self.credit = (self.credit + content.len()).min(CREDIT_MAX);
                 }
-                Some((kind, content)) => self.other(kind, content)?,
-                None => return Err(self.fail(AlertDescription::BadRecordMac)),
+                Ok((kind, content)) => self.other(kind, content)?,
+                Err(alert) => return Err(self.fail(alert)),
             }
         }
         if !self.is_closed {
@@ -137,10 +139,11 @@ impl Incoming {
         match (kind, content) {
             _ if self.empty > EMPTY_MAX => return Err(self.fail(AlertDescription::UnexpectedMessage)),
             (DATA, []) => {}
-            (ALERT, &[_, description]) => match description.into() {
+            (ALERT, &[level, description]) => match description.into() {
                 AlertDescription::CloseNotify => self.is_closed = true,
                 // Java says so before it closes.
                 AlertDescription::UserCanceled => {}
+                _ if level == WARNING && !self.keys.is_tls13 => {}
                 other => {
                     // From handshake_failure to access_denied but illegal_parameter; decrypt_error; certificate_required.
                     let is_refused = matches!(description, 40..=46 | 48 | 49 | 51 | 116);
@@ -150,7 +153,7 @@ impl Incoming {
                     )));
                 }
             },
-            (HANDSHAKE, [_, ..]) if self.keys.is_tls13 && self.message.len() < MESSAGE_BYTES_MAX => {
+            (HANDSHAKE, [_, ..]) if self.message.len() < MESSAGE_BYTES_MAX => {
                 self.message.extend_from_slice(content);
                 return self.read_messages();
             }
@@ -163,6 +166,21 @@ impl Incoming {
         while let Some((&[kind, a, b, c], rest)) = self.message.split_first_chunk() {
             let length = u32::from_be_bytes([0, a, b, c]) as usize;
             match (kind, rest) {
+                _ if !self.keys.is_tls13 => {
+                    // A request to renegotiate is declined, and rate-limited like a key update.
+                    let request = if self.shared.is_client() {
+                        HELLO_REQUEST
+                    } else {
+                        CLIENT_HELLO
+                    };
+                    if kind != request || self.credit < BYTES_A_KEY {
+                        return Err(self.fail(AlertDescription::UnexpectedMessage));
+                    } else if rest.len() < length {
+                        break;
+                    }
+                    self.credit -= BYTES_A_KEY;
+                    self.shared.owes_refusal.store(true, Ordering::Relaxed);
+                }
                 (KEY_UPDATE, []) if length == 1 => break,
                 // Nothing may follow it under the old keys.
                 (KEY_UPDATE, &[asks @ (0 | 1)]) if length == 1 && self.credit >= BYTES_A_KEY => {

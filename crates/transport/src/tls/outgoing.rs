@@ -8,10 +8,13 @@ use std::sync::atomic::Ordering;
 
 use bytes::{Buf, Bytes};
 use rustix::net::SendFlags;
+use rustls::AlertDescription;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-use super::records::{ALERT, BATCH, CONTENT_MAX, DATA, HANDSHAKE, KEY_UPDATE, Keys, RECORD_MAX, Shared};
+use super::records::{
+    ALERT, BATCH, CONTENT_MAX, DATA, HANDSHAKE, KEY_UPDATE, Keys, RECORD_MAX, Shared, WARNING,
+};
 
 /// What one key seals: 2^24 whole records, which keeps AES-GCM within the margin of RFC 8446 5.5.
 const KEY_BYTES_MAX: u64 = 1 << 38;
@@ -26,7 +29,7 @@ pub(crate) struct Outgoing {
     /// The memory of that.
     held: usize,
     /// What the present keys have sealed.
-    sealed: u64,
+    pub(super) sealed: u64,
 }
 
 impl Outgoing {
@@ -83,14 +86,17 @@ impl Outgoing {
         mut fill: impl FnMut(&mut [u8]) -> io::Result<usize>,
     ) -> io::Result<usize> {
         let mut end = 0;
-        if self.sealed >= KEY_BYTES_MAX || self.shared.owes_keys.swap(false, Ordering::Relaxed) {
+        let is_used_up = self.sealed >= KEY_BYTES_MAX && self.keys.has_usage_limit();
+        if is_used_up || self.shared.owes_keys.swap(false, Ordering::Relaxed) {
             if !self.keys.is_tls13 {
                 return Err(io::Error::other(
                     "the keys of TLS 1.2 are used up; TLS 1.3 would renew them",
                 ));
             }
             end = self.seal_small(HANDSHAKE, &[KEY_UPDATE, 0, 0, 1, 0], batch)?;
-            (self.keys, self.sealed) = (self.shared.next_to_send()?, 0);
+            self.change_keys()?;
+        } else if !self.keys.is_tls13 && self.shared.owes_refusal.swap(false, Ordering::Relaxed) {
+            end = self.seal_small(ALERT, &[WARNING, AlertDescription::NoRenegotiation.into()], batch)?;
         }
         while let Some(room) = batch.get_mut(end..end + RECORD_MAX) {
             let length = fill(&mut room[self.keys.content_start()..][..CONTENT_MAX])?;
@@ -105,7 +111,20 @@ impl Outgoing {
         Ok(end)
     }
 
-    fn seal_small(&mut self, kind: u8, content: &[u8], room: &mut [u8]) -> io::Result<usize> {
+    pub(super) fn change_keys(&mut self) -> io::Result<()> {
+        (self.keys, self.sealed) = (self.shared.next_to_send()?, 0);
+        Ok(())
+    }
+
+    /// Answers a request to renegotiate without waiting for data to send: the peer may send nothing until then.
+    pub(crate) fn decline_renegotiation(&mut self, socket: &TcpStream) {
+        if self.shared.owes_refusal.load(Ordering::Relaxed) && self.unsent.is_empty() {
+            // The next send takes what is left, or meets the same error.
+            let _ = self.send(socket, |_| Ok(0));
+        }
+    }
+
+    pub(super) fn seal_small(&mut self, kind: u8, content: &[u8], room: &mut [u8]) -> io::Result<usize> {
         room[self.keys.content_start()..][..content.len()].copy_from_slice(content);
         self.keys.seal(kind, room, content.len()).ok_or_else(unsealed)
     }

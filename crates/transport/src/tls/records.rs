@@ -10,13 +10,16 @@ use ring::aead::{self, Aad, LessSafeKey, Nonce, UnboundKey};
 use rustls::client::ClientConnectionData;
 use rustls::kernel::KernelConnection;
 use rustls::server::ServerConnectionData;
-use rustls::{ConnectionTrafficSecrets, ProtocolVersion};
+use rustls::{AlertDescription, ConnectionTrafficSecrets, ProtocolVersion};
 
 pub(super) const ALERT: u8 = 21;
 pub(super) const HANDSHAKE: u8 = 22;
 pub(super) const DATA: u8 = 23;
 /// The message of the handshake by which a side changes its keys.
 pub(super) const KEY_UPDATE: u8 = 24;
+
+/// The level of an alert that does not end TLS 1.2.
+pub(super) const WARNING: u8 = 1;
 
 const HEADER: usize = 5;
 const TAG: usize = 16;
@@ -43,6 +46,8 @@ pub(super) struct Shared {
     schedule: Mutex<Schedule>,
     /// The peer wants this side to change its keys before it sends more.
     pub(super) owes_keys: AtomicBool,
+    /// The peer has asked to renegotiate TLS 1.2, and waits for the refusal.
+    pub(super) owes_refusal: AtomicBool,
     /// The peer has said that it does not take this side's certificate, or wants one.
     pub(super) is_refused: AtomicBool,
     /// What the peer is told at the end: at first 0, close_notify.
@@ -54,6 +59,7 @@ impl Shared {
         Shared {
             schedule: Mutex::new(schedule),
             owes_keys: AtomicBool::default(),
+            owes_refusal: AtomicBool::default(),
             is_refused: AtomicBool::default(),
             last_alert: AtomicU8::default(),
         }
@@ -125,6 +131,11 @@ impl Keys {
         })
     }
 
+    /// Whether the cipher limits how much one key may seal. ChaCha20 does not.
+    pub(super) fn has_usage_limit(&self) -> bool {
+        *self.key.algorithm() != aead::CHACHA20_POLY1305
+    }
+
     /// Where in a record its content begins.
     pub(super) fn content_start(&self) -> usize {
         HEADER + self.told_nonce
@@ -165,8 +176,25 @@ impl Keys {
         Some(start + hidden + TAG)
     }
 
-    /// The kind and the content of a whole record; `None` unless the peer has sealed just this one as its next.
-    pub(super) fn open<'r>(&mut self, record: &'r mut [u8]) -> Option<(u8, &'r [u8])> {
+    /// The kind and the content of a whole record, or the alert that it causes (RFC 8446 5.2 and 5.4).
+    pub(super) fn open<'r>(&mut self, record: &'r mut [u8]) -> Result<(u8, &'r [u8]), AlertDescription> {
+        let (mut kind, mut content) = self.decrypt(record).ok_or(AlertDescription::BadRecordMac)?;
+        if self.is_tls13 {
+            let end = content
+                .iter()
+                .rposition(|byte| *byte != 0)
+                .filter(|_| kind == DATA);
+            let end = end.ok_or(AlertDescription::UnexpectedMessage)?;
+            (kind, content) = (content[end], &content[..end]);
+        }
+        match content.len() {
+            ..=CONTENT_MAX => Ok((kind, content)),
+            _ => Err(AlertDescription::RecordOverflow),
+        }
+    }
+
+    /// The outer kind and the plaintext; `None` unless the peer has sealed just this record as its next.
+    fn decrypt<'r>(&mut self, record: &'r mut [u8]) -> Option<(u8, &'r [u8])> {
         let (front, hidden) = record.split_at_mut_checked(self.content_start())?;
         let (header, told) = front.split_first_chunk::<HEADER>()?;
         let &[kind, 3, 3, ..] = header else { return None };
@@ -177,17 +205,7 @@ impl Keys {
             .key
             .open_in_place(Nonce::assume_unique_for_key(nonce), Aad::from(beside), hidden)
             .ok()?;
-        let (kind, content) = match self.is_tls13 {
-            false => (kind, plain),
-            true => {
-                let end = plain
-                    .iter()
-                    .rposition(|byte| *byte != 0)
-                    .filter(|_| kind == DATA)?;
-                (plain[end], &plain[..end])
-            }
-        };
-        (content.len() <= CONTENT_MAX).then_some((kind, content))
+        Some((kind, plain))
     }
 }
 
