@@ -3,18 +3,14 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use http_body_util::Full;
-use hyper::body::Bytes;
-use hyper::client::conn::http1;
-use hyper::header::{CONTENT_TYPE, HOST};
-use hyper::{Method, Request, StatusCode};
-use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use bytes::Bytes;
+use http_client::{Client, Request};
+use tokio::sync::oneshot;
+use tokio::time::{MissedTickBehavior, interval};
 
 use super::page::{Format, Page, attribute};
 use super::{Metrics, fill};
-use crate::config::CollectorConfig;
+use crate::config::{Address, CollectorConfig};
 use crate::dispatch::Node;
 use crate::network::LogLimit;
 use crate::telemetry::Outbox;
@@ -28,25 +24,37 @@ const PROTOBUF: &str = "application/x-protobuf";
 /// Why a collector has not taken something.
 #[derive(Debug, thiserror::Error)]
 enum SendError {
+    #[error("the sending thread failed: {0}")]
+    Thread(#[from] std::io::Error),
     #[error(transparent)]
-    Connect(#[from] std::io::Error),
-    #[error(transparent)]
-    Request(#[from] hyper::http::Error),
-    #[error(transparent)]
-    Http(#[from] hyper::Error),
-    #[error("no answer within {PATIENCE:?}")]
-    Silent,
-    #[error("it answers {0}")]
-    Refused(StatusCode),
+    Http(#[from] http_client::Error),
+    #[error("it answers with status {0}")]
+    Refused(u16),
+}
+
+struct Collector {
+    address: Address,
+    path: String,
+    client: Client,
 }
 
 /// Pushes for as long as the node lives.
-pub(crate) async fn push(collector: CollectorConfig, node: Weak<Node>) {
+pub(crate) async fn push(config: CollectorConfig, node: Weak<Node>) {
+    let client = match node.upgrade().and_then(|node| node.config.collector_client()) {
+        Some(Ok(client)) => client,
+        Some(Err(error)) => return tracing::error!("metrics are not pushed: {error}"),
+        None => return,
+    };
+    let collector = Arc::new(Collector {
+        address: config.address,
+        path: config.path,
+        client,
+    });
     if let Some(outbox) = node.upgrade().and_then(|node| node.telemetry.outbox.clone()) {
         tokio::spawn(forward(collector.clone(), outbox));
     }
     let since = now();
-    let mut turns = interval(collector.interval);
+    let mut turns = interval(config.interval);
     turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut is_heard = true;
     loop {
@@ -70,7 +78,7 @@ pub(crate) async fn push(collector: CollectorConfig, node: Weak<Node>) {
 }
 
 /// Forwards what clients push, until the runtime ends.
-async fn forward(collector: CollectorConfig, outbox: Arc<Outbox>) {
+async fn forward(collector: Arc<Collector>, outbox: Arc<Outbox>) {
     let failures = LogLimit::new();
     let count = |pushes: usize, sent: Result<(), SendError>| {
         let Err(error) = sent else {
@@ -90,9 +98,7 @@ async fn forward(collector: CollectorConfig, outbox: Arc<Outbox>) {
         // In protobuf, messages one behind the other are one message with the resources of all.
         match send(&collector, PROTOBUF, pushes.concat().into()).await {
             // One client's nonsense must not cost the others their metrics.
-            Err(SendError::Refused(StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE))
-                if pushes.len() > 1 =>
-            {
+            Err(SendError::Refused(400 | 413)) if pushes.len() > 1 => {
                 for push in pushes {
                     count(1, send(&collector, PROTOBUF, push).await);
                 }
@@ -129,29 +135,22 @@ async fn document(node: &Arc<Node>, since: u128) -> String {
     )
 }
 
-async fn send(collector: &CollectorConfig, content_type: &str, body: Bytes) -> Result<(), SendError> {
-    let posted = timeout(PATIENCE, post(collector, content_type, body)).await;
-    match posted.map_err(|_| SendError::Silent)?? {
-        status if status.is_success() => Ok(()),
+async fn send(collector: &Arc<Collector>, content_type: &'static str, body: Bytes) -> Result<(), SendError> {
+    let (collector, (done, response)) = (collector.clone(), oneshot::channel());
+    // Not `spawn_blocking`: a node that shuts down would wait for a collector that hangs.
+    std::thread::Builder::new()
+        .name("otlp".to_owned())
+        .spawn(move || {
+            let request = Request {
+                method: "POST",
+                target: &collector.path,
+                body: Some((content_type, &body)),
+                timeout: PATIENCE,
+            };
+            let _ = done.send(collector.client.send(&request));
+        })?;
+    match response.await.map_err(std::io::Error::other)??.status {
+        200..300 => Ok(()),
         status => Err(SendError::Refused(status)),
     }
-}
-
-async fn post(collector: &CollectorConfig, content_type: &str, body: Bytes) -> Result<StatusCode, SendError> {
-    let address = &collector.address;
-    let stream = TcpStream::connect((&*address.host, address.port)).await?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    let request = Request::builder()
-        .method(Method::POST)
-        .uri(&collector.path)
-        .header(HOST, address.to_string())
-        .header(CONTENT_TYPE, content_type)
-        .body(Full::new(body))?;
-    let mut answered = std::pin::pin!(sender.send_request(request));
-    let answer = tokio::select! {
-        answer = &mut answered => answer,
-        // A collector may answer and hang up in one go.
-        _ = connection => answered.await,
-    };
-    Ok(answer?.status())
 }

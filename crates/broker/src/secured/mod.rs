@@ -134,6 +134,7 @@ impl Secured {
         if config.web.served().any(|(_, served)| served.has_tls) {
             mistakes.extend(web::read(config).err().into_iter().flatten());
         }
+        mistakes.extend(config.collector_client().and_then(Result::err));
         if !mistakes.is_empty() {
             return Err(mistakes);
         }

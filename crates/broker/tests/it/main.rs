@@ -19,6 +19,7 @@ mod listeners;
 mod log_dir_moves;
 mod metadata_fetch;
 mod moves;
+mod otlp;
 mod quotas;
 mod reactor;
 mod readiness;
