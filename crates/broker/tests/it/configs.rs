@@ -90,7 +90,7 @@ fn describe(client: &mut Client, kind: i8, name: &str) -> BTreeMap<String, Descr
     configs.map(|config| (config.name.to_string(), config)).collect()
 }
 
-fn create(client: &mut Client, name: &str, settings: &[(&str, &str)]) {
+pub(crate) fn create(client: &mut Client, name: &str, settings: &[(&str, &str)]) {
     let config = |(name, value): &(&str, &str)| CreatableTopicConfig {
         name: (*name).into(),
         value: Some((*value).into()),

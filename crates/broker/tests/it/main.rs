@@ -18,6 +18,7 @@ mod kafka_files;
 mod listeners;
 mod log_dir_moves;
 mod metadata_fetch;
+mod mirror_maker;
 mod moves;
 mod otlp;
 mod quotas;

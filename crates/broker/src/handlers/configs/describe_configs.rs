@@ -6,6 +6,7 @@
 //!   of a key in the properties file that nobody knows, is never shown.
 //! - Where we differ: a resource of an unknown type spoils its own result only, not those of the others; and a topic's
 //!   retention set in hours is shown with its synonym `log.retention.hours`, where Kafka calls it a default.
+//! - Topic keys that Kafka lacks are marked read-only in a request for bare values, so that MirrorMaker 2 skips them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use wire::messages::describe_configs::{
 };
 
 use super::{BROKER_LOGGER, authorize, wrong};
-use crate::config::{ConfigSource, Layers, NodeConfig, Setting};
+use crate::config::{ConfigSource, Layers, NodeConfig, OWN_TOPIC_SETTINGS, Setting};
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::Refusal;
 use crate::log_levels;
@@ -155,10 +156,15 @@ impl Description<'_> {
         let shown = topic_keys()
             .iter()
             .filter(|key| !key.name.starts_with("internal.") || given.contains_key(key.name));
-        Ok(shown
-            .filter(|key| self.asks_for(key.name))
-            .map(|key| self.entry(&layers, key))
-            .collect())
+        // Kafka refuses a whole configuration for one unknown key. MirrorMaker 2 asks for bare values, and skips
+        // read-only entries. Editors, which would lock such entries, ask for synonyms or documentation too.
+        let is_bare = !self.request.include_synonyms && !self.request.include_documentation;
+        let entry = |key: &'static ConfigKey| {
+            let mut entry = self.entry(&layers, key);
+            entry.read_only |= is_bare && OWN_TOPIC_SETTINGS.contains(&key.name);
+            entry
+        };
+        Ok(shown.filter(|key| self.asks_for(key.name)).map(entry).collect())
     }
 
     fn check_broker(&self, name: &str, or: &str) -> Result<(), Refusal> {
