@@ -144,7 +144,7 @@ impl Family<'_> {
         for (place, (label, value)) in labels.iter().enumerate() {
             text.push(if place == 0 { '{' } else { ',' });
             write!(text, "{label}=")?;
-            quote(text, value)?;
+            quote_label(text, value);
         }
         if !labels.is_empty() {
             text.push('}');
@@ -166,7 +166,7 @@ impl Family<'_> {
                 text.push(',');
             }
             write!(text, "{{\"name\":\"{}\",\"description\":", self.name)?;
-            quote(text, &self.help)?;
+            quote_json(text, &self.help)?;
             text.push_str(match self.kind {
                 Kind::Counter => {
                     ",\"sum\":{\"aggregationTemporality\":2,\"isMonotonic\":true,\"dataPoints\":["
@@ -192,21 +192,32 @@ impl Family<'_> {
 /// An attribute of OTLP.
 pub(super) fn attribute(text: &mut String, key: &str, value: &str) -> fmt::Result {
     write!(text, "{{\"key\":\"{key}\",\"value\":{{\"stringValue\":")?;
-    quote(text, value)?;
+    quote_json(text, value)?;
     text.push_str("}}");
     Ok(())
 }
 
-/// Writes text between quotes, as both formats have it: names of groups may hold anything.
-fn quote(text: &mut String, value: &str) -> fmt::Result {
+/// Writes a label value. The text format has only these three escapes, and takes any other character as it is.
+fn quote_label(text: &mut String, value: &str) {
     text.push('"');
     for letter in value.chars() {
         match letter {
             '\\' => text.push_str("\\\\"),
             '"' => text.push_str("\\\""),
             '\n' => text.push_str("\\n"),
-            // Prometheus would take it, and JSON would not.
-            letter if letter < ' ' => text.push(' '),
+            letter => text.push(letter),
+        }
+    }
+    text.push('"');
+}
+
+fn quote_json(text: &mut String, value: &str) -> fmt::Result {
+    text.push('"');
+    for letter in value.chars() {
+        match letter {
+            '\\' | '"' => text.extend(['\\', letter]),
+            '\n' => text.push_str("\\n"),
+            letter if letter < ' ' => write!(text, "\\u{:04x}", u32::from(letter))?,
             letter => text.push(letter),
         }
     }
@@ -250,6 +261,20 @@ mod tests {
                 + r#"{"timeUnixNano":"2","startTimeUnixNano":"1","attributes":[{"key":"group","value":{"stringValue":"a\"b\\c\nd"}}],"asDouble":7},"#
                 + r#"{"timeUnixNano":"2","startTimeUnixNano":"1","attributes":[],"asDouble":0.5}]}}"#
         );
+    }
+
+    #[test]
+    fn labels_keep_their_control_characters() {
+        let otlp = Format::Otlp { since: 1, now: 2 };
+        for (format, expected) in [
+            (Format::Text, "{group=\"a \t\r\0\x1f\\n\\\\tb\"} 1\n"),
+            (otlp, r#""a \u0009\u000d\u0000\u001f\n\\tb""#),
+        ] {
+            let mut page = Page::of(format);
+            page.gauges("lag", "").add(&[("group", "a \t\r\0\x1f\n\\tb")], 1);
+            let text = page.finish();
+            assert!(text.contains(expected), "{text:?}");
+        }
     }
 
     #[test]
