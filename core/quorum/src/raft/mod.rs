@@ -366,6 +366,11 @@ impl Raft {
         self.remembered.epoch
     }
 
+    /// The candidate that this node voted for in the newest epoch. A leader voted for itself.
+    pub fn voted_for(&self) -> Option<ReplicaKey> {
+        self.is_leader().then_some(self.key).or(self.remembered.voted)
+    }
+
     /// Who leads, as far as this node knows.
     pub fn leader(&self) -> Option<&Node> {
         self.leader.as_ref()

@@ -4,6 +4,7 @@
 //! Answers leave once what they tell of is committed and, for clients, once this node has acted on it. What is committed
 //! goes to the loader: partitions are opened on its thread, never on this one, which hears heartbeats and votes.
 
+mod measured;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -410,9 +411,11 @@ impl Running {
         let fallback = &mut self.fallback;
         // The system's numbers end only where there are none: an id of a topic is not worth a halt then.
         let mut entropy = || getrandom::u64().unwrap_or_else(|_| fallback.bits());
-        let decided = self.node.decide(quorum_ms(), |turn| {
-            let nobody = || Decision::without_records(Box::new(|_| ()) as Answer);
-            command(Ok((turn, &mut entropy))).unwrap_or_else(nobody)
+        let decided = measured::call(&mut self.node, &self.metrics, |node| {
+            node.decide(quorum_ms(), |turn| {
+                let nobody = || Decision::without_records(Box::new(|_| ()) as Answer);
+                command(Ok((turn, &mut entropy))).unwrap_or_else(nobody)
+            })
         });
         match decided {
             Ok(decided) => {
@@ -453,14 +456,14 @@ impl Running {
     }
 
     fn step(&mut self, input: Input) -> Result<(), Broken> {
-        let stepped = self.node.step(quorum_ms(), input);
+        let stepped = measured::step(&mut self.node, &self.metrics, input);
         self.carry_out(stepped)
     }
 
     /// Makes durable what was decided. Waits where there is no room on the disk, or no descriptor for the folder: no file has
     /// failed then, and others of the quorum decide meanwhile (rules 110 and 111).
     fn flush(&mut self) -> Result<(), Broken> {
-        let flushed = self.node.flush(quorum_ms());
+        let flushed = measured::call(&mut self.node, &self.metrics, |node| node.flush(quorum_ms()));
         self.carry_out(flushed)
     }
 

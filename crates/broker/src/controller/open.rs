@@ -168,13 +168,14 @@ impl OpenController<'_> {
             seat: Seat::new(settings::joining(config)),
             loader: loader.clone(),
             halt: self.halt.clone(),
-            metrics: self.metrics,
+            metrics: self.metrics.clone(),
             dir: log_dir.clone(),
         };
         let (peers, (ensemble, questions)) = (self.peers, tokio::sync::mpsc::channel(QUESTIONS));
         let request_timeout = Duration::from_millis(config.quorum.request_timeout_ms.unsigned_abs());
         let (running, controller) = Running::new(parts, |controller| Outside {
             peers,
+            metrics: self.metrics,
             member: member.clone(),
             request_timeout,
             log_fetch: Arc::new(FetchSize::new(config.quorum.fetch_max_bytes)),

@@ -14,7 +14,8 @@ use super::fetch_size::FetchSize;
 use super::host::Controller;
 use super::messages::{epochs, fetch, fetch_snapshot, vote, voters};
 use super::open::QuorumMember;
-use crate::peers::{Lane, Peers};
+use crate::metrics::Metrics;
+use crate::peers::{Address, Lane, PeerError, Peers};
 
 /// For how long a node that stops waits until the others have heard of it.
 const LAST_WORDS: Duration = Duration::from_millis(500);
@@ -22,6 +23,7 @@ const LAST_WORDS: Duration = Duration::from_millis(500);
 /// See the module.
 pub(super) struct Outside {
     pub(super) peers: Arc<Peers>,
+    pub(super) metrics: Arc<Metrics>,
     pub(super) member: QuorumMember,
     pub(super) request_timeout: Duration,
     pub(super) log_fetch: Arc<FetchSize>,
@@ -99,22 +101,16 @@ impl Outside {
         let asked_in = generations.id();
         let (size, sent, timeout) = (size.cloned(), Instant::now(), self.request_timeout);
         under_way.fetch_add(1, Ordering::AcqRel);
-        self.peers.ask(
-            &address,
-            Lane::Quorum,
-            timeout,
-            move |_| request,
-            move |answer| {
-                under_way.fetch_sub(1, Ordering::AcqRel);
-                if let Some(size) = size {
-                    size.observe(sent.elapsed(), timeout);
-                }
-                let response = answer.ok().and_then(|(_, response)| read(response));
-                generations.pass(asked_in, response, |response| {
-                    controller.answered(flight, response)
-                });
-            },
-        );
+        self.exchange(&address, Lane::Quorum, timeout, request, move |answer| {
+            under_way.fetch_sub(1, Ordering::AcqRel);
+            if let Some(size) = size {
+                size.observe(sent.elapsed(), timeout);
+            }
+            let response = answer.ok().and_then(|(_, response)| read(response));
+            generations.pass(asked_in, response, |response| {
+                controller.answered(flight, response)
+            });
+        });
     }
 
     /// Asks the leader for a change that concerns this node; what comes of it is a task of the controller's thread.
@@ -155,19 +151,36 @@ impl Outside {
         };
         let controller = self.controller.clone();
         let timeout = self.request_timeout + Duration::from_millis(voters::TIMEOUT_MS.into());
-        self.peers.ask(
-            &address,
-            Lane::Voters,
-            timeout,
-            move |_| request,
-            move |answer| {
-                let outcome = match answer {
-                    Ok((_, response)) => read(response),
-                    Err(error) => Err(error.to_string()),
-                };
-                controller.petitioned(petition, outcome);
-            },
-        );
+        self.exchange(&address, Lane::Voters, timeout, request, move |answer| {
+            let outcome = match answer {
+                Ok((_, response)) => read(response),
+                Err(error) => Err(error.to_string()),
+            };
+            controller.petitioned(petition, outcome);
+        });
+    }
+
+    /// Sends a request, and counts it and its response. A request that finds no connection does not count.
+    fn exchange<R: WireRequest + Send + 'static>(
+        &self,
+        to: &Address,
+        lane: Lane,
+        timeout: Duration,
+        request: R,
+        done: impl FnOnce(Result<(i16, R::Response), PeerError>) + Send + 'static,
+    ) {
+        let metrics = self.metrics.clone();
+        let build = move |version| {
+            metrics.raft.requests.record(&request, version);
+            request
+        };
+        let metrics = self.metrics.clone();
+        self.peers.ask::<R>(to, lane, timeout, build, move |answer| {
+            if let Ok((version, response)) = &answer {
+                metrics.raft.responses.record(response, *version);
+            }
+            done(answer);
+        });
     }
 
     /// Says where the leader listens that an answer names, where the answer does not.

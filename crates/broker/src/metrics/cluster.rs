@@ -100,13 +100,15 @@ async fn write_quorum(page: &mut Page, node: &Arc<Node>) {
         (
             state,
             leader,
+            raft.voted_for().map_or(BrokerId::NONE, |voted| voted.id),
             raft.epoch(),
             raft.high_watermark(),
+            quorum.log_end(),
             voter_gauges(raft),
         )
     });
     // Nobody answers once the node stops.
-    let Ok((state, leader, epoch, high_watermark, of_voters)) = looked.await else {
+    let Ok((state, leader, vote, epoch, high_watermark, log_end, of_voters)) = looked.await else {
         return;
     };
     page.gauges(
@@ -128,6 +130,16 @@ async fn write_quorum(page: &mut Page, node: &Arc<Node>) {
         "kafka_server_raftmetrics_high_watermark",
         "The offset up to which the metadata log is committed, as this node knows it.",
         high_watermark.0,
+    );
+    page.gauge(
+        "kafka_server_raftmetrics_log_end_offset",
+        "The end offset of this node's metadata log.",
+        log_end.0,
+    );
+    page.gauge(
+        "kafka_server_raftmetrics_current_vote",
+        "The id of the candidate that this node voted for in the current epoch; -1 if it has not voted.",
+        vote.0,
     );
     for (name, help, value) in of_voters {
         page.gauge(name, help, value);

@@ -15,6 +15,7 @@ mod otlp;
 mod page;
 mod partitions;
 mod process;
+mod raft;
 mod recent;
 mod requests;
 mod scrubbing;
@@ -57,6 +58,8 @@ pub struct Metrics {
     pub log_dir_moves: LogDirMoves,
     /// What became of logins.
     pub logins: LoginCounts,
+    /// The metadata log and the requests to the quorum.
+    pub(crate) raft: raft::RaftMetrics,
     /// Answered requests.
     pub(crate) requests: Requests,
     /// For how long request handlers were at work, in microseconds.
@@ -200,6 +203,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
     requests::write(&mut page, &node.metrics);
     recent::write(&mut page, node);
     cluster::write(&mut page, node).await;
+    raft::write(&mut page, &node.metrics.raft);
     write_connections(&mut page, &node.metrics);
     write_audit(&mut page, node);
     write_telemetry(&mut page, node);

@@ -22,6 +22,7 @@ mod mirror_maker;
 mod moves;
 mod otlp;
 mod quotas;
+mod raft_metrics;
 mod reactor;
 mod readiness;
 mod rights;

@@ -48,7 +48,9 @@ impl Running {
         ack: Ack,
         asker: oneshot::Sender<Changed>,
     ) -> Result<(), Broken> {
-        let changed = self.node.change_voters(quorum_ms(), change);
+        let changed = super::measured::call(&mut self.node, &self.metrics, |node| {
+            node.change_voters(quorum_ms(), change)
+        });
         // The level of `kraft.version` is shown before anybody hears that it was raised.
         self.tell_standing();
         let at = match changed {
