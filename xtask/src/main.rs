@@ -12,6 +12,7 @@ mod ledger;
 mod released;
 mod run;
 mod sim;
+mod systems;
 mod tidy;
 mod verify;
 mod web;
@@ -75,6 +76,9 @@ const HELP: &str = "cargo xtask CHORE
   console --screenshots   writes the pictures of docs/console.md
   registry [--source DIR] Karapace's tests of compatibility, and Confluent's Python and Java serializers
   rest [--source DIR]     kafka-rest's documented examples by curl. For these three GRACCHUS may name a binary: none is built
+  systems [NAME..] [--secured]
+                          Flink, Spark, Kafka Connect and others, each on three nodes of which one is killed;
+                          --secured runs connect-debezium and flink over TLS, SCRAM and ACLs. GRACCHUS may name a binary
   sql                     fmt, clippy and tests of sql/, then the console with that engine; builds DataFusion
   bench [ARGS..]          every broker under the same workloads, and docs/performance.md; ARGS go to its `bench`:
                           [--only REGEX] [--brokers LIST] [--repetitions N] [--minutes N] [--quick] [--publish] [--report]
@@ -90,8 +94,8 @@ const HELP: &str = "cargo xtask CHORE
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
 Campaigns (crash, chaos, operations, scrub, crowds, growth, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
-interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, sql, conformance, sim, fuzz) note what they
-found in campaigns/NAME.tsv.
+interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, systems, sql, conformance, sim, fuzz) note what
+they found in campaigns/NAME.tsv.
 What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
 builds what it needs, optimized: minutes on two cores.
@@ -139,6 +143,7 @@ fn chore() -> Result<()> {
         ("console", rest) => web::console(rest),
         ("registry", rest) => web::registry(rest),
         ("rest", rest) => web::rest(rest),
+        ("systems", rest) => systems::systems(rest),
         ("sql", []) => web::sql(),
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),

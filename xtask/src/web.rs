@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 /// The binary that `GRACCHUS` names, or else an optimised build.
-fn binary() -> Result<PathBuf> {
+pub(crate) fn binary() -> Result<PathBuf> {
     match std::env::var_os("GRACCHUS") {
         Some(named) => fs::canonicalize(named).context("GRACCHUS names no file"),
         None => Ok(build::judged()?.join("gracchus")),
