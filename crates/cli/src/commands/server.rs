@@ -18,7 +18,7 @@ use super::web::{Beside, Ports};
 use crate::args::key_value;
 use crate::exit;
 use crate::failure::{self, Usage};
-use crate::log_json::{self, JsonLines};
+use crate::log_json;
 use crate::log_levels::{PARTS, Printer, env_filter};
 use crate::log_line::OneLine;
 
@@ -266,7 +266,7 @@ pub(crate) fn log_to_stdout(level: &str) {
     let (levels, handle) = reload::Layer::new(env_filter(&filter));
     let log = tracing_subscriber::registry().with(levels);
     if log_json::is_chosen() {
-        log.with(fmt::layer().event_format(JsonLines)).init();
+        log.with(log_json::layer()).init();
     } else {
         let text = fmt::layer().with_ansi(std::io::stdout().is_terminal());
         let text = text.with_writer(|| OneLine(std::io::stdout()));
