@@ -177,7 +177,7 @@ impl Connect {
         for (key, value) in &self.settings {
             given.remove_replaced_by(key, value);
         }
-        Ok(given.properties().into_iter().collect())
+        Ok(client_keys::resolved(&given)?)
     }
 
     /// The client, and `target`, with the settings that were given.

@@ -1,8 +1,8 @@
-//! Unknown keys in client settings. One file often serves several programs, so these are warnings. Values are never shown.
+//! The settings of a client file. One file often serves several programs, so unknown keys are warnings. Values are never shown.
 
 use std::collections::BTreeSet;
 
-use broker::config::nearest_key;
+use broker::config::{Given, nearest_key};
 use client::{ClientConfig, ConsumerConfig, ProducerConfig, SettingTarget as _, ShareConsumerConfig};
 use model::config::broker_keys;
 
@@ -25,6 +25,11 @@ const OTHER_PREFIXES: [&str; 5] = [
     "config.providers.",
     "listener.name.",
 ];
+
+/// The settings with their references to `config.providers` resolved.
+pub(crate) fn resolved(given: &Given) -> Result<Vec<(String, String)>, text::providers::Error> {
+    text::providers::resolve_all(&given.properties()).map(Vec::from_iter)
+}
 
 /// Warns about the keys that no client has. A node's keys pass, because some tools are given its file.
 pub(crate) fn check<'a>(keys: impl IntoIterator<Item = &'a String>) {

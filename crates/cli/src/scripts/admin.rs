@@ -35,7 +35,7 @@ impl Servers {
 
     fn client(&self) -> anyhow::Result<Client> {
         let given = self.command_config.as_deref().map(Given::in_file).transpose()?;
-        let settings = Vec::from_iter(given.iter().flat_map(Given::properties));
+        let settings = client_keys::resolved(&given.unwrap_or_default())?;
         let (brokers, controllers) = (&self.bootstrap_server, &self.bootstrap_controller);
         if brokers.is_none() && controllers.is_none() {
             let text = "one of the arguments --bootstrap-server --bootstrap-controller is required";

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 use std::str::FromStr;
 
+use crate::commands::client_keys;
 use crate::commands::files::{PLAN_BYTES_MAX, Shape};
 
 /// Flags that every script has.
@@ -438,7 +439,11 @@ impl Parsed {
             let (key, value) = text.split_once('=').unwrap_or((&text, ""));
             (key.trim().to_owned(), value.to_owned())
         }));
-        Ok(settings.properties().into_iter().collect())
+        // Only the tool's own client settings: those of `--add-config-file` go to the cluster as written.
+        match config.contains(&COMMAND_CONFIG.name) {
+            true => Ok(client_keys::resolved(&settings)?),
+            false => Ok(settings.properties().into_iter().collect()),
+        }
     }
 }
 

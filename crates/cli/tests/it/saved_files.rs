@@ -205,3 +205,29 @@ fn a_client_file_may_have_a_scheme_and_its_mistyped_keys_are_named() {
         assert!(done.out.contains("orders"), "{done:?}");
     }
 }
+
+#[test]
+fn a_client_file_takes_values_from_providers() {
+    let dev = with_orders();
+    std::fs::write(dev.folder.path().join("protocol"), "PLAINTEXT\n").unwrap();
+    let content = |name: &str| {
+        format!(
+            "config.providers=dir\nsecurity.protocol=${{dir:{}:{name}}}\n\
+             config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider\n",
+            dev.folder.path().display()
+        )
+    };
+    for command in ["topic list", "kafka-topics --list"] {
+        let line = format!("{command} --command-config FILE");
+        assert!(
+            with_file(&dev, &line, content("protocol"))
+                .ok()
+                .contains("orders")
+        );
+        let missing = with_file(&dev, &line, content("missing"));
+        assert!(
+            missing.code != 0 && format!("{missing:?}").contains("cannot resolve"),
+            "{missing:?}"
+        );
+    }
+}

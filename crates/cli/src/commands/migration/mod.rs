@@ -152,8 +152,8 @@ impl Run {
         let mut of_controllers = client.config().clone();
         if let Some(file) = &args.controller_config {
             of_controllers = ClientConfig::default();
-            let settings = broker::config::Given::in_file(file)?.properties();
-            super::client_keys::check(settings.keys());
+            let settings = super::client_keys::resolved(&broker::config::Given::in_file(file)?)?;
+            super::client_keys::check(settings.iter().map(|(key, _)| key));
             for (key, value) in settings {
                 if of_controllers.knows(&key) {
                     of_controllers.apply(&key, &value)?;
