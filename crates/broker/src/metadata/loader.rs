@@ -18,6 +18,7 @@ use quorum_controller::Committed;
 use tokio::sync::oneshot;
 
 use super::cache::MetadataCache;
+use super::change_log::log_changes;
 use crate::controller::Answer;
 use crate::halt::Halt;
 
@@ -192,7 +193,7 @@ impl Running {
         let image = Arc::new(image);
         let cache = self.cache.clone();
         if self.listeners.is_some() {
-            tell_of_fenced(&cache.image(), &image, delta);
+            log_changes(&cache.image(), &image, delta);
         }
         let publish = || cache.publish(image.clone(), delta);
         if delta.is_empty() {
@@ -238,16 +239,6 @@ impl Running {
 /// 1 where there are any.
 fn changes_of_partitions(committed: &Committed) -> usize {
     usize::from(!committed.delta.topics.is_empty())
-}
-
-/// For who reads the log: since when others lead what a broker led.
-fn tell_of_fenced(before: &Image, now: &Image, delta: &Delta) {
-    let serves = |image: &Image, id| image.cluster.broker(id).is_some_and(|broker| !broker.fenced);
-    for id in &delta.brokers {
-        if serves(before, *id) && !serves(now, *id) {
-            tracing::info!("broker {id} serves no more: it was silent for too long, or it stops");
-        }
-    }
 }
 
 #[cfg(test)]

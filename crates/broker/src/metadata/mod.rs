@@ -2,6 +2,7 @@
 //! node presents itself.
 
 mod cache;
+mod change_log;
 mod loader;
 pub(crate) mod registration;
 

@@ -138,6 +138,29 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
     until(|| site.run("consume t --from-beginning --until-end").out == "one\ntwo\nthree\n");
 }
 
+#[test]
+fn the_log_records_a_failover_and_tells_a_crash_from_a_shutdown() {
+    let site = Site {
+        folder: tempfile::tempdir().unwrap(),
+        port: free_port(),
+    };
+    let logs = |line: &str| fs::read_to_string(site.path("1.log")).unwrap().contains(line);
+    let (_first, join) = (site.start(1, ""), format!("--join {}", site.server()));
+    let second = site.start(2, &join);
+    site.run("kafka-topics --create --topic t --replica-assignment 2:1,2:1")
+        .ok();
+    site.run("kafka-topics --create --topic u --replica-assignment 2")
+        .ok();
+    drop(second);
+    until(|| logs("WARN broker 2 fenced: no heartbeat"));
+    until(|| logs("t-0: leader 2 -> 1, epoch 1, ISR [2, 1] -> [1]"));
+    until(|| logs("3 leader changes, 3 under-replicated, 1 offline"));
+    let second = site.start(2, &join);
+    until(|| logs("ISR [1] -> [1, 2]") && logs("u-0: leader -1 -> 2"));
+    terminate(&second.0);
+    until(|| logs("INFO broker 2 fenced after a controlled shutdown"));
+}
+
 fn directories_change_and_mistakes_are_refused(site: &Site) {
     for dir in ["more", "2"] {
         site.run(&format!("partition move t --log-dir 2:{}", site.path(dir)))
