@@ -119,7 +119,7 @@ pub struct NodeConfig {
     /// What was given, for the defaults of topics; references to `config.providers` are resolved.
     pub properties: Properties,
     /// The same as DescribeConfigs shows it.
-    pub(super) described: Properties,
+    pub(crate) described: Properties,
 }
 
 /// Without what was given: that has the secrets.
