@@ -5,7 +5,8 @@ import { bytes } from "./format";
 const FILE_BYTES_MAX = 16 << 20;
 
 export async function readBytes(file: File): Promise<Uint8Array> {
-  if (file.size > FILE_BYTES_MAX) throw new Error(`it has ${bytes(file.size)}, and the limit is ${bytes(FILE_BYTES_MAX)}`);
+  if (file.size > FILE_BYTES_MAX)
+    throw new Error(`it has ${bytes(file.size)}, and the limit is ${bytes(FILE_BYTES_MAX)}`);
   return new Uint8Array(await file.arrayBuffer());
 }
 

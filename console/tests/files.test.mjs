@@ -11,7 +11,9 @@ const utf16 = (text) => Buffer.from(text, "utf16le");
 const values = async (topic) => (await cluster.consume(topic)).map((it) => it.value);
 const shown = (page) => dialog(page).getByLabel("Value", { exact: true }).inputValue();
 const upload = (page, name, content) =>
-  page.getByLabel("Fill the value from a file").setInputFiles({ name, mimeType: "text/plain", buffer: Buffer.from(content) });
+  page
+    .getByLabel("Fill the value from a file")
+    .setInputFiles({ name, mimeType: "text/plain", buffer: Buffer.from(content) });
 
 async function produceTo(page, topic) {
   await cluster.run(`topic create ${topic} -p 1`);
@@ -78,7 +80,9 @@ drive("lines of the wrong shape are named before anything is produced", async (p
 
 drive("the example of an Avro decimal is valid", async (page) => {
   const fields = [{ name: "amount", type: { type: "bytes", logicalType: "decimal", precision: 5, scale: 2 } }];
-  await cluster.post("/subjects/sums-value/versions", { schema: JSON.stringify({ type: "record", name: "R", fields }) });
+  await cluster.post("/subjects/sums-value/versions", {
+    schema: JSON.stringify({ type: "record", name: "R", fields }),
+  });
   await produceTo(page, "sums");
   await dialog(page).getByText("Write 1 message of 7 B").waitFor();
 });

@@ -77,7 +77,10 @@ drive("nothing of a link steers a terminal, and no cell is a formula after a sem
   await page.goto("sql?q=select%1b[201~%03id%0a%7f'");
   await press(page, "Copy as a command");
   await page.getByRole("button", { name: "Copied" }).waitFor();
-  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), "gracchus sql --bootstrap-server b:1 -- 'select [201~ id\n '\\'''");
+  assert.equal(
+    await page.evaluate(() => navigator.clipboard.readText()),
+    "gracchus sql --bootstrap-server b:1 -- 'select [201~ id\n '\\'''",
+  );
   await press(page, "Run");
   await row(page, "@b").waitFor();
   assert.equal((await exported(page, "Export CSV"))[1], `"a;'=1;-2;' @b"`);

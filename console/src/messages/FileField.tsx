@@ -29,8 +29,15 @@ export function FileField({ label, onText, onBytes }: Props) {
     setRead({});
   };
   return (
-    <div className="stack" ref={(element) => void (problem && element?.contains(document.activeElement) && element.scrollIntoView({ block: "nearest" }))}>
-      <Field label={label}>{(link) => <input {...link} type="file" onChange={(event) => read(event.target.files?.[0])} />}</Field>
+    <div
+      className="stack"
+      ref={(element) =>
+        void (problem && element?.contains(document.activeElement) && element.scrollIntoView({ block: "nearest" }))
+      }
+    >
+      <Field label={label}>
+        {(link) => <input {...link} type="file" onChange={(event) => read(event.target.files?.[0])} />}
+      </Field>
       {problem && <Notice tone="bad">{problem}</Notice>}
       {content && (
         <div>

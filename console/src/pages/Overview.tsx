@@ -88,7 +88,7 @@ function Partitions({ names, tone, what }: { names: string[]; tone: Tone; what: 
 
 function Troubles({ health, brokers }: { health: Health; brokers: number }) {
   const { fenced_brokers: fenced, silent_brokers: silent, single_copy_topics: single } = health;
-const ofBrokers = (some: number[]) => `${count(some.length)} of ${plural(brokers, "broker")}`;
+  const ofBrokers = (some: number[]) => `${count(some.length)} of ${plural(brokers, "broker")}`;
   return (
     <>
       {health.without_controller && (
@@ -96,8 +96,16 @@ const ofBrokers = (some: number[]) => `${count(some.length)} of ${plural(brokers
           No controller leads: see the <Link href="/cluster?tab=quorum">quorum</Link>.
         </Notice>
       )}
-      {fenced.length > 0 && <Notice tone="bad">{ofBrokers(fenced)} offline ({ids(fenced)})</Notice>}
-      {silent.length > 0 && <Notice tone="bad">{ofBrokers(silent)} not responding ({ids(silent)})</Notice>}
+      {fenced.length > 0 && (
+        <Notice tone="bad">
+          {ofBrokers(fenced)} offline ({ids(fenced)})
+        </Notice>
+      )}
+      {silent.length > 0 && (
+        <Notice tone="bad">
+          {ofBrokers(silent)} not responding ({ids(silent)})
+        </Notice>
+      )}
       {health.offline_log_dirs.map(({ broker, path, trouble }) => (
         <Notice key={broker + path} tone="bad">
           {path} of broker {broker} is out of use: {trouble}
