@@ -417,6 +417,18 @@ fn listeners_are_derived_as_each_image_does() {
 }
 
 #[test]
+fn data_in_tmp_is_used_only_with_container_variables_and_only_if_it_is_the_only_data() {
+    let container = Container::new();
+    let dirs = |block: &str| container.node(&[block]).1.log_dirs;
+    container.mount("tmp/kafka-logs/meta.properties", "");
+    assert_eq!(dirs("KAFKA_HOME=kafka"), [container.path("var/lib/kafka/data")]);
+    assert_eq!(dirs(CONFLUENT), [container.path("tmp/kafka-logs")]);
+    container.mount("bitnami/kafka/data/meta.properties", "");
+    container.assert_refused("server", &[CONFLUENT], "choose with KAFKA_LOG_DIRS");
+    assert_eq!(dirs(APACHE), [PathBuf::from("volume")]);
+}
+
+#[test]
 fn only_a_controller_that_names_no_other_founds_a_quorum() {
     for (more, expected) in [
         ("", InitialControllers::Standalone),

@@ -9,7 +9,7 @@ mod variables;
 
 use std::path::{Path, PathBuf};
 
-use model::config::ConfigError;
+use model::config::{ConfigError, broker_key};
 use security::Secret;
 use security::credential::ScramMechanism;
 use storage::MetaProperties;
@@ -126,26 +126,34 @@ impl Given {
 
     /// Existing data comes first, then a mounted volume: the variables alone do not always tell which image was meant.
     fn default_log_dirs(&mut self) {
-        let mut dirs = [
-            "/var/lib/kafka/data",
-            "/bitnami/kafka/data",
-            "/tmp/kraft-combined-logs",
-            "/tmp/kafka-logs",
-        ]
-        .map(|dir| self.rooted(dir));
+        if self.non_empty("log.dirs").or(self.non_empty("log.dir")).is_some() {
+            return;
+        }
+        let mut volumes = ["/var/lib/kafka/data", "/bitnami/kafka/data"].map(|dir| self.rooted(dir));
         if self.container.is_bitnami {
-            dirs.swap(0, 1);
+            volumes.reverse();
         }
-        let formatted = dirs.iter().find(|dir| dir.join("meta.properties").exists());
-        let mounted = dirs[..2]
-            .iter()
-            .find(|dir| dir.parent().is_some_and(Path::exists));
-        if self.non_empty("log.dir").is_none() {
-            self.set_default(
-                "log.dirs",
-                formatted.or(mounted).unwrap_or(&dirs[0]).display().to_string(),
-            );
+        let mut formatted = volumes.to_vec();
+        // Outside a container, these belong to a developer's own Kafka.
+        if self.has_container_variables() {
+            formatted.extend(["/tmp/kraft-combined-logs", "/tmp/kafka-logs"].map(|dir| self.rooted(dir)));
         }
+        formatted.retain(|dir| dir.join("meta.properties").exists());
+        if let [first, second, ..] = formatted.as_slice() {
+            let (first, second) = (first.display(), second.display());
+            self.container.errors.push(ConfigError::Missing {
+                key: "log.dirs",
+                expected: format!("both {first} and {second} are formatted; choose with KAFKA_LOG_DIRS"),
+            });
+        }
+        let mounted = volumes.iter().find(|dir| dir.parent().is_some_and(Path::exists));
+        let chosen = formatted.first().or(mounted).unwrap_or(&volumes[0]);
+        self.set_default("log.dirs", chosen.display().to_string());
+    }
+
+    fn has_container_variables(&self) -> bool {
+        let mut settings = self.environment.settings();
+        self.cluster_id().is_some() || settings.any(|(_, key, _)| broker_key(&key).is_some())
     }
 
     fn default_identity(&mut self) {
