@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use schemas::dynamic::{Resolved, proto_tokens};
+use schemas::dynamic::proto_tokens;
 use schemas::{Reference, SchemaType};
 
 use crate::fault::Fault;
