@@ -26,10 +26,31 @@ pub fn property_with_variable(environment: Settings<'_>, name: &str) -> Option<(
     let prefix = format!("-D{name}=");
     OPTION_VARIABLES.into_iter().find_map(|variable| {
         let options = environment(variable)?;
-        let mut words = unquoted(options.trim()).split_whitespace().rev();
+        let mut words = split_words(unquoted(options.trim())).into_iter().rev();
         let value = words.find_map(|word| unquoted(word).strip_prefix(&prefix))?;
         Some((variable, unquoted(value).to_owned()))
     })
+}
+
+/// Splits at white space, except within a quoted value such as `-Dname="a b"`.
+fn split_words(mut options: &str) -> Vec<&str> {
+    let quoted_end = |text: &str| {
+        let (name, value) = text
+            .split_once('=')
+            .filter(|it| !it.0.contains(char::is_whitespace))?;
+        let quote = value.chars().next().filter(|it| matches!(it, '"' | '\''))?;
+        Some(name.len() + 2 + value[1..].find(quote)?)
+    };
+    let mut words = Vec::new();
+    while !options.is_empty() {
+        let from = quoted_end(options).unwrap_or(0);
+        let end = options[from..]
+            .find(char::is_whitespace)
+            .map_or(options.len(), |at| from + at);
+        words.push(&options[..end]);
+        options = options[end..].trim_start();
+    }
+    words
 }
 
 /// Environment files and Compose lists pass on quotes that a shell would remove.
@@ -53,6 +74,8 @@ mod tests {
             ("-Da=\"x|y\"", "x|y"),
             ("'-Db=1' '-Da=2'", "2"),
             ("\"-Db=1 -Da=it's\"", "it's"),
+            ("-Xmx1g -Da='my files/a' -Db='x -Da=2'", "my files/a"),
+            ("-Db='open -Da=1", "1"),
             ("-Da=", ""),
             ("-Db=1", "tool"),
         ] {
